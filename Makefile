@@ -249,8 +249,10 @@ vuln: $(VULN)
 # Checks that everything released still works; docs/testing.md has the rules. ADD=1 adds new entries at a release.
 MODULE := github.com/etcdha/etcdha
 API    := e2e/apidiff/released.export
-# Names that are not part of the API, as apidiff prints them; docs/testing.md lists the packages.
-ours   := ^Ignoring internal|^- (\./|package $(MODULE)/)((cmd|e2e)/|(cronjobs/daemon|membership/(controlplane|host)|restore/(drill|replay|runbook|source)|snapshot/(capture|changelog|keys|kubernetes))[.:])|^- \./[a-z0-9/]*test\.|^- package [^ ]*test: removed$$
+# The packages that say in their comment that they are not offered, as a pattern.
+unoffered = $(shell git grep -l '^// It is not offered to other programs' -- '*.go' | xargs -n1 dirname | paste -sd '|' -)
+# Names that are not part of the API, as apidiff prints them.
+ours   = ^Ignoring internal|^- (\./|package $(MODULE)/)((cmd|e2e)/|($(unoffered))[.:])|^- \./[a-z0-9/]*test\.|^- package [^ ]*test: removed$$
 
 .PHONY: released
 released: $(APIDIFF)

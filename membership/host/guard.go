@@ -1,4 +1,6 @@
 // Package host keeps the etcd of this host a member of its cluster. Its decisions are pure functions; the commands carry them out.
+//
+// It is not offered to other programs: see docs/testing.md.
 package host
 
 import (
