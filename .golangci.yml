@@ -613,6 +613,13 @@ linters:
             - k8s.io/apimachinery
             - sigs.k8s.io/yaml
 
+        test-support:
+          list-mode: lax
+          files: ["${base-path}/**", "!$test", "!**/*test/*.go", "!${base-path}/internal/testing/**"]
+          deny:
+            - pkg: github.com/etcdha/etcdha/internal/testing
+              desc: only tests and packages named *test may import it
+
         tests:
           list-mode: lax
           files: ["$test", "!${base-path}/cmd/**", "!${base-path}/e2e/**"]
@@ -644,7 +651,7 @@ linters:
       # The clock, the terminal and the exit belong to the outermost layer; tests may measure time.
       # Each is named by its message above, which a renamed import does not change.
       - linters: [forbidigo]
-        path: ^(cmd|e2e|internal/etcdtest|storage/storagetest)/|_test\.go$
+        path: ^(cmd|e2e|internal/testing|storage/storagetest)/|_test\.go$
         text: the clock comes in with the options
       - linters: [forbidigo]
         path: ^(cmd/|e2e/bench/)

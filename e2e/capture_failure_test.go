@@ -12,7 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/etcdha/etcdha/internal/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage/seal"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/etcdha/etcdha/internal/dnstest"
+	"github.com/etcdha/etcdha/internal/testing/dnstest"
 )
 
 // hostScript is set in the process that TestHostScripts starts for a script.

@@ -16,8 +16,8 @@ import (
 	"go.etcd.io/etcd/server/v3/lease"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 
-	"github.com/etcdha/etcdha/internal/dbtest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/dbtest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/released"
+	"github.com/etcdha/etcdha/internal/testing/released"
 	"github.com/etcdha/etcdha/storage"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
-	"github.com/etcdha/etcdha/internal/released"
+	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
 // A file with every released key is read as it was at the release, and so is one with as few keys as possible, for the defaults.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
-	"github.com/etcdha/etcdha/internal/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 )
 
 // instanceCommand is the first argument with which this test binary runs an instance. The name of a file with

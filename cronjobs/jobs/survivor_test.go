@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/internal/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/released"
+	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
 // Released metrics keep their names, types and labels, because dashboards and alerts use them.

@@ -3,7 +3,7 @@ package notify
 import (
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/released"
+	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
 // Events have all released fields.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 func bearer(token string) func(*http.Request) {

@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/page"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
-	"github.com/etcdha/etcdha/internal/released"
+	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
 // All released routes still answer, with their content types.

@@ -18,7 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 const loopback = "127.0.0.1:0"

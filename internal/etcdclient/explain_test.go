@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/etcdtest"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 func TestWhyAConnectionFails(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 )
 
 // etcd's proxy sends its list of members without a header. The client adds an empty one.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 // handshakes completes a TLS handshake on each connection and sends nothing else. protocols are offered by

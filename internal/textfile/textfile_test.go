@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 

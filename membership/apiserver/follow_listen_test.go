@@ -16,7 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/listen"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 // serve serves the follower's handler until the test ends.

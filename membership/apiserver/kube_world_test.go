@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 // kubernetes is a kube-apiserver with one ConfigMap. It identifies clients by certificate or token.

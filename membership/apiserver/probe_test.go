@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 

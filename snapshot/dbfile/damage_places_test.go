@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/dbtest"
 )
 
 // largeMember has a key bucket of more than 16 MiB, which is read on two processors. Both halves have

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"

@@ -12,7 +12,7 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdha/etcdha/internal/dnstest"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/dnstest"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
 
 // What [Entra] accepts.

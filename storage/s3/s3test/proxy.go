@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 )
 
 // Proxy forwards requests to a [Server], with the faults that a test has planned. A store trusts its
