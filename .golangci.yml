@@ -256,6 +256,7 @@ linters:
           allow:
             - github.com/etcdha/etcdha/internal/
             - github.com/etcdha/etcdha/membership$
+            - github.com/etcdha/etcdha/restore/recovery/remote$
             - github.com/etcdha/etcdha/restore/runbook$
             - github.com/etcdha/etcdha/restore/salvage$
             - github.com/etcdha/etcdha/snapshot/dbfile$

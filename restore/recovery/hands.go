@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // SSH are [Hands] that reach the hosts by ssh.

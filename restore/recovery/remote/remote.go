@@ -1,6 +1,8 @@
 // Package remote types lines into a shell of root on other hosts, over the ssh of this system, with the settings of its user.
 //
 // One connection to each host stays open. At its other end runs this program. Scripts end with the connection.
+//
+// It is not offered to other programs: see docs/testing.md.
 package remote
 
 import (
