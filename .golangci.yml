@@ -495,6 +495,7 @@ linters:
           list-mode: lax
           files: ["${base-path}/cronjobs/config/**", "!$test"]
           allow:
+            - github.com/etcdha/etcdha/cronjobs/internal/
             - github.com/etcdha/etcdha/cronjobs/jobname$
             - github.com/etcdha/etcdha/cronjobs/schedule$
             - github.com/etcdha/etcdha/internal/
@@ -574,6 +575,7 @@ linters:
             - "!$test"
           allow:
             - github.com/etcdha/etcdha/cronjobs/config$
+            - github.com/etcdha/etcdha/cronjobs/internal/
             - github.com/etcdha/etcdha/internal/
           deny:
             - pkg: github.com/etcdha/etcdha
@@ -584,6 +586,7 @@ linters:
           files: ["${base-path}/cronjobs/manifest/**", "!$test"]
           allow:
             - github.com/etcdha/etcdha/cronjobs/config$
+            - github.com/etcdha/etcdha/cronjobs/internal/
             - github.com/etcdha/etcdha/deploy/helm$
             - github.com/etcdha/etcdha/internal/
           deny:
@@ -593,6 +596,7 @@ linters:
         internal:
           list-mode: strict
           files:
+            - "${base-path}/cronjobs/internal/**"
             - "${base-path}/internal/**"
             - "!$test"
           allow:

@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/etcdha/etcdha/cronjobs/internal/yaml3"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
-	"github.com/etcdha/etcdha/internal/yaml3"
 )
 
 // Kind is the kind of a [Reference].

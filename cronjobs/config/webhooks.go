@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
-	"github.com/etcdha/etcdha/internal/payload"
+	"github.com/etcdha/etcdha/cronjobs/internal/payload"
 )
 
 // Webhook receives failures and recoveries.
