@@ -3,8 +3,7 @@
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 
 # All modules of this repository. The nested ones are for tools, so that etcdha does not depend on what they need.
-ETCDS   := etcd35 etcd3510 etcd36 etcd37
-MODULES := . $(ETCDS:%=e2e/%) e2e/apidiff e2e/kubernetes e2e/lint e2e/page e2e/s5cmd e2e/versitygw
+MODULES := . e2e/page $(patsubst %/go.mod,%,$(wildcard e2e/tools/*/go.mod))
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -221,7 +220,7 @@ format: $(LINT)
 .PHONY: lint
 lint: $(LINT)
 	$(Q)$(LINT) config verify
-	$(Q)for m in . e2e/page e2e/versitygw; do \
+	$(Q)for m in . e2e/page e2e/tools/versitygw; do \
 	  printf '  %-9s %s\n' lint "$$m/..."; \
 	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || exit 1; \
 	done
@@ -248,7 +247,7 @@ vuln: $(VULN)
 
 # Checks that everything released still works; docs/testing.md has the rules. ADD=1 adds new entries at a release.
 MODULE := github.com/etcdha/etcdha
-API    := e2e/apidiff/released.export
+API    := e2e/tools/apidiff/released.export
 # The packages that say in their comment that they are not offered, as a pattern.
 unoffered = $(shell git grep -l '^// It is not offered to other programs' -- '*.go' | xargs -n1 dirname | paste -sd '|' -)
 # Names that are not part of the API, as apidiff prints them.
@@ -269,41 +268,41 @@ released: $(APIDIFF)
 define tool
 	$(say) build $@
 	$(Q)mkdir -p $(@D)
-	$(Q)$(hurry) go -C e2e/$(1) run $(3) -exec 'cp -f' $(2) $(CURDIR)/$@
+	$(Q)$(hurry) go -C e2e/tools/$(1) run $(3) -exec 'cp -f' $(2) $(CURDIR)/$@
 endef
 
 # etcd 3.6.17 that says it is 3.6.8: only the number matters to what runs it.
-bin/etcd368/etcd: e2e/etcd36/go.mod e2e/etcd36/go.sum
+bin/etcd368/etcd: e2e/tools/etcd36/go.mod e2e/tools/etcd36/go.sum
 	$(call tool,etcd36,go.etcd.io/etcd/server/v3,-ldflags=-X=go.etcd.io/etcd/api/v3/version.Version=3.6.8)
 
-bin/etcd%/etcd: e2e/etcd%/go.mod e2e/etcd%/go.sum
+bin/etcd%/etcd: e2e/tools/etcd%/go.mod e2e/tools/etcd%/go.sum
 	$(call tool,etcd$*,go.etcd.io/etcd/server/v3)
 
-bin/etcd%/etcdctl: e2e/etcd%/go.mod e2e/etcd%/go.sum
+bin/etcd%/etcdctl: e2e/tools/etcd%/go.mod e2e/tools/etcd%/go.sum
 	$(call tool,etcd$*,go.etcd.io/etcd/etcdctl/v3)
 
-bin/etcd%/etcdutl: e2e/etcd%/go.mod e2e/etcd%/go.sum
+bin/etcd%/etcdutl: e2e/tools/etcd%/go.mod e2e/tools/etcd%/go.sum
 	$(call tool,etcd$*,go.etcd.io/etcd/etcdutl/v3)
 
 # Without a version, kubeadm would look up the newest one on the Internet.
-bin/kubernetes/%: e2e/kubernetes/go.mod e2e/kubernetes/go.sum
+bin/kubernetes/%: e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
 	$(call tool,kubernetes,k8s.io/kubernetes/cmd/$*,-ldflags=-X=k8s.io/component-base/version.gitVersion=v1.37.3)
 
-$(HELM): e2e/kubernetes/go.mod e2e/kubernetes/go.sum
+$(HELM): e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
 	$(call tool,kubernetes,helm.sh/helm/v4/cmd/helm)
 
 # Without service discovery, which the rules do not need and which depends on the SDKs of all clouds.
-$(PROMTOOL): e2e/kubernetes/go.mod e2e/kubernetes/go.sum
+$(PROMTOOL): e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
 	$(call tool,kubernetes,github.com/prometheus/prometheus/cmd/promtool,-tags=remove_all_sd)
 
-$(VERSITYGW): e2e/versitygw/go.mod e2e/versitygw/go.sum e2e/versitygw/main.go
+$(VERSITYGW): e2e/tools/versitygw/go.mod e2e/tools/versitygw/go.sum e2e/tools/versitygw/main.go
 	$(call tool,versitygw,.)
 
-$(AZURITE): e2e/azurite/package-lock.json e2e/azurite/install.sh
+$(AZURITE): e2e/tools/azurite/package-lock.json e2e/tools/azurite/install.sh
 	$(say) install $@
-	$(Q)e2e/azurite/install.sh $(@D)
+	$(Q)e2e/tools/azurite/install.sh $(@D)
 
-$(S5CMD): e2e/s5cmd/go.mod e2e/s5cmd/go.sum
+$(S5CMD): e2e/tools/s5cmd/go.mod e2e/tools/s5cmd/go.sum
 	$(call tool,s5cmd,github.com/peak/s5cmd/v2)
 
 # From conda-forge, because compiling it takes minutes. Without micromamba, copy any later goreleaser 2 to bin.
@@ -313,14 +312,14 @@ $(GORELEASER):
 	$(Q)cp bin/conda/envs/goreleaser/bin/goreleaser $@
 	$(Q)rm -rf bin/conda
 
-$(APIDIFF): e2e/apidiff/go.mod e2e/apidiff/go.sum
+$(APIDIFF): e2e/tools/apidiff/go.mod e2e/tools/apidiff/go.sum
 	$(call tool,apidiff,golang.org/x/exp/cmd/apidiff)
 
-$(LINT): e2e/lint/go.mod e2e/lint/go.sum
+$(LINT): e2e/tools/lint/go.mod e2e/tools/lint/go.sum
 	$(call tool,lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
 
-$(TYPES): e2e/lint/go.mod e2e/lint/go.sum
+$(TYPES): e2e/tools/lint/go.mod e2e/tools/lint/go.sum
 	$(call tool,lint,golang.org/x/tools/go/packages/gopackages)
 
-$(VULN): e2e/lint/go.mod e2e/lint/go.sum
+$(VULN): e2e/tools/lint/go.mod e2e/tools/lint/go.sum
 	$(call tool,lint,golang.org/x/vuln/cmd/govulncheck)

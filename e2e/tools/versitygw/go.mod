@@ -1,6 +1,6 @@
 // The S3 server that storage/s3 is tested against. A module of its own because it brings several cloud SDKs
 // that etcdha must not share. `make tools` builds it into bin/versitygw.
-module github.com/etcdha/etcdha/e2e/versitygw
+module github.com/etcdha/etcdha/e2e/tools/versitygw
 
 go 1.26.0
 

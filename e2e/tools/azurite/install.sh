@@ -6,7 +6,7 @@ set -eu
 here=$(dirname "$0")
 to=${1:?usage: install.sh DIRECTORY}
 
-"$here/../packages.sh" node=nodejs npm
+"$here/../../packages.sh" node=nodejs npm
 mkdir -p "$to"
 cp "$here/package.json" "$here/package-lock.json" "$to"
 (cd "$to" && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier --loglevel=error)

@@ -1,6 +1,6 @@
 // Kubernetes, and the tools around it that are built with its client, helm and promtool. One module, so that they
 // compile once what they share. The Makefile builds them into bin.
-module github.com/etcdha/etcdha/e2e/kubernetes
+module github.com/etcdha/etcdha/e2e/tools/kubernetes
 
 go 1.26.7
 

@@ -1,5 +1,5 @@
 // What compares exported Go names with those that were released. `make check` builds it into bin/apidiff.
-module github.com/etcdha/etcdha/e2e/apidiff
+module github.com/etcdha/etcdha/e2e/tools/apidiff
 
 go 1.26.0
 

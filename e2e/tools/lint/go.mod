@@ -1,6 +1,6 @@
 // The linters of `make check`, at versions of their own and apart from what etcdha is built with.
 // `make check` builds them into bin.
-module github.com/etcdha/etcdha/e2e/lint
+module github.com/etcdha/etcdha/e2e/tools/lint
 
 go 1.26.0
 

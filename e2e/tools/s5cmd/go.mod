@@ -1,6 +1,6 @@
 // The upload command that the benchmark measures the way to S3 beside. A module of its own because etcdha does
 // not need its SDK. `make bench` builds it into bin/s5cmd.
-module github.com/etcdha/etcdha/e2e/s5cmd
+module github.com/etcdha/etcdha/e2e/tools/s5cmd
 
 go 1.26.0
 
