@@ -60,28 +60,8 @@ build: ## build bin/etcdha, one static binary
 	$(Q)mkdir -p bin
 	$(Q)$(hurry) go run -ldflags '-s -w -X main.version=$(VERSION)' -exec 'install -C' ./cmd/etcdha $(CURDIR)/bin/etcdha
 
-# Tests that only test-all runs: they take long, or need tools that take long to build.
-LONG := \
-  TestSalvage TestSalvageOfRefusedRequests TestSalvageOfATornCopy TestSalvageWithALostStore TestMoments TestEveryVersion TestMembership TestWhatLosesQuorum TestChaos \
-  TestSavesFromTheHost TestASuspendedCopyFreesTheMember TestAMemberRestartsDuringACopy TestCopiesRaiseNoAlertOfEtcd \
-  TestKilledSave TestKilledCopy TestKilledPrune TestInterruptedSave TestKilledFileSave TestKilledRehearsal \
-  TestEveryKindOfS3Server TestPutWithAPermanentFault TestOpenWithFaults TestMemoryOfALargePut \
-  TestPlainBytesStay TestCredentialsAreNotShown TestRecoverByHand TestRecoverByHandRefusesDamage \
-  TestRehearsalOfEverythingHard TestDrill TestRunbook TestDiskFull \
-  TestDaemonEndsDuringBackup TestDaemonEndsAfterBackup TestAHundredClusters TestQuorumLossWithDaemons TestDiskLostWithDaemon TestDaemonsCapture TestSoak \
-  TestCaptureOfRandomChanges TestExpiredLeaseIsReplayed TestAStandbyIsRestored TestPruneKeepsThePromisedMoments TestDamageInALog \
-  TestAWrongHashEndsAReplay TestALogIsMergedWhileItGrows TestHistoryThatWentBack TestCaptureOutlastsItsStore \
-  TestRealElection TestAzurite TestAzure \
-  TestRegistryMemberIsReplaced TestRegistryUnderCorruption TestRegistryFreed \
-  TestAlertRules TestAlertsWithRealMetrics TestPageAndAlertsAgree \
-  TestChartRendersWhatTheCommandsPrint TestChartTakesAMap TestChartTurnsOffAJob TestChartMergesAnySection TestChartUsesAConfigMap TestChartRefuses \
-  TestChartValues TestChartImages TestChartVariableOfTheUser TestChartMonitoring TestAlertmanagerAndPings TestOtherChartValues TestChartLints TestNotes
-# Scripts in e2e/testdata that only test-all runs.
-LONG_SCRIPTS := store_flags s3_promises s3_trouble several_stores damage static_pod_35 static_pod_3510 upgrade v2_keys
-
 empty :=
 either = ^($(subst $(empty) ,|,$(strip $(1))))$$
-long   = $(call either,$(LONG))|^Test(Host)?Scripts$$/$(call either,$(LONG_SCRIPTS))
 
 # make check vets the tests. ./e2e is first, because it mostly waits, and the other packages can run at the same time.
 gotest = go test -vet=off -p 4 -parallel 8
@@ -90,18 +70,21 @@ packages = ./e2e $$(go list ./... | grep -vE '/e2e(/controlplane|/install)?$$')
 .PHONY: test
 test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
 	$(say) test './...'
-	$(Q)$(gotest) -timeout 10m -skip '$(long)' $(packages)
+	$(Q)$(gotest) -timeout 10m -skip '_long$$' $(packages)
 
 .PHONY: test-all
 test-all: test test-long test-race test-page test-kubernetes test-install ## and all others: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, packages
 	@:
+
+# A test whose name ends in _long takes long, or needs tools that take long to build.
+with_long = $$(git grep -lE --untracked '^func Test\w+_long\(' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
 # Six at a time, because three of them change memberships and wait for each other.
 .PHONY: test-long
 test-long: build packages tools
 	$(Q)e2e/packages.sh prometheus-alertmanager
 	$(say) test 'the tests that make test skips'
-	$(Q)go test -vet=off -parallel 6 -timeout 40m -run '$(long)' ./e2e ./cronjobs/jobs ./storage/s3 ./storage/azblob
+	$(Q)go test -vet=off -parallel 6 -timeout 40m -run '_long$$' $(with_long)
 
 # Packages with concurrent code.
 CONCURRENT := ./cronjobs ./cronjobs/election ./cronjobs/notify ./cronjobs/server ./cronjobs/jobs ./cmd/etcdha/command \
@@ -158,15 +141,15 @@ kubernetes: $(KUBERNETES)
 .PHONY: test-chaos
 test-chaos: build tools $(KUBERNETES) ## play random stories: a hundred of membership changes, hundreds of kills, daemons with thirty failures
 	$(say) test './e2e, TestKilled*, and more data than etcd takes by default'
-	$(Q)go test -timeout 60m ./e2e -run '^(TestKilled|TestRehearsalOfEverythingHard$$)' -v -kills=100 -large-mib=2200
-	$(say) test './e2e, TestSalvage'
-	$(Q)go test -timeout 60m ./e2e -run '^TestSalvage$$' -v -salvage-rounds=50 -salvage-seed=$$(date +%s)
-	$(say) test './e2e, TestCaptureOfRandomChanges'
-	$(Q)go test -timeout 60m ./e2e -run '^TestCaptureOfRandomChanges$$' -v -capture-rounds=30 -capture-seed=$$(date +%s)
-	$(say) test './e2e, TestMembership with each version of etcd'
-	$(Q)go test -timeout 60m ./e2e -run '^TestMembership$$' -v -every-version
-	$(say) test './e2e, TestChaos'
-	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e -run '^TestChaos$$' -v -chaos-runs=100 -chaos-seed=$$(date +%s)
+	$(Q)go test -timeout 60m ./e2e -run '^(TestKilled|TestRehearsalOfEverythingHard_long$$)' -v -kills=100 -large-mib=2200
+	$(say) test './e2e, TestSalvage_long'
+	$(Q)go test -timeout 60m ./e2e -run '^TestSalvage_long$$' -v -salvage-rounds=50 -salvage-seed=$$(date +%s)
+	$(say) test './e2e, TestCaptureOfRandomChanges_long'
+	$(Q)go test -timeout 60m ./e2e -run '^TestCaptureOfRandomChanges_long$$' -v -capture-rounds=30 -capture-seed=$$(date +%s)
+	$(say) test './e2e, TestMembership_long with each version of etcd'
+	$(Q)go test -timeout 60m ./e2e -run '^TestMembership_long$$' -v -every-version
+	$(say) test './e2e, TestChaos_long'
+	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e -run '^TestChaos_long$$' -v -chaos-runs=100 -chaos-seed=$$(date +%s)
 	$(Q)e2e/packages.sh $(LAB)
 	$(say) test './e2e/controlplane, TestThreeDaemons'
 	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e/controlplane -run '^TestThreeDaemons$$' -v -daemons-rounds=30 -daemons-seed=$$(date +%s)
@@ -178,8 +161,8 @@ FOR := 15m
 soak: build tools ## let a daemon back up for 15 minutes while everything around it fails
 	$(say) test 'concurrent packages under the race detector'
 	$(Q)CGO_ENABLED=1 $(gotest) -race -timeout 60m $(CONCURRENT)
-	$(say) test './e2e, TestSoak for $(FOR)'
-	$(Q)CGO_ENABLED=1 go test -race -timeout 0 ./e2e -run '^TestSoak$$' -v -soak=$(FOR) -soak-seed=$$(date +%s)
+	$(say) test './e2e, TestSoak_long for $(FOR)'
+	$(Q)CGO_ENABLED=1 go test -race -timeout 0 ./e2e -run '^TestSoak_long$$' -v -soak=$(FOR) -soak-seed=$$(date +%s)
 
 # BENCH='-keys 50000 -rounds 1' is a quick trial.
 BENCH :=

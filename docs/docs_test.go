@@ -2,11 +2,9 @@
 package docs
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -21,7 +19,7 @@ func TestPromisesHaveTests(t *testing.T) {
 	if !found {
 		t.Fatal("testing.md has no table of promises")
 	}
-	test := regexp.MustCompile("`([a-z0-9/]+)\\.((?:Test|Fuzz)[A-Za-z0-9]+)`")
+	test := regexp.MustCompile("`([a-z0-9/]+)\\.((?:Test|Fuzz)\\w+)`")
 	for row := range strings.Lines(promises) {
 		if !strings.HasPrefix(row, "| ") {
 			continue
@@ -35,41 +33,6 @@ func TestPromisesHaveTests(t *testing.T) {
 				t.Errorf("%s does not exist; name the test that holds this promise: %s", name[0], row)
 			}
 		}
-	}
-}
-
-// TestSkippedTestsRun checks that test-long runs every test that make test skips.
-func TestSkippedTestsRun(t *testing.T) {
-	makefile, err := os.ReadFile("../Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := regexp.MustCompile(`(?m)^LONG := ((?:.*\\\n)*.*)$`).FindSubmatch(makefile)
-	runs := regexp.MustCompile(`-run '\$\(long\)' (.*)`).FindSubmatch(makefile)
-	if list == nil || runs == nil {
-		t.Fatal("the Makefile has no list of long tests, or does not run it")
-	}
-	long := strings.Fields(strings.ReplaceAll(string(list[1]), "\\", ""))
-	packages := strings.Fields(strings.ReplaceAll(string(runs[1]), "./", ""))
-	for _, test := range long {
-		if !slices.ContainsFunc(packages, func(dir string) bool { return exists(t, filepath.Join("..", dir), test) }) {
-			t.Errorf("%s is in none of %s", test, packages)
-		}
-	}
-	err = filepath.WalkDir("..", func(dir string, d fs.DirEntry, err error) error {
-		name := strings.TrimPrefix(dir, "../")
-		if err != nil || !d.IsDir() || slices.Contains(packages, name) || name == "e2e/controlplane" {
-			return err
-		}
-		for _, test := range long {
-			if exists(t, dir, test) {
-				t.Errorf("make test skips %s in %s, and test-long does not run it", test, name)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

@@ -27,7 +27,7 @@ clusters:
 `
 
 // Without Prometheus: a real Alertmanager has an alert while a job fails, and a dead man's switch hears only of successes.
-func TestAlertmanagerAndPings(t *testing.T) {
+func TestAlertmanagerAndPings_long(t *testing.T) {
 	t.Parallel()
 	c, dir := startCluster(t, "37", 1), t.TempDir()
 	alertmanager, alerts := startAlertmanager(t)

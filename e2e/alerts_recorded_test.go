@@ -102,7 +102,7 @@ func (r *recording) gives(t *testing.T, situation string, checks ...check) {
 
 // The alerts for the metrics of a real daemon, while a member is down, a store is unavailable, a backup is
 // damaged, and a db grows.
-func TestAlertsWithRealMetrics(t *testing.T) {
+func TestAlertsWithRealMetrics_long(t *testing.T) {
 	t.Parallel()
 	const quota = 16 << 20
 	r := &recording{cluster: startClusterWithQuota(t, "37", 3, quota), store: filepath.Join(t.TempDir(), "backups"), socket: filepath.Join(shortDir(t), "s")}

@@ -65,7 +65,7 @@ func decode(t *testing.T, name string, into any) {
 }
 
 // promtool runs the tests of the rules.
-func TestAlertRules(t *testing.T) {
+func TestAlertRules_long(t *testing.T) {
 	if out := must(t, tool("promtool"), "check", "rules", "--lint=all", "--lint-fatal", rulesFile); !strings.Contains(out, "rules found") {
 		t.Errorf("promtool check rules:\n%s", out)
 	}
@@ -164,7 +164,7 @@ type sample struct {
 
 // The page and the alerts agree. In each lasting situation, a critical alert fires if and only if the page
 // shows a danger, and an alert fires if it shows a warning.
-func TestPageAndAlertsAgree(t *testing.T) {
+func TestPageAndAlertsAgree_long(t *testing.T) {
 	var situations []situation
 	for _, s := range statustest.Situations {
 		if slices.Contains(passing, s.Name) {

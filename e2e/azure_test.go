@@ -15,7 +15,7 @@ import (
 )
 
 // Backups in Azure need only another URL. The daemon takes its credentials from its configuration.
-func TestAzure(t *testing.T) {
+func TestAzure_long(t *testing.T) {
 	t.Parallel()
 	c, server, keys := startCluster(t, "37", 1), startAzurite(t), newKeyring(t)
 	c.fillPlain(t, 4500) // two blocks

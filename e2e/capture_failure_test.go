@@ -18,7 +18,7 @@ import (
 )
 
 // A damaged segment is named, with the newest moment before it. A damaged backup costs nothing while there is an older one.
-func TestDamageInALog(t *testing.T) {
+func TestDamageInALog_long(t *testing.T) {
 	t.Parallel()
 	c := newCaptured(t, startCluster(t, "37", 1))
 	c.start()
@@ -97,7 +97,7 @@ func TestDamageInALog(t *testing.T) {
 }
 
 // A db that differs from the HashKV of the cluster is refused, whatever the cause.
-func TestAWrongHashEndsAReplay(t *testing.T) {
+func TestAWrongHashEndsAReplay_long(t *testing.T) {
 	t.Parallel()
 	c := newCaptured(t, startCluster(t, "37", 1))
 	proven := c.put("/a", "1")
@@ -163,7 +163,7 @@ func TestAGapIsAHole(t *testing.T) {
 }
 
 // A cluster whose disk was set back gives the revisions of its log to other changes. They are never mixed.
-func TestHistoryThatWentBack(t *testing.T) {
+func TestHistoryThatWentBack_long(t *testing.T) {
 	t.Parallel()
 	for name, changes := range map[string]int{"behind its log": 1, "past its log": 5} {
 		t.Run(name, func(t *testing.T) {
@@ -203,7 +203,7 @@ func TestHistoryThatWentBack(t *testing.T) {
 }
 
 // While its store is away, a capture keeps nothing. Then it, or another one, goes on without a hole.
-func TestCaptureOutlastsItsStore(t *testing.T) {
+func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	t.Parallel()
 	server := startS3(t)
 	server.MakeBucket(t, "changes")

@@ -19,13 +19,13 @@ import (
 )
 
 var (
-	captureSeed   = flag.Uint64("capture-seed", 1, "seed of TestCaptureOfRandomChanges")
-	captureRounds = flag.Int("capture-rounds", 6, "rounds of TestCaptureOfRandomChanges; each has another failure")
+	captureSeed   = flag.Uint64("capture-seed", 1, "seed of TestCaptureOfRandomChanges_long")
+	captureRounds = flag.Int("capture-rounds", 6, "rounds of TestCaptureOfRandomChanges_long; each has another failure")
 )
 
-// TestCaptureOfRandomChanges changes a cluster of each etcd version at random, while members and captures fail. Snapshots are
+// TestCaptureOfRandomChanges_long changes a cluster of each etcd version at random, while members and captures fail. Snapshots are
 // taken in between, and not stored. One backup and the log then give each of them again, byte for byte.
-func TestCaptureOfRandomChanges(t *testing.T) {
+func TestCaptureOfRandomChanges_long(t *testing.T) {
 	t.Parallel()
 	for i, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {

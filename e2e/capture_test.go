@@ -73,7 +73,7 @@ func (c *captured) grant(ttl int64) clientv3.LeaseID {
 }
 
 // A lease that has long expired when it is replayed loses nothing: its keys are there until the revision at which they went.
-func TestExpiredLeaseIsReplayed(t *testing.T) {
+func TestExpiredLeaseIsReplayed_long(t *testing.T) {
 	t.Parallel()
 	c := newCaptured(t, startCluster(t, "37", 1))
 	c.start()
@@ -101,8 +101,8 @@ func TestExpiredLeaseIsReplayed(t *testing.T) {
 	eventually(t, "the lease expires again", func() bool { return len(everything(t, client)) == 0 })
 }
 
-// TestAStandbyIsRestored follows a store into two data directories, and restores there: with the store, and after it is gone, too.
-func TestAStandbyIsRestored(t *testing.T) {
+// TestAStandbyIsRestored_long follows a store into two data directories, and restores there: with the store, and after it is gone, too.
+func TestAStandbyIsRestored_long(t *testing.T) {
 	t.Parallel()
 	c := newCaptured(t, startCluster(t, "37", 1))
 	c.start()
@@ -162,8 +162,8 @@ func TestAStandbyIsRestored(t *testing.T) {
 	follower.hasEnded()
 }
 
-// TestALogIsMergedWhileItGrows writes until a capture has merged segments in a bucket, beside a follower.
-func TestALogIsMergedWhileItGrows(t *testing.T) {
+// TestALogIsMergedWhileItGrows_long writes until a capture has merged segments in a bucket, beside a follower.
+func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	t.Parallel()
 	server := startS3(t)
 	server.MakeBucket(t, "changes")
@@ -245,8 +245,8 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	}
 }
 
-// TestPruneKeepsThePromisedMoments prunes with and without a promise.
-func TestPruneKeepsThePromisedMoments(t *testing.T) {
+// TestPruneKeepsThePromisedMoments_long prunes with and without a promise.
+func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	t.Parallel()
 	c := newCaptured(t, startCluster(t, "37", 1))
 	c.start()

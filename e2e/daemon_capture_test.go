@@ -55,7 +55,7 @@ func (c *capturer) catchUp() {
 
 // The daemon that captures is killed, and the other one goes on without a hole. Prune keeps the moments that the file asks for.
 // After the loss of the cluster, the store has the last write.
-func TestDaemonsCapture(t *testing.T) {
+func TestDaemonsCapture_long(t *testing.T) {
 	t.Parallel()
 	c, dir := startCluster(t, "37", 1), t.TempDir()
 	store, identity := filepath.Join(dir, "backups"), filepath.Join(dir, "identity")

@@ -153,7 +153,7 @@ func (e *ending) goesOn(t *testing.T, by string) {
 
 // If the store does not accept the backup within the grace period, the run is interrupted and leaves nothing,
 // and the next instance takes the backup.
-func TestDaemonEndsDuringBackup(t *testing.T) {
+func TestDaemonEndsDuringBackup_long(t *testing.T) {
 	t.Parallel()
 	e := newEnding(t, "broken-off")
 	e.askedDuring(t, s3test.Stall, "5s")
@@ -164,7 +164,7 @@ func TestDaemonEndsDuringBackup(t *testing.T) {
 }
 
 // If the store accepts the backup within the grace period, the run completes and is recorded.
-func TestDaemonEndsAfterBackup(t *testing.T) {
+func TestDaemonEndsAfterBackup_long(t *testing.T) {
 	t.Parallel()
 	e := newEnding(t, "finished")
 	e.askedDuring(t, s3test.LateRequest, "60s")

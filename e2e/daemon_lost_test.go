@@ -27,7 +27,7 @@ clusters:
 
 // An etcd loses its disk, and founds an empty cluster with the same ids. The daemon says so within a minute, and backs that up.
 // latest is still the last good backup. After its restore, and when an empty cluster was accepted, nothing is wrong any more.
-func TestDiskLostWithDaemon(t *testing.T) {
+func TestDiskLostWithDaemon_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fill(t)

@@ -56,7 +56,7 @@ func (m *many) active(t *testing.T, name string) (clusters []string) {
 
 // A hundred clusters spread over two instances, and each is backed up once. When one instance is killed,
 // the other takes over its clusters.
-func TestAHundredClusters(t *testing.T) {
+func TestAHundredClusters_long(t *testing.T) {
 	t.Parallel()
 	m := &many{cluster: startCluster(t, "37", 1), store: filepath.Join(t.TempDir(), "backups"), sockets: shortDir(t)}
 	m.fill(t)

@@ -126,7 +126,7 @@ func after(t *testing.T, what string, condition func() bool) {
 // Three of five members are killed. After a minute, the data of each survivor is backed up once, with events
 // and metrics. The backups can be restored, are never latest, and are removed after an ordinary backup was
 // verified.
-func TestQuorumLossWithDaemons(t *testing.T) {
+func TestQuorumLossWithDaemons_long(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
 	eventually(t, "there is a backup", func() bool { return len(o.backups(t, "ordinary")) > 0 })

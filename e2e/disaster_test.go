@@ -16,11 +16,11 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-var largeMiB = flag.Int("large-mib", 300, "MiB of data in TestRehearsalOfEverythingHard; etcd's default quota is 2048")
+var largeMiB = flag.Int("large-mib", 300, "MiB of data in TestRehearsalOfEverythingHard_long; etcd's default quota is 2048")
 
-// TestRehearsalOfEverythingHard rehearses a backup with authentication, leases of 5 s, a NOSPACE alarm and
+// TestRehearsalOfEverythingHard_long rehearses a backup with authentication, leases of 5 s, a NOSPACE alarm and
 // much data. Then it flips one stored byte.
-func TestRehearsalOfEverythingHard(t *testing.T) {
+func TestRehearsalOfEverythingHard_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillMiB(t, *largeMiB)
@@ -86,9 +86,9 @@ func (c *cluster) fillMiB(t *testing.T, mib int) {
 	}
 }
 
-// TestKilledRehearsal kills etcdha with SIGKILL during a rehearsal, with the built-in etcd and with another
+// TestKilledRehearsal_long kills etcdha with SIGKILL during a rehearsal, with the built-in etcd and with another
 // one. No process is left.
-func TestKilledRehearsal(t *testing.T) {
+func TestKilledRehearsal_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fill(t)
@@ -166,9 +166,9 @@ func processesNaming(t *testing.T, dir string) (pids []string) {
 	return pids
 }
 
-// TestKilledFileSave kills saves at random moments. The old file stays, and no incomplete file or backup is
+// TestKilledFileSave_long kills saves at random moments. The old file stays, and no incomplete file or backup is
 // visible.
-func TestKilledFileSave(t *testing.T) {
+func TestKilledFileSave_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fill(t)
@@ -202,9 +202,9 @@ func TestKilledFileSave(t *testing.T) {
 	}
 }
 
-// TestDiskFull runs commands on file systems of a few MiB. Each fails with the reason, keeps existing files,
+// TestDiskFull_long runs commands on file systems of a few MiB. Each fails with the reason, keeps existing files,
 // and leaves nothing.
-func TestDiskFull(t *testing.T) {
+func TestDiskFull_long(t *testing.T) {
 	c := startCluster(t, "37", 1)
 	rnd := rand.New(rand.NewPCG(5, 6))
 	for i := range 12 {

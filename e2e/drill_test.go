@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestDrill rehearses a backup and then loses members of the restored cluster: a follower, the leader, a majority.
-func TestDrill(t *testing.T) {
+// TestDrill_long rehearses a backup and then loses members of the restored cluster: a follower, the leader, a majority.
+func TestDrill_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fill(t)

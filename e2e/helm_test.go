@@ -22,7 +22,7 @@ const configurations = "../cronjobs/manifest/testdata/"
 var allConfigurations = []string{"stacked", "external", "fleet", "overridden"}
 
 // Helm renders the same objects as the commands, which render the chart without Helm.
-func TestChartRendersWhatTheCommandsPrint(t *testing.T) {
+func TestChartRendersWhatTheCommandsPrint_long(t *testing.T) {
 	for name, with := range map[string]struct {
 		config string
 		args   []string // of etcdha
@@ -51,7 +51,7 @@ func TestChartRendersWhatTheCommandsPrint(t *testing.T) {
 }
 
 // A configuration as a map gives the same objects as the file.
-func TestChartTakesAMap(t *testing.T) {
+func TestChartTakesAMap_long(t *testing.T) {
 	for _, name := range allConfigurations {
 		file := configurations + name + ".yaml"
 		text, err := os.ReadFile(file)
@@ -77,7 +77,7 @@ func TestChartTakesAMap(t *testing.T) {
 
 // Helm reads off as the boolean false. It turns a job off in a map, in a file, and in the ConfigMap that
 // etcdha reads.
-func TestChartTurnsOffAJob(t *testing.T) {
+func TestChartTurnsOffAJob_long(t *testing.T) {
 	const text = `
 stores: {s3: {url: "s3://backups/etcd"}}
 defaults:
@@ -123,7 +123,7 @@ func write(t *testing.T, file, text string) {
 }
 
 // The chart merges a section with that of the defaults, key by key. It never merges zones.
-func TestChartMergesAnySection(t *testing.T) {
+func TestChartMergesAnySection_long(t *testing.T) {
 	values := filepath.Join(t.TempDir(), "values.yaml")
 	write(t, values, `
 config:
@@ -148,7 +148,7 @@ config:
 }
 
 // An existing ConfigMap is mounted instead of a new one.
-func TestChartUsesAConfigMap(t *testing.T) {
+func TestChartUsesAConfigMap_long(t *testing.T) {
 	file := "--set-file=config=" + configurations + "external.yaml"
 	own, given := objectsIn(t, template(t, file)), template(t, file, "--set=existingConfigMap=mine")
 	if !strings.Contains(given, "name: mine\n") {
@@ -164,7 +164,7 @@ func TestChartUsesAConfigMap(t *testing.T) {
 const imageSet = "--set=image.repository=registry.example/etcdha"
 
 // Helm refuses unknown values and secrets in plain text. Package manifest tests what the templates refuse otherwise.
-func TestChartRefuses(t *testing.T) {
+func TestChartRefuses_long(t *testing.T) {
 	for name, with := range map[string]struct {
 		args []string
 		err  string
@@ -199,7 +199,7 @@ func TestChartRefuses(t *testing.T) {
 }
 
 // Values of the chart that the commands have no flags for.
-func TestOtherChartValues(t *testing.T) {
+func TestOtherChartValues_long(t *testing.T) {
 	rendered := template(t, "--set-file=config="+configurations+"external.yaml", "--set=priorityClassName=", "--set=image.pullSecrets={registry}",
 		"--set=serviceMonitor=true", "--set=serviceMonitorLabels.release=prometheus")
 	for text, want := range map[string]bool{"priorityClassName": false, "imagePullSecrets:\n        - name: registry\n": true, "    release: prometheus\n": true} {
@@ -209,7 +209,7 @@ func TestOtherChartValues(t *testing.T) {
 	}
 }
 
-func TestChartLints(t *testing.T) {
+func TestChartLints_long(t *testing.T) {
 	for _, name := range allConfigurations {
 		for _, kind := range []string{"", "CronJob"} {
 			stdout := must(t, tool("helm"), "lint", "--strict", chart, imageSet, "--set-file=config="+configurations+name+".yaml", "--set=kind="+kind)
@@ -221,7 +221,7 @@ func TestChartLints(t *testing.T) {
 }
 
 // The notes have the commands that create the Secrets.
-func TestNotes(t *testing.T) {
+func TestNotes_long(t *testing.T) {
 	for _, name := range allConfigurations {
 		file := configurations + name + ".yaml"
 		notes := must(t, tool("helm"), "install", "etcdha", chart, imageSet, "--dry-run=client", "--namespace=kube-system", "--set-file=config="+file)

@@ -31,7 +31,7 @@ func field(t *testing.T, o any, path string) string {
 }
 
 // The values that most charts have reach the pods of each kind, and change no selector.
-func TestChartValues(t *testing.T) {
+func TestChartValues_long(t *testing.T) {
 	for _, form := range []struct{ config, object, pod string }{
 		{"stacked", "DaemonSet etcdha", "spec template"},
 		{"external", "Deployment etcdha", "spec template"},
@@ -72,7 +72,7 @@ func TestChartValues(t *testing.T) {
 	}
 }
 
-func TestChartImages(t *testing.T) {
+func TestChartImages_long(t *testing.T) {
 	var version struct {
 		AppVersion string `yaml:"appVersion"`
 	}
@@ -95,7 +95,7 @@ func TestChartImages(t *testing.T) {
 }
 
 // A variable that extraEnv sets is not taken from the Secret of the chart.
-func TestChartVariableOfTheUser(t *testing.T) {
+func TestChartVariableOfTheUser_long(t *testing.T) {
 	rendered := template(t, "--set-file=config="+configurations+"stacked.yaml", "--set=extraEnv[0].name=ON_CALL_URL,extraEnv[0].value=https://example.com")
 	if strings.Count(rendered, "name: ON_CALL_URL") != 1 || strings.Contains(rendered, "key: ON_CALL_URL") {
 		t.Error(rendered)
@@ -103,7 +103,7 @@ func TestChartVariableOfTheUser(t *testing.T) {
 }
 
 // The PrometheusRule has the tested rules, and the ConfigMap the tested dashboard.
-func TestChartMonitoring(t *testing.T) {
+func TestChartMonitoring_long(t *testing.T) {
 	objects := objectsIn(t, template(t, "--set-file=config="+configurations+"external.yaml", "--set=prometheusRule=true,dashboard=true"))
 	for file, got := range map[string]string{
 		rulesFile:     field(t, objects["PrometheusRule etcdha"], "spec"),

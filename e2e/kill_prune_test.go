@@ -19,9 +19,9 @@ import (
 // oldBackups is the number of backups before each prune, which keeps one of them.
 const oldBackups = 16
 
-// TestKilledPrune kills prunes. Backups to keep stay, every listed backup has its data, and the next prune
+// TestKilledPrune_long kills prunes. Backups to keep stay, every listed backup has its data, and the next prune
 // finishes the work.
-func TestKilledPrune(t *testing.T) {
+func TestKilledPrune_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 10)

@@ -13,9 +13,9 @@ import (
 // By default, one kill for each part of a run.
 var kills = flag.Int("kills", moments, "how often each command is killed, for each kind of store")
 
-// TestKilledSave kills saves. Older backups stay and can be verified, the new one is complete or not listed,
+// TestKilledSave_long kills saves. Older backups stay and can be verified, the new one is complete or not listed,
 // and the next save works.
-func TestKilledSave(t *testing.T) {
+func TestKilledSave_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 4500) // two parts of an upload
@@ -63,9 +63,9 @@ func TestKilledSave(t *testing.T) {
 	}
 }
 
-// TestKilledCopy kills copies into the same store until one completes. Every listed backup is complete all
+// TestKilledCopy_long kills copies into the same store until one completes. Every listed backup is complete all
 // the time.
-func TestKilledCopy(t *testing.T) {
+func TestKilledCopy_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 4500)
@@ -117,9 +117,9 @@ func TestKilledCopy(t *testing.T) {
 	}
 }
 
-// TestInterruptedSave interrupts saves, as Ctrl-C does. They end soon and leave neither parts of an upload
+// TestInterruptedSave_long interrupts saves, as Ctrl-C does. They end soon and leave neither parts of an upload
 // nor temporary files.
-func TestInterruptedSave(t *testing.T) {
+func TestInterruptedSave_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 4500)

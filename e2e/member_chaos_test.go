@@ -15,15 +15,15 @@ import (
 )
 
 var (
-	chaosRuns = flag.Int("chaos-runs", 6, "number of random stories in TestChaos")
+	chaosRuns = flag.Int("chaos-runs", 6, "number of random stories in TestChaos_long")
 	chaosSeed = flag.Uint64("chaos-seed", 1, "seed of the first story; each next one adds 1")
 )
 
-// TestChaos runs random stories. The membership changes while members are killed, stopped and cut off, etcdha
+// TestChaos_long runs random stories. The membership changes while members are killed, stopped and cut off, etcdha
 // is killed, and a second operator runs the same command. Members that are dead from the start stay dead.
 // When the other members are healthy again, there is a quorum, every acknowledged write exists, and repeating
 // the command reaches its target.
-func TestChaos(t *testing.T) {
+func TestChaos_long(t *testing.T) {
 	t.Parallel()
 	struck := &tally{of: make(map[string]int)}
 	var stories []story

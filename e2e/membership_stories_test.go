@@ -48,7 +48,7 @@ func onEach(name string, play func(t *testing.T, version string)) []story {
 	return stories
 }
 
-var everyVersion = flag.Bool("every-version", false, "run each story of TestMembership with all versions of etcd instead of one")
+var everyVersion = flag.Bool("every-version", false, "run each story of TestMembership_long with all versions of etcd instead of one")
 
 // on returns a story for one version of etcd, or for each.
 func on(version, name string, play func(t *testing.T, version string)) []story {
@@ -59,8 +59,8 @@ func on(version, name string, play func(t *testing.T, version string)) []story {
 	return all[slices.Index(versions, version):][:1]
 }
 
-// TestMembership runs what operators do with clusters, the longest stories first.
-func TestMembership(t *testing.T) {
+// TestMembership_long runs what operators do with clusters, the longest stories first.
+func TestMembership_long(t *testing.T) {
 	t.Parallel()
 	atOnce(t, slices.Concat(
 		on("37", "grow and shrink", growAndShrink),
@@ -79,9 +79,9 @@ func TestMembership(t *testing.T) {
 	))
 }
 
-// TestWhatLosesQuorum has commands of etcdctl that lose quorum. In the same situation, etcdha refuses the
+// TestWhatLosesQuorum_long has commands of etcdctl that lose quorum. In the same situation, etcdha refuses the
 // command, gives the reason and a hint, and quorum remains.
-func TestWhatLosesQuorum(t *testing.T) {
+func TestWhatLosesQuorum_long(t *testing.T) {
 	t.Parallel()
 	atOnce(t, slices.Concat(
 		onEach("changes while a voter has stopped", changesWhileAVoterHasStopped),

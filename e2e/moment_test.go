@@ -18,9 +18,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// TestMoments makes random changes to a cluster of each etcd version, and restores it as it was at revisions in between.
+// TestMoments_long makes random changes to a cluster of each etcd version, and restores it as it was at revisions in between.
 // A member of that version then holds what the cluster held, and answers with the same HashKV.
-func TestMoments(t *testing.T) {
+func TestMoments_long(t *testing.T) {
 	t.Parallel()
 	for i, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {

@@ -80,9 +80,9 @@ var sealings = []struct {
 	{"plain", "db", func(keyring) []string { return []string{"--compress=none"} }},
 }
 
-// TestRecoverByHand runs the script for each way to store a backup, from a directory and from a bucket. etcd
+// TestRecoverByHand_long runs the script for each way to store a backup, from a directory and from a bucket. etcd
 // starts with the result, and has the same keys.
-func TestRecoverByHand(t *testing.T) {
+func TestRecoverByHand_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 300)
@@ -152,9 +152,9 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 	}
 }
 
-// TestRecoverByHandRefusesDamage changes a byte of each object, and the keys. The script stops before it has
+// TestRecoverByHandRefusesDamage_long changes a byte of each object, and the keys. The script stops before it has
 // restored anything.
-func TestRecoverByHandRefusesDamage(t *testing.T) {
+func TestRecoverByHandRefusesDamage_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 50)

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// TestRunbook writes the runbook of a cluster, and lets the command type it on a temporary one that loses a member, its quorum
+// TestRunbook_long writes the runbook of a cluster, and lets the command type it on a temporary one that loses a member, its quorum
 // and all its data.
-func TestRunbook(t *testing.T) {
+func TestRunbook_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 3)
 	c.fill(t)

@@ -101,7 +101,7 @@ func TestASilentS3Server(t *testing.T) {
 }
 
 // Every command works on every kind of server with only an endpoint and keys.
-func TestEveryKindOfS3Server(t *testing.T) {
+func TestEveryKindOfS3Server_long(t *testing.T) {
 	t.Parallel()
 	c, server := startCluster(t, "37", 1), startS3(t)
 	c.fillPlain(t, 4500)

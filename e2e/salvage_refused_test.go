@@ -15,9 +15,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// TestSalvageOfRefusedRequests salvages a log with requests that only older members accept, and a log does not tell their
+// TestSalvageOfRefusedRequests_long salvages a log with requests that only older members accept, and a log does not tell their
 // version. What its user may not write is left out. What was written although the db was full is kept. The salvage counts both.
-func TestSalvageOfRefusedRequests(t *testing.T) {
+func TestSalvageOfRefusedRequests_long(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		version      string
@@ -111,9 +111,9 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 	}
 }
 
-// TestSalvageOfATornCopy salvages a data directory that was copied while its etcd ran: the end of its db is newer than its
+// TestSalvageOfATornCopy_long salvages a data directory that was copied while its etcd ran: the end of its db is newer than its
 // beginning. If that is noticed, the error says so.
-func TestSalvageOfATornCopy(t *testing.T) {
+func TestSalvageOfATornCopy_long(t *testing.T) {
 	t.Parallel()
 	dir, url := t.TempDir(), "http://"+freeAddress(t)
 	data := filepath.Join(dir, "data")

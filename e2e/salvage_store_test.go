@@ -8,7 +8,7 @@ import (
 )
 
 // FILE gets the salvaged snapshot although a store is lost with the cluster. The error of the store comes at the end.
-func TestSalvageWithALostStore(t *testing.T) {
+func TestSalvageWithALostStore_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fill(t)

@@ -17,13 +17,13 @@ import (
 )
 
 var (
-	salvageRounds = flag.Int("salvage-rounds", 1, "how often TestSalvage kills its cluster")
+	salvageRounds = flag.Int("salvage-rounds", 1, "how often TestSalvage_long kills its cluster")
 	salvageSeed   = flag.Uint64("salvage-seed", 1, "seed of the moments at which it does")
 )
 
-// TestSalvage kills all members of a cluster at once, while clients write. From each set of survivors it makes a
+// TestSalvage_long kills all members of a cluster at once, while clients write. From each set of survivors it makes a
 // snapshot: with a majority no acknowledged write is lost, and with fewer only later ones than the revision that is named.
-func TestSalvage(t *testing.T) {
+func TestSalvage_long(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions {
 		for _, members := range []int{3, 5} {

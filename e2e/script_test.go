@@ -24,9 +24,13 @@ import (
 //	resum RECORD           correct the SHA-256 in a manifest, report or hold
 //	killmember MEMBER      end a member of the cluster at once
 //	s3 BUCKET [lock]       create a bucket, with or without Object Lock, and point etcdha's environment at its server
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+func TestScripts_long(t *testing.T) { runScripts(t, "testdata/long") }
+
+func runScripts(t *testing.T, dir string) {
 	params := scriptParams(t)
-	params.Dir = "testdata"
+	params.Dir = dir
 	testscript.Run(t, params)
 }
 

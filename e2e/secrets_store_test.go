@@ -20,10 +20,10 @@ import (
 // marker is the value of a Secret.
 const marker = "correct-horse-battery-staple"
 
-// TestPlainBytesStay searches for a Secret in everything that killed and failed saves have written: stores,
+// TestPlainBytesStay_long searches for a Secret in everything that killed and failed saves have written: stores,
 // unfinished uploads, the spool and the temporary directory. The backups are not compressed, so only the
 // encryption hides it.
-func TestPlainBytesStay(t *testing.T) {
+func TestPlainBytesStay_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 4500)
@@ -117,9 +117,9 @@ func search(t *testing.T, dirs ...string) (found []string, searched int) {
 	return found, searched
 }
 
-// TestCredentialsAreNotShown lets every command that uses S3 or Azure fail in every way. Its output contains no
+// TestCredentialsAreNotShown_long lets every command that uses S3 or Azure fail in every way. Its output contains no
 // credentials.
-func TestCredentialsAreNotShown(t *testing.T) {
+func TestCredentialsAreNotShown_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
 	server := startS3(t)

@@ -37,7 +37,7 @@ groups:
 // A copied db file leaves one failed request in the member's metrics. The alert fires if two of them are less than five
 // minutes apart. The daemon streams by default if its schedule has less than ten minutes between two snapshots, because a
 // run can be late.
-func TestCopiesRaiseNoAlertOfEtcd(t *testing.T) {
+func TestCopiesRaiseNoAlertOfEtcd_long(t *testing.T) {
 	rules := filepath.Join(t.TempDir(), "etcd.rules.yaml")
 	if err := os.WriteFile(rules, []byte(etcdAlerts), 0o600); err != nil {
 		t.Fatal(err)

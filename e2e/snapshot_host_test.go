@@ -13,9 +13,9 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
-// TestSavesFromTheHost copies the db file of a member again and again, while the member is written to, compacted and
+// TestSavesFromTheHost_long copies the db file of a member again and again, while the member is written to, compacted and
 // defragmented. Each copy has what a stream has, and the stock tools accept it.
-func TestSavesFromTheHost(t *testing.T) {
+func TestSavesFromTheHost_long(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {

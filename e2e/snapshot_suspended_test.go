@@ -19,9 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestASuspendedCopyFreesTheMember suspends etcdha while the member keeps pages for it. A defragmentation then waits, and all
+// TestASuspendedCopyFreesTheMember_long suspends etcdha while the member keeps pages for it. A defragmentation then waits, and all
 // writers behind it. They go on although etcdha stays suspended.
-func TestASuspendedCopyFreesTheMember(t *testing.T) {
+func TestASuspendedCopyFreesTheMember_long(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {
@@ -46,9 +46,9 @@ func TestASuspendedCopyFreesTheMember(t *testing.T) {
 	}
 }
 
-// TestAMemberRestartsDuringACopy kills the member in the middle of a copy. The new process writes to the pages that the old
+// TestAMemberRestartsDuringACopy_long kills the member in the middle of a copy. The new process writes to the pages that the old
 // one kept, so that the copy must not be used.
-func TestAMemberRestartsDuringACopy(t *testing.T) {
+func TestAMemberRestartsDuringACopy_long(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {

@@ -14,16 +14,16 @@ import (
 )
 
 var (
-	soakFor  = flag.Duration("soak", 8*time.Second, "how long things go wrong in TestSoak")
-	soakSeed = flag.Uint64("soak-seed", 186, "seed of what goes wrong in TestSoak; the first of this one are of all kinds")
+	soakFor  = flag.Duration("soak", 8*time.Second, "how long things go wrong in TestSoak_long")
+	soakSeed = flag.Uint64("soak-seed", 186, "seed of what goes wrong in TestSoak_long; the first of this one are of all kinds")
 )
 
-// TestSoak lets a daemon work while members of etcd, the stores and the daemon itself fail,
+// TestSoak_long lets a daemon work while members of etcd, the stores and the daemon itself fail,
 // again and again, with quiet times in between. Backups, verifications, rehearsals and prunes run
 // every few seconds. When nothing fails any more every job passes again, every backup that is
 // listed restores and holds what was acknowledged before it, and what was recorded as
 // done is there. The daemon takes no more memory, goroutines and files than at first.
-func TestSoak(t *testing.T) {
+func TestSoak_long(t *testing.T) {
 	t.Logf("-soak=%s -soak-seed=%d", *soakFor, *soakSeed)
 	s := newSoak(t, rand.New(rand.NewPCG(*soakSeed, 6)))
 	s.daemon.start()

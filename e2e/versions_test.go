@@ -11,9 +11,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestEveryVersion takes a backup of a cluster of each etcd version while
+// TestEveryVersion_long takes a backup of a cluster of each etcd version while
 // writes go on, with authentication on, and proves it in every way there is.
-func TestEveryVersion(t *testing.T) {
+func TestEveryVersion_long(t *testing.T) {
 	t.Parallel()
 	for _, version := range versions {
 		t.Run("etcd"+version, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 // If the member on a host is replaced, the entry with the old member is lost, and the next one has the new
 // member. Under an alarm, no new entry is possible, and the old one stays.
-func TestRegistryMemberIsReplaced(t *testing.T) {
+func TestRegistryMemberIsReplaced_long(t *testing.T) {
 	t.Parallel() // it mostly waits
 	w := newWorld(t, 3)
 	w.config.Endpoints = w.config.Endpoints[:2]

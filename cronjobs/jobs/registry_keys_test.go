@@ -65,7 +65,7 @@ func TestRegistryKeys(t *testing.T) {
 
 // Under a CORRUPT alarm, etcd cannot revoke leases. The keys of dead instances remain, and count only until
 // their leases would have ended.
-func TestRegistryUnderCorruption(t *testing.T) {
+func TestRegistryUnderCorruption_long(t *testing.T) {
 	t.Parallel() // it mostly waits
 	w := newWorld(t, 1)
 	holder, other := w.registry("cp-1"), w.registry("cp-2")
@@ -152,7 +152,7 @@ func TestRegistryWithoutLocalMember(t *testing.T) {
 }
 
 // The end of a lock is noticed while a quorum answers, also if the member that was asked before is down.
-func TestRegistryFreed(t *testing.T) {
+func TestRegistryFreed_long(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
 	w.config.Endpoints = w.config.Endpoints[1:]

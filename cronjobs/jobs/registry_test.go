@@ -13,7 +13,7 @@ import (
 
 // Three hosts with a member each. The active instance is killed, frozen and stopped; then etcd loses its
 // leader. Another instance takes over each time, and two are never active at the same time.
-func TestRealElection(t *testing.T) {
+func TestRealElection_long(t *testing.T) {
 	t.Parallel() // it mostly waits
 	w := newWorld(t, 3)
 	begin := time.Now()

@@ -22,8 +22,8 @@ import (
 	"github.com/etcdha/etcdha/storage/storagetest"
 )
 
-// TestAzurite has all stories that need the server, which make tools installs.
-func TestAzurite(t *testing.T) {
+// TestAzurite_long has all stories that need the server, which make tools installs.
+func TestAzurite_long(t *testing.T) {
 	server := azblobtest.Start(t, filepath.Join("..", "..", "bin", "azurite", "azurite-blob"))
 	for _, story := range []struct {
 		name string

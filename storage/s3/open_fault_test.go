@@ -17,7 +17,7 @@ import (
 var get = s3test.Matching(http.MethodGet, "GetObject")
 
 // Whatever fails during a read, the reader returns the correct content or an error.
-func TestOpenWithFaults(t *testing.T) {
+func TestOpenWithFaults_long(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	prefix, content := newPrefix(), random(1, 3<<20)

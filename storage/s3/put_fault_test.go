@@ -98,7 +98,7 @@ func TestPutWithOneFault(t *testing.T) {
 }
 
 // A permanent fault is an error, unless the response is not needed.
-func TestPutWithAPermanentFault(t *testing.T) {
+func TestPutWithAPermanentFault_long(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	for _, p := range puts {

@@ -18,7 +18,7 @@ import (
 )
 
 // A large object needs only the memory of a few parts.
-func TestMemoryOfALargePut(t *testing.T) {
+func TestMemoryOfALargePut_long(t *testing.T) {
 	const (
 		size      = 1 << 30
 		announced = 8 << 30
