@@ -13,9 +13,13 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
-// A file with every released key is read as it was at the release, and so is one with as few keys as possible, for the defaults.
+// Files with every released key are read as they were at the release, and so is one with as few keys as possible, for the defaults.
 func TestReleasedConfiguration(t *testing.T) {
-	for name, want := range map[string]string{"released.yaml": "released-settings.txt", "released-smallest.yaml": "released-defaults.txt"} {
+	for name, want := range map[string]string{
+		"released.yaml":          "released-settings.txt",
+		"released-later.yaml":    "released-later-settings.txt",
+		"released-smallest.yaml": "released-defaults.txt",
+	} {
 		file := read(t, "testdata/"+name, world)
 		released.Check(t, "testdata/"+want, settings("", reflect.ValueOf(*file)))
 	}
