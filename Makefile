@@ -18,10 +18,9 @@ HELM       := bin/helm
 AZURITE    := bin/azurite/azurite-blob
 GORELEASER := bin/goreleaser
 
-LINT    := bin/golangci-lint
-VULN    := bin/govulncheck
-TYPES   := bin/gopackages
-APIDIFF := bin/apidiff
+LINT  := bin/golangci-lint
+VULN  := bin/govulncheck
+TYPES := bin/gopackages
 
 # Programs that docs/recover-by-hand.md uses, zip and ip for other tests, strace to refuse system calls, and systemd's
 # own reader of units.
@@ -229,22 +228,10 @@ vuln: $(VULN)
 	printf '%s\n' "$$out" >&2; exit 1
 
 # Checks that everything released still works; docs/testing.md has the rules. ADD=1 adds new entries at a release.
-MODULE := github.com/etcdha/etcdha
-API    := e2e/tools/apidiff/released.export
-# The packages that say in their comment that they are not offered, as a pattern.
-unoffered = $(shell git grep -l '^// It is not offered to other programs' -- '*.go' | xargs -n1 dirname | paste -sd '|' -)
-# Names that are not part of the API, as apidiff prints them.
-ours   = ^Ignoring internal|^- (\./|package $(MODULE)/)((cmd|e2e)/|($(unoffered))[.:])|^- \./[a-z0-9/]*test\.|^- package [^ ]*test: removed$$
-
 .PHONY: released
-released: $(APIDIFF)
-	$(say) released 'command line, JSON, exit codes, configuration, metrics, routes, chart'
+released:
+	$(say) released 'exported Go names, command line, JSON, exit codes, configuration, metrics, routes, chart'
 	$(Q)go test -vet=off -run '^TestReleased' $(shell find . -name released_test.go -exec dirname {} +) $(if $(ADD),-args -release)
-	$(say) released 'exported Go names'
-	$(Q)out=$$($(APIDIFF) -m -incompatible $(API) $(MODULE) 2>&1); code=$$?; \
-	out=$$(printf '%s\n' "$$out" | grep -vE '$(ours)'); \
-	[ "$$code" -eq 0 ] && [ -z "$$out" ] || { printf 'these released names are missing or changed:\n%s\n' "$$out" >&2; exit 1; }
-	$(if $(ADD),$(Q)$(APIDIFF) -m -w $(API) $(MODULE))
 
 # $(call tool,MODULE,PACKAGE,FLAGS) builds a tool and copies it to bin. The go command caches the binaries that it runs,
 # so all checkouts share one build, and a tool is built again only when its pinned version changes.
@@ -294,9 +281,6 @@ $(GORELEASER):
 	$(Q)HOME=$(CURDIR)/bin/conda micromamba create -q -y -r $(CURDIR)/bin/conda -n goreleaser --override-channels -c conda-forge --no-deps goreleaser=2.11.2
 	$(Q)cp bin/conda/envs/goreleaser/bin/goreleaser $@
 	$(Q)rm -rf bin/conda
-
-$(APIDIFF): e2e/tools/apidiff/go.mod e2e/tools/apidiff/go.sum
-	$(call tool,apidiff,golang.org/x/exp/cmd/apidiff)
 
 $(LINT): e2e/tools/lint/go.mod e2e/tools/lint/go.sum
 	$(call tool,lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
