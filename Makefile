@@ -2,8 +2,9 @@
 
 VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 
-# All modules of this repository. The nested ones are for tools, so that etcdha does not depend on what they need.
-MODULES := . e2e/page $(patsubst %/go.mod,%,$(wildcard e2e/tools/*/go.mod))
+# All modules of this repository. The nested ones are for tools, so that etcdha does not depend on what they need, and
+# for the example of a program outside this module.
+MODULES := . e2e/outside e2e/page $(patsubst %/go.mod,%,$(wildcard e2e/tools/*/go.mod))
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -126,12 +127,18 @@ test-install: $(ETCD) bin/kubernetes/kubeadm $(GORELEASER)
 	$(say) test './e2e/install'
 	$(Q)go test -vet=off -timeout 20m -parallel 8 -count=1 ./e2e/install
 
+# As another module builds it, without access to internal.
+.PHONY: example
+example:
+	$(say) build 'bin/example'
+	$(Q)$(hurry) go build -C e2e/outside -buildvcs=false -o $(CURDIR)/bin/example .
+
 .PHONY: packages
 packages:
 	$(Q)e2e/packages.sh $(PACKAGES)
 
 .PHONY: tools
-tools: $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(AZURITE) $(PROMTOOL) $(HELM) ## build what the tests run: etcd versions, an S3 server, Azurite, promtool, helm
+tools: example $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(AZURITE) $(PROMTOOL) $(HELM) ## build what the tests run: etcd versions, an S3 server, Azurite, promtool, helm
 
 .PHONY: kubernetes
 kubernetes: $(KUBERNETES)
@@ -202,7 +209,7 @@ format: $(LINT)
 .PHONY: lint
 lint: $(LINT)
 	$(Q)$(LINT) config verify
-	$(Q)for m in . e2e/page e2e/tools/versitygw; do \
+	$(Q)for m in . e2e/outside e2e/page e2e/tools/versitygw; do \
 	  printf '  %-9s %s\n' lint "$$m/..."; \
 	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || exit 1; \
 	done

@@ -35,10 +35,14 @@ type EtcdClient struct {
 	peers  map[string]bool // peer URLs where somebody listens
 }
 
+// EtcdConfig has the options of a connection, which are those of etcdctl. It is the same type as EtcdConfig of package
+// snapshot, which describes the fields.
+type EtcdConfig = etcdclient.Config
+
 // Connect returns a client. It makes a connection for each endpoint when that is first used, so that a request
 // reaches exactly that member. The times of now have to be monotonic, as those of time.Now are. The caller
 // closes the client.
-func Connect(config etcdclient.Config, now func() time.Time) *EtcdClient {
+func Connect(config EtcdConfig, now func() time.Time) *EtcdClient {
 	return &EtcdClient{
 		config: config,
 		now:    now,

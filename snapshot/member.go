@@ -88,10 +88,14 @@ func (c *Cluster) HasLeader() bool {
 	return slices.ContainsFunc(c.Members, func(m *Member) bool { return m.Status.Leader != 0 })
 }
 
+// EtcdConfig has the options of a connection, which are those of etcdctl. [Connect] needs Endpoints and a positive
+// CommandTimeout, the limit of one short request. CACert, Cert and Key name the files for TLS, and User and Password log in.
+type EtcdConfig = etcdclient.Config
+
 // Connect asks every endpoint of config for its status, all at the same time. It is an
 // error if none answers, or if they belong to different clusters. If only some do not
 // answer, Connect logs them.
-func Connect(ctx context.Context, config etcdclient.Config, log *slog.Logger) (*Cluster, error) {
+func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster, error) {
 	members := make([]*Member, len(config.Endpoints))
 	errs := make([]error, len(config.Endpoints))
 	var wg fail.Group

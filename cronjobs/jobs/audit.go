@@ -19,6 +19,9 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
+// ErrFindings is the kind of error of an audit in which a check has failed, or which could make no check.
+var ErrFindings = fail.ErrFindings
+
 // auditTimeout is enough for a store with thousands of backups.
 const auditTimeout = 2 * time.Minute
 

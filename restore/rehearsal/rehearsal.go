@@ -31,13 +31,17 @@ type Snapshot struct {
 	Report *dbfile.Report
 }
 
+// Cluster is the temporary cluster of a rehearsal. Its method Config returns the options of a connection to it. The
+// rehearsal closes it.
+type Cluster = throwaway.Cluster
+
 // Options are the options of a rehearsal.
 type Options struct {
-	Members    int                                             // 1, 3 or 5
-	Command    []string                                        // runs etcd; flags are appended
-	Dir        string                                          // for the data directories; "" is the temporary directory
-	Kubernetes bool                                            // rehearse the bumped restore too
-	Keep       func(context.Context, *throwaway.Cluster) error // called while the cluster runs; may be nil
+	Members    int                                   // 1, 3 or 5
+	Command    []string                              // runs etcd; flags are appended
+	Dir        string                                // for the data directories; "" is the temporary directory
+	Kubernetes bool                                  // rehearse the bumped restore too
+	Keep       func(context.Context, *Cluster) error // called while the cluster runs; may be nil
 
 	KubeAPIServer    []string // runs a kube-apiserver on the restored cluster; flags are appended; nil: none
 	EncryptionConfig string   // file for its flag --encryption-provider-config; may be ""
@@ -56,7 +60,7 @@ type Options struct {
 // [fail.ErrVerification]; any other means that the stage could not be done.
 type Stage struct {
 	Name string
-	Run  func(context.Context, *throwaway.Cluster) (detail string, err error)
+	Run  func(context.Context, *Cluster) (detail string, err error)
 }
 
 // DefaultBootTimeout is long, because a member reads its whole db when it starts, and the
