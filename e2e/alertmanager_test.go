@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const monitoredYAML = `
@@ -62,7 +65,10 @@ func TestAlertmanagerAndPings_long(t *testing.T) {
 	}
 	once("snapshot", 0, 1)
 	once("verify", 0, 2)
-	eventually(t, "the alert has ended", func() bool { return len(alerts()) == 0 })
+	wait.Until(t, "the alert has ended", func(context.Context) error {
+		active := alerts()
+		return wait.That(len(active) == 0, "active alerts: %v", active)
+	})
 }
 
 type alert struct{ Labels, Annotations map[string]string }
@@ -80,13 +86,13 @@ func startAlertmanager(t *testing.T) (url string, alerts func() []alert) {
 	t.Cleanup(func() { _ = cmd.Wait() }) // the context of the test has ended it
 	url = "http://" + address
 	alerts = func() (all []alert) {
-		eventually(t, "Alertmanager answers", func() bool {
+		wait.Until(t, "Alertmanager answers", func(context.Context) error {
 			answer, err := http.Get(url + "/api/v2/alerts")
 			if err != nil {
-				return false
+				return err
 			}
 			defer answer.Body.Close()
-			return json.NewDecoder(answer.Body).Decode(&all) == nil
+			return json.NewDecoder(answer.Body).Decode(&all)
 		})
 		return all
 	}

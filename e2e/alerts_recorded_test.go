@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,9 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const recordedYAML = `
@@ -43,7 +47,7 @@ func (r *recording) takeOver(t *testing.T, snapshots string) {
 		r.daemon.kill()
 	}
 	r.daemon = startDaemon(t, "cp-1", fmt.Sprintf(recordedYAML, r.socket, r.store, r.endpointList(), r.tlsKeys(), snapshots), briefLease...)
-	eventually(t, "the daemon answers", func() bool { return r.daemon.says("the daemon has started") })
+	wait.Until(t, "the daemon answers", r.daemon.saying("the daemon has started"))
 }
 
 // fires waits until exactly these alerts fire, given that the daemon's metrics do not change. The
@@ -82,21 +86,14 @@ func (r *recording) fillsDashboard(t *testing.T) {
 // gives waits until queries have their expected results.
 func (r *recording) gives(t *testing.T, situation string, checks ...check) {
 	t.Helper()
-	var said string
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Logf("%s: promtool has said\n%s", situation, said)
-		}
-	})
-	eventually(t, situation, func() bool {
+	wait.Until(t, situation, func(context.Context) error {
 		recorded := lasting(t, situation, answer(t, r.socket, "/metrics"), time.Now())
 		recorded.Checks = checks
 		stdout, stderr, code := run(t, tool("promtool"), "test", "rules", situationsFile(t, recorded))
-		said = stdout + stderr
 		if code != 0 {
 			time.Sleep(time.Second) // promtool needs half a second of processor time, and the metrics change every two seconds
 		}
-		return code == 0
+		return wait.That(code == 0, "promtool: exit %d\n%s%s", code, stdout, stderr)
 	})
 }
 
@@ -163,6 +160,8 @@ func (c *cluster) grow(t *testing.T, size int64) {
 		if status.DbSize >= size {
 			return
 		}
-		surePut(t, c.client, fmt.Sprintf("/registry/large/%d", i), value)
+		wait.Etcd(t, func(ctx context.Context) (*clientv3.PutResponse, error) {
+			return c.client.Put(ctx, fmt.Sprintf("/registry/large/%d", i), value)
+		})
 	}
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
 )
@@ -71,8 +73,10 @@ func TestAzure_long(t *testing.T) {
 	startCommand(t, "daemon", "--config="+config)
 	changes := &captured{cluster: c, t: t, store: server.URL("daemon")}
 	revision := changes.put("/after", "the backup")
-	eventually(t, "the log has the change", func() bool {
-		return slices.ContainsFunc(changes.periods(), func(p snapshot.Period) bool { return p.Last >= revision })
+	wait.Until(t, "the log has the change", func(context.Context) error {
+		periods := changes.periods()
+		has := slices.ContainsFunc(periods, func(p snapshot.Period) bool { return p.Last >= revision })
+		return wait.That(has, "revision %d is after the periods %+v", revision, periods)
 	})
 	if got := changes.at(revision).value(t, "/after"); got != "the backup" {
 		t.Errorf("revision %d has %q", revision, got)

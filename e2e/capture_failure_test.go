@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -13,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -117,7 +119,7 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	c.fails(10, []string{"restore", "now", "--data-dir", dir}, fmt.Sprintf("HashKV at revision %d is", last), fmt.Sprintf("--rev %d\n", proven))
 	follower := startCommand(t, c.reading("restore", "follow", "--data-dir", dir)...)
-	eventually(t, "the follower warns", func() bool { return follower.says("the standby is not", "HashKV at revision") })
+	wait.Until(t, "the follower warns", follower.saying("the standby is not", "HashKV at revision"))
 	if _, stderr, code := etcdha(t, "restore", "now", "--data-dir", dir); code != 10 {
 		t.Errorf("a restore of the standby: exit %d\n%s", code, stderr)
 	}
@@ -130,7 +132,7 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 	// The next HashKV proves the standby again.
 	c.put("/a", "3")
 	c.start()
-	eventually(t, "the follower is content", func() bool { return follower.says("the standby follows again") })
+	wait.Until(t, "the follower is content", follower.saying("the standby follows again"))
 	saysAll(t, must(t, tool("etcdha"), "restore", "now", "--data-dir", dir), fmt.Sprintf("matched 1 time, last at %d", last+1))
 }
 
@@ -188,7 +190,7 @@ func TestHistoryThatWentBack_long(t *testing.T) {
 			}
 
 			c.process = startCommand(t, c.writing("snapshot", "capture")...)
-			eventually(t, "a backup is taken", func() bool { return c.process.says("backup taken") })
+			wait.Until(t, "a backup is taken", c.process.saying("backup taken"))
 			saysAll(t, c.process.said(), "the history of the cluster went back")
 			if now := c.get("now"); now.value(t, "/lost") != "with the disk" || now.value(t, "/other") != "" {
 				t.Errorf("before the new backup is accepted, now has %q", now.records)
@@ -212,7 +214,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	c.store = proxy.URL("changes", "etcd", "retries=1").String()
 	proxy.Plan(faultproxy.Fault{Kind: faultproxy.ResetBefore, Nth: 1, Times: -1, Match: func(r *http.Request) bool { return r.Method == http.MethodDelete }})
 	refused := startCommand(t, c.writing("snapshot", "capture")...)
-	eventually(t, "the capture names its rights", func() bool { return refused.says("needs the right to delete below") })
+	wait.Until(t, "the capture names its rights", refused.saying("needs the right to delete below"))
 	refused.kill()
 	proxy.Plan()
 	first := c.start()
@@ -222,7 +224,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	for i := range 40 { // more than a segment holds
 		c.put(fmt.Sprint("/large/", i), strings.Repeat("x", 300<<10))
 	}
-	eventually(t, "the capture warns", func() bool { return first.says("the capture is interrupted") })
+	wait.Until(t, "the capture warns", first.saying("the capture is interrupted"))
 	away := time.Now()
 	proxy.Plan()
 	c.caughtUp()
@@ -230,9 +232,10 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	saysAll(t, stderr, "nothing was captured at that time")
 
 	second := startCommand(t, c.writing("snapshot", "capture")...)
-	eventually(t, "one of two captures yields", func() bool {
+	wait.Until(t, "one of two captures yields", func(context.Context) error {
 		c.put("/a", "again")
-		return first.says("another capture writes") || second.says("another capture writes")
+		yields := first.says("another capture writes") || second.says("another capture writes")
+		return wait.That(yields, "the first log ends with\n%s\nand the second with\n%s", first.lastLines(), second.lastLines())
 	})
 	c.caughtUp()
 	if p := c.periods(); len(p) != 1 || p[0].Backups != 1 {

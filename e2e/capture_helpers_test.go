@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -13,10 +14,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -56,7 +57,7 @@ func (c *captured) reading(args ...string) []string {
 func (c *captured) start() *daemon {
 	c.t.Helper()
 	c.process = startCommand(c.t, c.writing("snapshot", "capture")...)
-	eventually(c.t, "the capture works", func() bool { return c.process.says("msg=capturing") })
+	wait.Until(c.t, "the capture works", c.process.saying("msg=capturing"))
 	return c.process
 }
 
@@ -94,25 +95,18 @@ func (c *captured) putStored(key, value string) int64 {
 // caughtUp waits until now is what the cluster has: the same records, compaction and leases. It returns that snapshot.
 func (c *captured) caughtUp() (live *dbState) {
 	c.t.Helper()
-	difference := ""
-	defer func() {
-		if difference != "" {
-			c.t.Log(difference)
-		}
-	}()
-	eventually(c.t, "now is the same as a snapshot of the cluster", func() bool {
+	wait.Until(c.t, "now is the same as a snapshot of the cluster", func(context.Context) error {
 		live = c.live()
 		name := filepath.Join(c.t.TempDir(), "now.db")
 		defer func() { _ = os.Remove(name) }()
-		_, stderr, code := etcdha(c.t, slices.Concat(c.flags(), []string{"snapshot", "get", "now", name, "--store", c.store}, c.opening)...)
-		if difference = stderr; code == 0 {
-			got := readState(c.t, name)
-			difference = got.differs(live, 0)
-			if difference == "" && !slices.Equal(got.leases, live.leases) {
-				difference = fmt.Sprintf("leases %v, the cluster has %v", got.leases, live.leases)
-			}
+		if err := attempt(c.t, tool("etcdha"), slices.Concat(c.flags(), []string{"snapshot", "get", "now", name, "--store", c.store}, c.opening)...); err != nil {
+			return err
 		}
-		return difference == ""
+		got := readState(c.t, name)
+		if difference := got.differs(live, 0); difference != "" {
+			return errors.New(difference)
+		}
+		return wait.That(slices.Equal(got.leases, live.leases), "leases %v, the cluster has %v", got.leases, live.leases)
 	})
 	return live
 }
@@ -121,17 +115,17 @@ func (c *captured) caughtUp() (live *dbState) {
 func (c *captured) live() *dbState {
 	c.t.Helper()
 	var data []byte
-	eventually(c.t, "the first member is up to date and sends a snapshot", func() bool {
-		if _, err := c.client.Get(c.t.Context(), "x"); err != nil {
-			return false
+	wait.Until(c.t, "the first member is up to date and sends a snapshot", func(ctx context.Context) error {
+		if _, err := c.client.Get(ctx, "x"); err != nil {
+			return err
 		}
-		stream, err := c.client.SnapshotWithVersion(c.t.Context())
+		stream, err := c.client.SnapshotWithVersion(ctx)
 		if err != nil {
-			return false
+			return err
 		}
 		defer stream.Snapshot.Close()
 		data, err = io.ReadAll(stream.Snapshot)
-		return err == nil
+		return err
 	})
 	return parseState(c.t, data)
 }
@@ -187,12 +181,7 @@ func serve(t *testing.T, dataDir string, restore ...string) (client *clientv3.Cl
 	}
 	startEtcd(t, t.TempDir(), append(printedFlags(t, stdout, "m1"), "--listen-client-urls="+address, "--advertise-client-urls="+address))
 	client = connect(t, address)
-	eventually(t, "the restored member answers", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := client.Get(ctx, "x")
-		return err == nil
-	})
+	untilItServes(t, client)
 	return client, stdout + stderr
 }
 

@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -119,7 +120,7 @@ func (c *changer) mark(key, value string) {
 func (c *changer) changeSome() {
 	const n = 60
 	for done, failed := 0, 0; done < n; {
-		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+		ctx, cancel := context.WithTimeout(c.t.Context(), wait.Patience)
 		err := c.change(ctx)
 		cancel()
 		if err == nil {
@@ -190,10 +191,10 @@ func (c *changer) deleteMany() {
 
 func (c *changer) retry(what string, do func(context.Context) error) {
 	c.t.Helper()
-	eventually(c.t, what, func() bool {
-		ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	wait.Until(c.t, what, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		return do(ctx) == nil
+		return do(ctx)
 	})
 }
 

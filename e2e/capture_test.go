@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/replay"
 )
 
@@ -88,7 +89,7 @@ func TestExpiredLeaseIsReplayed_long(t *testing.T) {
 	if err := c.client.Lease.Close(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the lease has expired", func() bool { return len(everything(t, c.client)) == 0 })
+	wait.Until(t, "the lease has expired", isEmpty(t, c.client))
 	c.put("/after", "it")
 	c.stop()
 	if now := c.get("now"); now.value(t, "/lock") != "" || now.value(t, "/after") != "it" || len(now.leases) > 0 {
@@ -98,7 +99,15 @@ func TestExpiredLeaseIsReplayed_long(t *testing.T) {
 		t.Errorf("revision %d has leases %v and records %q", held, then.leases, then.records)
 	}
 	client, _ := serve(t, filepath.Join(t.TempDir(), "data"), c.reading("restore", "--rev", fmt.Sprint(held))...)
-	eventually(t, "the lease expires again", func() bool { return len(everything(t, client)) == 0 })
+	wait.Until(t, "the lease expires again", isEmpty(t, client))
+}
+
+// isEmpty returns the condition that a cluster has no keys.
+func isEmpty(t *testing.T, client *clientv3.Client) func(context.Context) error {
+	return func(context.Context) error {
+		all := everything(t, client)
+		return wait.That(len(all) == 0, "the cluster has %q", all)
+	}
 }
 
 // TestAStandbyIsRestored_long follows a store into two data directories, and restores there: with the store, and after it is gone, too.
@@ -118,7 +127,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	must(t, tool("etcd37/etcdctl"), with(c.flags(), "role", "add", "reader")...)
 	c.save()
 	newest := listed(t, c.store)[1]
-	eventually(t, "the standby is made of the new backup", func() bool { return follower.says("the standby is ready", newest) })
+	wait.Until(t, "the standby is made of the new backup", follower.saying("the standby is ready", newest))
 	if _, err := c.client.Compact(t.Context(), c.putStored("/a", "3"), clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +138,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 
 	// A follower that was away goes on, and each host gets the same cluster, with or without a standby.
 	again := follow(second)
-	eventually(t, "the second standby is made of the new backup", func() bool { return again.says("the standby is ready", newest) })
+	wait.Until(t, "the second standby is made of the new backup", again.saying("the standby is ready", newest))
 	standbyHas(t, second, last)
 	members := []string{"--initial-cluster=a=http://10.0.0.1:2380,b=http://10.0.0.2:2380", "--name=a", "--initial-advertise-peer-urls=http://10.0.0.1:2380"}
 	data, err := filepath.Glob(filepath.Join(c.store, "*", "*", "snapshots", newest, "db.*"))
@@ -173,16 +182,23 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	site := filepath.Join(t.TempDir(), "etcd")
 	follower := startCommand(t, c.reading("restore", "follow", "--data-dir", site)...)
 	first := c.put("/a", "the first")
-	has := func(name string) bool {
-		return slices.ContainsFunc(server.Objects(t, "changes"), func(o types.Object) bool { return strings.Contains(*o.Key, "/log/"+name) })
+	has := func(name string, want bool) error {
+		var segments []string
+		for _, o := range server.Objects(t, "changes") {
+			if _, segment, found := strings.Cut(*o.Key, "/log/"); found {
+				segments = append(segments, segment)
+			}
+		}
+		found := slices.ContainsFunc(segments, func(segment string) bool { return strings.HasPrefix(segment, name) })
+		return wait.That(found == want, "the log has %q", segments)
 	}
 	for _, name := range []string{"000000000040", "000000000080", "000000000120", "000000000001-000000000064-"} {
-		eventually(t, name+" is in the log", func() bool {
+		wait.Until(t, name+" is in the log", func(context.Context) error {
 			c.put("/a", "another one")
-			return has(name)
+			return has(name, true)
 		})
 	}
-	eventually(t, "its parts are deleted", func() bool { return !has("000000000064") })
+	wait.Until(t, "its parts are deleted", func(context.Context) error { return has("000000000064", false) })
 	standbyHas(t, site, c.putStored("/a", "the last"))
 	if got := c.at(first).value(t, "/a"); got != "the first" {
 		t.Errorf("revision %d has %q", first, got)
@@ -195,9 +211,12 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 // standbyHas waits until a follower has a revision.
 func standbyHas(t *testing.T, dataDir string, revision int64) {
 	t.Helper()
-	eventually(t, fmt.Sprint("the standby has revision ", revision), func() bool {
-		s, err := replay.FindStandby(t.Context(), dataDir)
-		return err == nil && s != nil && s.Revision == revision
+	wait.Until(t, fmt.Sprint("the standby has revision ", revision), func(ctx context.Context) error {
+		s, err := replay.FindStandby(ctx, dataDir)
+		if err != nil {
+			return err
+		}
+		return wait.That(s != nil && s.Revision == revision, "the standby in %s is %+v", dataDir, s)
 	})
 }
 

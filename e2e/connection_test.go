@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // An apiserver that reaches etcd through etcd's own proxy is shown, and keeps its list: the proxy does not
@@ -46,10 +49,10 @@ func TestPasswordWithoutQuorum(t *testing.T) {
 	survivor := with(c.flags()[1:], "--endpoints="+c.Members[0].ClientURL)
 	for _, command := range [][]string{{"snapshot", "save", file, "--emergency"}, {"member", "status"}, {"member", "list"}} {
 		var stderr string
-		eventually(t, "the survivor has no leader", func() bool {
+		wait.Until(t, "the survivor has no leader", func(context.Context) error {
 			var code int
 			_, stderr, code = etcdha(t, with(survivor, append(command, "--user=root", "--password-file="+password)...)...)
-			return code == 1 && strings.Contains(stderr, "without quorum nobody can log in with a password")
+			return wait.That(code == 1 && strings.Contains(stderr, "without quorum nobody can log in with a password"), "exit %d\n%s", code, stderr)
 		})
 		if !strings.Contains(stderr, "hint: omit the user, and give a client certificate") {
 			t.Errorf("%s:\n%s", strings.Join(command, " "), stderr)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const capturingYAML = `
@@ -50,7 +53,10 @@ func (c *capturer) metric(name string) float64 {
 func (c *capturer) catchUp() {
 	c.t.Helper()
 	now := float64(time.Now().UnixMilli()+1) / 1000
-	after(c.t, c.name+" has captured the last write", func() bool { return c.metric("capture_complete_timestamp_seconds") > now })
+	after(c.t, c.name+" has captured the last write", func(context.Context) error {
+		complete := c.metric("capture_complete_timestamp_seconds")
+		return wait.That(complete > now, "the capture is complete until %.3f, want after %.3f", complete, now)
+	})
 }
 
 // The daemon that captures is killed, and the other one goes on without a hole. Prune keeps the moments that the file asks for.
@@ -75,7 +81,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 		configure(d, "{moments: 1h}")
 		d.daemon = startCommand(t, with([]string{"daemon", "--config=" + d.file, "--instance=" + name}, briefLease...)...)
 		d.name = name
-		eventually(t, name+" answers", func() bool { return d.says("the daemon has started") })
+		wait.Until(t, name+" answers", d.saying("the daemon has started"))
 		return d
 	}
 	put := func(value string) (revision string) {
@@ -93,7 +99,10 @@ func TestDaemonsCapture_long(t *testing.T) {
 	first.catchUp()
 	second := start("cp-2")
 	put("before the kill")
-	eventually(t, "the standby has read the store", func() bool { return second.metric("capture_behind") == 0 && second.metric("capture_holes") == 0 })
+	wait.Until(t, "the standby has read the store", func(context.Context) error {
+		behind, holes := second.metric("capture_behind"), second.metric("capture_holes")
+		return wait.That(behind == 0 && holes == 0, "behind %v, %v holes", behind, holes)
+	})
 	first.kill()
 	between := put("while nobody captures")
 	put("before the takeover")
@@ -112,7 +121,10 @@ func TestDaemonsCapture_long(t *testing.T) {
 	}
 	prunes := func() int { return strings.Count(second.said(), `msg="a job was done" cluster=production job=prune`) }
 	before := prunes()
-	eventually(t, "prune has seen these backups", func() bool { return prunes() >= before+2 })
+	wait.Until(t, "prune has seen these backups", func(context.Context) error {
+		since := prunes() - before
+		return wait.That(since >= 2, "%d prunes since", since)
+	})
 	db := filepath.Join(dir, "between.db")
 	etcdha("snapshot", "get", "--rev="+between, db)
 	data, err := os.ReadFile(db)
@@ -124,7 +136,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 	if err := second.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	after(t, "prune removes the old changes", func() bool { return second.says("job=prune", "changes of revisions", "removed") })
+	after(t, "prune removes the old changes", second.saying("job=prune", "changes of revisions", "removed"))
 
 	put("the last write")
 	second.catchUp()

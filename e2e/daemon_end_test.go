@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"path"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -117,11 +119,11 @@ func (e *ending) objects(t *testing.T) (keys []string) {
 // end.
 func (e *ending) goesOn(t *testing.T, by string) {
 	t.Helper()
-	eventually(t, "the second daemon is active", func() bool { return e.next.says("this instance is active", "unlocked=false") })
+	wait.Until(t, "the second daemon is active", e.next.saying("this instance is active", "unlocked=false"))
 	var keys []string
-	eventually(t, "there is a record", func() bool {
+	wait.Until(t, "there is a record", func(context.Context) error {
 		keys = e.objects(t)
-		return strings.Contains(strings.Join(keys, "\n"), "/jobs/snapshot/")
+		return wait.That(strings.Contains(strings.Join(keys, "\n"), "/jobs/snapshot/"), "the store has %q", keys)
 	})
 	var backups, records, others []string
 	for _, key := range keys {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"net"
 	"os"
 	"os/signal"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // hangupYAML has a cluster that does not exist: a daemon runs without it.
@@ -33,15 +36,15 @@ func startHangUp(t *testing.T, args ...string) *daemon {
 // hangUp sends SIGHUPs until a condition is true or the process has ended.
 func (d *daemon) hangUp(what string, until func() bool) {
 	d.t.Helper()
-	eventually(d.t, what, func() bool {
+	wait.Until(d.t, what, func(context.Context) error {
 		for range 50 {
 			_ = d.cmd.Process.Signal(syscall.SIGHUP) // fails if the process has ended
 		}
 		select {
 		case <-d.ended:
-			return true
+			return nil
 		default:
-			return until()
+			return wait.That(until(), "the process runs, and its log ends with\n%s", d.lastLines())
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const lostYAML = `
@@ -36,26 +39,29 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := startDaemon(t, "cp-1", fmt.Sprintf(lostYAML, socket, store, c.endpointList(), c.tlsKeys()), briefLease...)
-	eventually(t, "the daemon answers", func() bool { return d.says("the daemon has started") })
-	shows := func(lost int) func() bool {
-		return func() bool {
-			return strings.Contains(answer(t, socket, "/metrics"), fmt.Sprintf(`etcdha_cluster_data_lost{cluster="production"} %d`, lost))
+	wait.Until(t, "the daemon answers", d.saying("the daemon has started"))
+	shows := func(lost int) func(context.Context) error {
+		return func(context.Context) error {
+			return hasMetric(answer(t, socket, "/metrics"), fmt.Sprintf(`etcdha_cluster_data_lost{cluster="production"} %d`, lost))
 		}
 	}
 	in := []string{"--store=" + store, "--cluster=production"}
 	list := func() string { return must(t, tool("etcdha"), with([]string{"snapshot", "list"}, in...)...) }
-	after(t, "there is a backup, and the daemon has seen it", func() bool { return strings.Contains(answer(t, socket, "/metrics"), `etcdha_backup_revision{`) })
+	after(t, "there is a backup, and the daemon has seen it", func(context.Context) error {
+		return hasMetric(answer(t, socket, "/metrics"), `etcdha_backup_revision{`)
+	})
 
 	pods := c.pods(t)
 	c.loseDisk(t, nil)
 	after(t, "the daemon reports the loss", shows(1))
-	eventually(t, "it names the member, once it has its lock again", func() bool {
-		return d.says("level=ERROR", "the cluster has lost its data", "members="+c.Members[0].Name)
-	})
+	wait.Until(t, "it names the member, once it has its lock again", d.saying("level=ERROR", "the cluster has lost its data", "members="+c.Members[0].Name))
 	if page := answer(t, socket, "/"); !strings.Contains(page, "the cluster has lost its data: "+c.Members[0].Name+" has revision") {
 		t.Errorf("the page does not show it:\n%s", page)
 	}
-	eventually(t, "the empty cluster is backed up", func() bool { return strings.Contains(list(), "(suspicious)") })
+	wait.Until(t, "the empty cluster is backed up", func(context.Context) error {
+		out := list()
+		return wait.That(strings.Contains(out, "(suspicious)"), "the list is\n%s", out)
+	})
 
 	c.loseDisk(t, func(dir string) {
 		must(t, tool("etcdha"), with([]string{"restore", "latest", "--kubernetes", "--apiserver-stopped", "--data-dir=" + dir, "--name=" + c.Members[0].Name,
@@ -65,19 +71,21 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 		t.Errorf("restored were %d of %d pods", got, pods)
 	}
 	after(t, "the daemon sees the restored data", shows(0))
-	eventually(t, "the restored cluster is backed up", func() bool {
+	wait.Until(t, "the restored cluster is backed up", func(context.Context) error {
 		lines := strings.Split(strings.TrimSpace(list()), "\n")
-		return strings.Contains(lines[len(lines)-1], "-r10000")
+		last := lines[len(lines)-1]
+		return wait.That(strings.Contains(last, "-r10000"), "the list ends with %q", last)
 	})
 
 	c.loseDisk(t, nil)
 	after(t, "the daemon reports another loss", shows(1))
-	eventually(t, "a suspicious backup is accepted", func() bool {
-		_, rest, found := strings.Cut(list(), "etcdha snapshot accept ")
+	wait.Until(t, "a suspicious backup is accepted", func(context.Context) error {
+		out := list()
+		_, rest, found := strings.Cut(out, "etcdha snapshot accept ")
 		if found {
 			must(t, tool("etcdha"), with([]string{"snapshot", "accept", strings.Fields(rest)[0]}, in...)...)
 		}
-		return found
+		return wait.That(found, "the list is\n%s", out)
 	})
 	after(t, "the daemon takes the new cluster for right", shows(0))
 }
@@ -105,8 +113,8 @@ func (c *cluster) loseDisk(t *testing.T, restore func(dir string)) {
 	if err := c.StartMember(m); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the member answers", func() bool {
-		_, err := c.client.Get(t.Context(), "x")
-		return err == nil
+	wait.Until(t, "the member answers", func(ctx context.Context) error {
+		_, err := c.client.Get(ctx, "x")
+		return err
 	})
 }

@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // manyClusters is the number of clusters in one file. All of them are the same etcd with different names.
@@ -65,16 +68,22 @@ func TestAHundredClusters_long(t *testing.T) {
 	}
 	a, b := m.daemon(t, "a"), m.daemon(t, "b")
 	for _, d := range []*daemon{a, b} {
-		after(t, d.name+" answers", func() bool { return d.says("the daemon has started") })
+		after(t, d.name+" answers", d.saying("the daemon has started"))
 	}
-	after(t, "each cluster has a backup", func() bool { return len(m.manifests(t)) >= manyClusters })
-	after(t, "the clusters are spread", func() bool {
+	after(t, "each cluster has a backup", func(context.Context) error {
+		n := len(m.manifests(t))
+		return wait.That(n >= manyClusters, "%d backups of %d clusters", n, manyClusters)
+	})
+	after(t, "the clusters are spread", func(context.Context) error {
 		ofA, ofB := len(m.active(t, "a")), len(m.active(t, "b"))
-		return ofA+ofB == manyClusters && min(ofA, ofB) > manyClusters/4
+		return wait.That(ofA+ofB == manyClusters && min(ofA, ofB) > manyClusters/4, "%d of %d clusters on a, %d on b", ofA, manyClusters, ofB)
 	})
 	t.Logf("%d clusters on a, %d on b", len(m.active(t, "a")), len(m.active(t, "b")))
 	a.kill()
-	after(t, "b has all clusters", func() bool { return len(m.active(t, "b")) == manyClusters })
+	after(t, "b has all clusters", func(context.Context) error {
+		n := len(m.active(t, "b"))
+		return wait.That(n == manyClusters, "%d of %d clusters on b", n, manyClusters)
+	})
 	b.askToEnd()
 	b.hasEnded()
 

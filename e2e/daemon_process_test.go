@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // daemon is a process of etcdha, which is stopped at the end of the test.
@@ -85,6 +87,20 @@ func (d *daemon) says(all ...string) bool {
 	return false
 }
 
+// saying returns the condition that a line of the log contains all of these texts.
+func (d *daemon) saying(all ...string) func(context.Context) error {
+	return func(context.Context) error {
+		return wait.That(d.says(all...), "no line in the log of %s has %q; it ends with\n%s", d.name, all, d.lastLines())
+	}
+}
+
+// lastLines returns the end of the log. A test that fails prints all of it.
+func (d *daemon) lastLines() string {
+	const most = 5
+	lines := strings.Split(strings.TrimSpace(d.said()), "\n")
+	return strings.Join(lines[max(0, len(lines)-most):], "\n")
+}
+
 func (d *daemon) kill() {
 	_ = d.cmd.Process.Kill() // it may have ended
 	<-d.ended
@@ -108,6 +124,24 @@ func (d *daemon) hasEnded() {
 	if code := d.cmd.ProcessState.ExitCode(); code != 0 {
 		d.t.Errorf("%s ended with %d", d.name, code)
 	}
+}
+
+// hasMetric returns nil if metrics contain a sample or its beginning. Its error lists the samples of that name.
+func hasMetric(metrics, sample string) error {
+	if strings.Contains(metrics, sample) {
+		return nil
+	}
+	name := sample[:strings.IndexAny(sample+" ", "{ ")]
+	var found []string
+	for line := range strings.Lines(metrics) {
+		if strings.HasPrefix(line, name) {
+			found = append(found, line)
+		}
+	}
+	if len(found) == 0 {
+		return fmt.Errorf("%s is missing in an answer that begins with %.200q", name, metrics)
+	}
+	return fmt.Errorf("want %s, got\n%s", sample, strings.Join(found, ""))
 }
 
 // answer returns the response of a daemon at a socket.

@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const proxiedYAML = `
@@ -38,9 +41,12 @@ func TestProxyAffectsOnlyItsCluster(t *testing.T) {
 		t.Errorf("check ends with %d:\n%s%s", code, stdout, stderr)
 	}
 	d := startDaemon(t, "cp-1", config, briefLease...)
-	eventually(t, "the other cluster has three backups", func() bool {
+	wait.Until(t, "the other cluster has three backups", func(ctx context.Context) error {
 		made, _ := filepath.Glob(filepath.Join(store, "direct", "*", "snapshots", "*"))
-		return len(made) >= 3 && strings.Contains(d.said(), "cluster=proxied")
+		if len(made) < 3 {
+			return fmt.Errorf("the backups are %q", made)
+		}
+		return d.saying("cluster=proxied")(ctx)
 	})
 	d.askToEnd()
 	d.hasEnded()

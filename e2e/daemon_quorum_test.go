@@ -1,14 +1,19 @@
 package e2e
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // outage is a cluster of five members with a daemon on each host. All daemons share a store.
@@ -113,13 +118,27 @@ func (o *outage) once(t *testing.T, job string) {
 // longWait limits the wait for something that happens a minute after something else.
 const longWait = 6 * time.Minute
 
-// after waits longer than [eventually].
-func after(t *testing.T, what string, condition func() bool) {
+// after is like [wait.Until], with the limit longWait. It tries less often, because it may take minutes, and a try
+// starts a process or reads the metrics of many clusters.
+func after(t *testing.T, what string, try func(context.Context) error) {
 	t.Helper()
-	for deadline := time.Now().Add(longWait); !condition(); time.Sleep(time.Second / 2) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", longWait, what)
+	err := wait.For(t.Context(), longWait, func(ctx context.Context) error {
+		err := try(ctx)
+		if err != nil {
+			time.Sleep(400 * time.Millisecond)
 		}
+		return err
+	})
+	if err != nil {
+		t.Fatalf("%s: %v", what, err)
+	}
+}
+
+// hasMoreThan returns the condition that the store has more than n ordinary backups.
+func (o *outage) hasMoreThan(t *testing.T, n int) func(context.Context) error {
+	return func(context.Context) error {
+		backups := o.backups(t, "ordinary")
+		return wait.That(len(backups) > n, "want more than %d ordinary backups, got %v", n, backups)
 	}
 }
 
@@ -129,15 +148,14 @@ func after(t *testing.T, what string, condition func() bool) {
 func TestQuorumLossWithDaemons_long(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t)
-	eventually(t, "there is a backup", func() bool { return len(o.backups(t, "ordinary")) > 0 })
+	wait.Until(t, "there is a backup", o.hasMoreThan(t, 0))
 	for _, m := range o.Members[2:] {
 		o.KillMember(m)
 	}
 	survivors := []int{0, 1}
 	for _, i := range survivors {
-		after(t, "the survivor "+o.Members[i].Name+" is backed up", func() bool {
-			return o.daemons[i].says("level=ERROR", "an emergency backup was taken", "member="+o.Members[i].Name)
-		})
+		after(t, "the survivor "+o.Members[i].Name+" is backed up",
+			o.daemons[i].saying("level=ERROR", "an emergency backup was taken", "member="+o.Members[i].Name))
 		o.saysSo(t, i)
 	}
 	emergency := o.areOfSurvivors(t, survivors)
@@ -155,12 +173,10 @@ func TestQuorumLossWithDaemons_long(t *testing.T) {
 	// A daemon that starts during the outage finds the existing emergency backup.
 	o.daemons[0].kill()
 	o.daemons[0] = o.daemon(t, 0)
-	after(t, "the new daemon sees the outage", func() bool {
-		return o.daemons[0].says("level=ERROR", "the member on this host has no leader")
-	})
+	after(t, "the new daemon sees the outage", o.daemons[0].saying("level=ERROR", "the member on this host has no leader"))
 	o.saysSo(t, 0)
-	if again := o.areOfSurvivors(t, survivors); !slices.Equal(again, emergency) {
-		t.Errorf("the emergency backups are now %v, and were %v", again, emergency)
+	if diff := cmp.Diff(emergency, o.areOfSurvivors(t, survivors)); diff != "" {
+		t.Errorf("the emergency backups have changed (-want +got):\n%s", diff)
 	}
 	o.recovers(t, emergency)
 }
@@ -168,9 +184,9 @@ func TestQuorumLossWithDaemons_long(t *testing.T) {
 // saysSo checks that the page and the metrics of an instance show the outage and the backup of its member.
 func (o *outage) saysSo(t *testing.T, i int) {
 	t.Helper()
-	eventually(t, "the metrics show the outage", func() bool {
+	wait.Until(t, "the metrics show the outage", func(context.Context) error {
 		metrics := o.shows(t, i, "/metrics")
-		return strings.Contains(metrics, `etcdha_emergency{cluster="production"} 1`) && strings.Contains(metrics, `etcdha_emergency_saved{cluster="production"} 1`)
+		return errors.Join(hasMetric(metrics, `etcdha_emergency{cluster="production"} 1`), hasMetric(metrics, `etcdha_emergency_saved{cluster="production"} 1`))
 	})
 	if page := o.shows(t, i, "/"); !strings.Contains(page, "quorum is lost") || !strings.Contains(page, o.Members[i].Name) {
 		t.Errorf("the page does not show the outage:\n%s", page)
@@ -205,9 +221,9 @@ func (o *outage) recovers(t *testing.T, emergency []stored) {
 			t.Fatal(err)
 		}
 	}
-	after(t, "there is an ordinary backup again", func() bool { return len(o.backups(t, "ordinary")) > len(before) })
+	after(t, "there is an ordinary backup again", o.hasMoreThan(t, len(before)))
 	for i := range 2 {
-		after(t, "the outage is over", func() bool { return o.daemons[i].says("the outage of the member on this host is over") })
+		after(t, "the outage is over", o.daemons[i].saying("the outage of the member on this host is over"))
 		if metrics := o.shows(t, i, "/metrics"); !strings.Contains(metrics, `etcdha_emergency{cluster="production"} 0`) {
 			t.Errorf("the metrics still show the outage:\n%s", metrics)
 		}
@@ -219,8 +235,8 @@ func (o *outage) recovers(t *testing.T, emergency []stored) {
 		d.hasEnded()
 	}
 	o.once(t, "prune")
-	if left := o.backups(t, "emergency"); !slices.Equal(left, emergency) {
-		t.Errorf("no ordinary backup is verified, but of the emergency backups %v only %v are left", emergency, left)
+	if diff := cmp.Diff(emergency, o.backups(t, "emergency")); diff != "" {
+		t.Errorf("no ordinary backup is verified, but the emergency backups have changed (-want +got):\n%s", diff)
 	}
 	o.once(t, "verify")
 	o.once(t, "prune")

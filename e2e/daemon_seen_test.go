@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
@@ -14,6 +15,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // posted has the events that a webhook received.
@@ -32,16 +35,16 @@ func (p *posted) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	p.events = append(p.events, e.Kind+": "+e.Text)
 }
 
-// has reports whether an event begins with a text.
-func (p *posted) has(begin string) bool {
+// has returns nil if an event begins with a text.
+func (p *posted) has(begin string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, e := range p.events {
 		if strings.HasPrefix(e, begin) {
-			return true
+			return nil
 		}
 	}
-	return false
+	return fmt.Errorf("no event begins with %q: %q", begin, p.events)
 }
 
 // seen is a daemon with a server, and a webhook.
@@ -137,7 +140,10 @@ func TestDaemonInterfaces(t *testing.T) {
 	write(t, s.file, config("@every 2s"))
 	s.daemon = startCommand(t, with([]string{"daemon", "--config=" + s.file, "--instance=cp-1"}, briefLease...)...)
 
-	eventually(t, "the daemon is ready", func() bool { code, _ := s.get(t, "/readyz", ""); return code == http.StatusOK })
+	wait.Until(t, "the daemon is ready", func(context.Context) error {
+		code, body := s.get(t, "/readyz", "")
+		return wait.That(code == http.StatusOK, "%d %s", code, body)
+	})
 	s.holdIdle(t, 200)
 	if code, body := s.get(t, "/healthz", ""); code != http.StatusOK {
 		t.Errorf("beside idle connections: %d %s", code, body)
@@ -150,41 +156,51 @@ func TestDaemonInterfaces(t *testing.T) {
 			t.Errorf("%s without the token: %d %s", path, code, body)
 		}
 	}
-	eventually(t, "there is a backup", func() bool {
+	wait.Until(t, "there is a backup", func(context.Context) error {
+		const sample = `etcdha_store_backups{cluster="production",kind="ordinary",store="local"} `
 		_, body := s.get(t, "/metrics", s.token)
-		return strings.Contains(body, `etcdha_store_backups{cluster="production",kind="ordinary",store="local"} `) &&
-			!strings.Contains(body, `etcdha_store_backups{cluster="production",kind="ordinary",store="local"} 0`)
+		if err := hasMetric(body, sample); err != nil {
+			return err
+		}
+		return wait.That(!strings.Contains(body, sample+"0"), "the metrics have %s0", sample)
 	})
 
 	// The webhook gets the failure and the recovery.
 	if err := os.Rename(store, store+".away"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the webhook gets the failure", func() bool { return hook.has("failure: production: snapshot failed: ") })
+	wait.Until(t, "the webhook gets the failure", func(context.Context) error {
+		return hook.has("failure: production: snapshot failed: ")
+	})
 	if err := os.Rename(store+".away", store); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the webhook gets the recovery", func() bool { return hook.has("recovery: production: snapshot succeeds again") })
+	wait.Until(t, "the webhook gets the recovery", func(context.Context) error {
+		return hook.has("recovery: production: snapshot succeeds again")
+	})
 
 	// An invalid file is reported and not used. A valid one is used.
 	s.rename(t, strings.Replace(config("@every 2s"), "schedule", "shedule", 1))
-	eventually(t, "the invalid file is reported", func() bool {
+	wait.Until(t, "the invalid file is reported", func(context.Context) error {
 		_, body := s.get(t, "/metrics", s.token)
-		return strings.Contains(body, "etcdha_config_last_load_successful 0")
+		return hasMetric(body, "etcdha_config_last_load_successful 0")
 	})
 	if _, body := s.get(t, "/", s.token); !strings.Contains(body, "did you mean schedule?") {
 		t.Errorf("the page does not show the error: %s", body)
 	}
 	s.rename(t, strings.Replace(config("@every 2s"), "ca.crt", "none.crt", 1))
-	eventually(t, "a missing certificate is reported", func() bool {
+	wait.Until(t, "a missing certificate is reported", func(context.Context) error {
 		_, body := s.get(t, "/", s.token)
-		return strings.Contains(body, "none.crt: no such file or directory")
+		return wait.That(strings.Contains(body, "none.crt: no such file or directory"), "the page is\n%s", body)
 	})
 	s.rename(t, config("@monthly"))
-	eventually(t, "the valid file is in use", func() bool { _, body := s.get(t, "/", s.token); return strings.Contains(body, "@monthly") })
-	eventually(t, "the daemon has taken its lock again", func() bool {
+	wait.Until(t, "the valid file is in use", func(context.Context) error {
+		_, body := s.get(t, "/", s.token)
+		return wait.That(strings.Contains(body, "@monthly"), "the page is\n%s", body)
+	})
+	wait.Until(t, "the daemon has taken its lock again", func(context.Context) error {
 		_, body := s.get(t, "/metrics", s.token)
-		return strings.Contains(body, `etcdha_cluster_active{cluster="production"} 1`)
+		return hasMetric(body, `etcdha_cluster_active{cluster="production"} 1`)
 	})
 
 	// While the daemon runs, --once takes a backup at once, and refuses prune.
@@ -223,7 +239,7 @@ func TestDaemonInterfaces(t *testing.T) {
 	if out, err = exec.CommandContext(t.Context(), tool("etcdha"), "daemon", "--once=prune", "--leader-elect=false", "--config="+s.file).CombinedOutput(); err == nil {
 		t.Errorf("a prune without a store: %s", out)
 	}
-	if !hook.has("failure: production: prune was not run: ") {
-		t.Errorf("events: %q; output: %s", hook.events, out)
+	if err := hook.has("failure: production: prune was not run: "); err != nil {
+		t.Errorf("%v; output: %s", err, out)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // fill writes data that is hard to back up: every kind of value, values larger than a page and than a message
@@ -21,7 +23,9 @@ func (c *cluster) fill(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	put := func(key, value string, opts ...clientv3.OpOption) {
 		t.Helper()
-		surePut(t, c.client, key, value, opts...)
+		wait.Etcd(t, func(ctx context.Context) (*clientv3.PutResponse, error) {
+			return c.client.Put(ctx, key, value, opts...)
+		})
 	}
 	for i := range 400 {
 		put(fmt.Sprintf("/registry/pods/ns-%d/pod-%d", i%7, i), "k8s\x00"+noise(rnd, 200+i))
@@ -39,13 +43,11 @@ func (c *cluster) fill(t *testing.T) {
 		put(fmt.Sprintf("/registry/events/ns/long-%d", i), "k8s\x00event", clientv3.WithLease(long.ID))
 	}
 	c.putShortLived(t, "/registry/events/ns/short-", 20)
-	var deleted *clientv3.DeleteResponse
-	eventually(t, "etcd takes a deletion", func() bool {
-		deleted, err = c.client.Delete(ctx, "/registry/pods/ns-3/", clientv3.WithPrefix())
-		return err == nil
+	deleted := wait.Etcd(t, func(ctx context.Context) (*clientv3.DeleteResponse, error) {
+		return c.client.Delete(ctx, "/registry/pods/ns-3/", clientv3.WithPrefix())
 	})
 	put("/registry/pods/ns-3/pod-3", "k8s\x00again")
-	sureCompact(t, c.client, deleted.Header.Revision-5)
+	compact(t, c.client, deleted.Header.Revision-5)
 	for i := range 100 {
 		put(fmt.Sprintf("/registry/pods/ns-1/pod-%d", i), "k8s\x00changed after the compaction")
 	}
@@ -54,39 +56,30 @@ func (c *cluster) fill(t *testing.T) {
 	}
 }
 
-// surePut repeats a write until it is acknowledged, and returns its revision. On a busy host, there may be an election.
-func surePut(t *testing.T, client *clientv3.Client, key, value string, opts ...clientv3.OpOption) int64 {
+// compact compacts the history up to a revision, and waits until the old records are removed.
+func compact(t *testing.T, client *clientv3.Client, revision int64) {
 	t.Helper()
-	var put *clientv3.PutResponse
-	eventually(t, "etcd takes "+key, func() bool {
-		var err error
-		put, err = client.Put(t.Context(), key, value, opts...)
-		return err == nil
-	})
-	return put.Header.Revision
-}
-
-// sureCompact is like surePut, for a compaction.
-func sureCompact(t *testing.T, client *clientv3.Client, revision int64) {
-	t.Helper()
-	eventually(t, "etcd takes a compaction", func() bool {
-		_, err := client.Compact(t.Context(), revision, clientv3.WithCompactPhysical())
-		return err == nil || errors.Is(err, rpctypes.ErrCompacted) // by the attempt before
+	wait.Etcd(t, func(ctx context.Context) (*clientv3.CompactResponse, error) {
+		response, err := client.Compact(ctx, revision, clientv3.WithCompactPhysical())
+		if errors.Is(err, rpctypes.ErrCompacted) { // by the attempt before
+			return response, nil
+		}
+		return response, err
 	})
 }
 
 // putShortLived writes keys with a lease of 5 s, which is renewed while the cluster runs.
 func (c *cluster) putShortLived(t *testing.T, prefix string, keys int) {
 	t.Helper()
-	eventually(t, "etcd takes keys with a short lease", func() bool {
-		lease, err := c.client.Grant(t.Context(), 5)
+	wait.Until(t, "etcd takes keys with a short lease", func(ctx context.Context) error {
+		lease, err := c.client.Grant(ctx, 5)
 		if err == nil {
-			_, err = c.client.KeepAlive(t.Context(), lease.ID)
+			_, err = c.client.KeepAlive(t.Context(), lease.ID) // outlasts the wait
 		}
 		for i := 0; err == nil && i < keys; i++ {
-			_, err = c.client.Put(t.Context(), fmt.Sprint(prefix, i), "k8s\x00event", clientv3.WithLease(lease.ID))
+			_, err = c.client.Put(ctx, fmt.Sprint(prefix, i), "k8s\x00event", clientv3.WithLease(lease.ID))
 		}
-		return err == nil
+		return err
 	})
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bufio"
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 var largeMiB = flag.Int("large-mib", 300, "MiB of data in TestRehearsalOfEverythingHard_long; etcd's default quota is 2048")
@@ -106,7 +109,7 @@ func TestKilledRehearsal_long(t *testing.T) {
 				t.Fatal(err)
 			}
 			lines := bufio.NewScanner(stdout)
-			waitFor(t, lines, "runs until Ctrl-C")
+			readUpTo(t, lines, "runs until Ctrl-C")
 			if keys := must(t, "sh", "-c", printedCommand(lines)); !strings.Contains(keys, "/registry/") {
 				t.Errorf("the printed etcdctl line gives %q", keys)
 			}
@@ -122,7 +125,10 @@ func TestKilledRehearsal_long(t *testing.T) {
 				t.Fatal(err)
 			}
 			_ = cmd.Wait()
-			eventually(t, "no member runs", func() bool { return len(processesNaming(t, left[0])) == 0 })
+			wait.Until(t, "no member runs", func(context.Context) error {
+				pids := processesNaming(t, left[0])
+				return wait.That(len(pids) == 0, "the processes %v run", pids)
+			})
 			must(t, tool("etcdha"), with(etcd, "restore", "rehearse", file, "--members", "1", "--spool-dir", dir)...)
 			if _, err := os.Stat(left[0]); err == nil {
 				t.Errorf("%s was not removed by the next rehearsal", left[0])
@@ -131,14 +137,17 @@ func TestKilledRehearsal_long(t *testing.T) {
 	}
 }
 
-func waitFor(t *testing.T, lines *bufio.Scanner, what string) {
+// readUpTo reads the output of a process up to the line that contains a text.
+func readUpTo(t *testing.T, lines *bufio.Scanner, text string) {
 	t.Helper()
+	var seen []string
 	for lines.Scan() {
-		if strings.Contains(lines.Text(), what) {
+		if strings.Contains(lines.Text(), text) {
 			return
 		}
+		seen = append(seen, lines.Text())
 	}
-	t.Fatalf("never printed: %s", what)
+	t.Fatalf("the output has ended without %q:\n%s", text, strings.Join(seen, "\n"))
 }
 
 // printedCommand returns the etcdctl command that --keep prints.

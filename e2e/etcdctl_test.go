@@ -1,11 +1,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The endpoint commands print exactly what etcdctl prints.
@@ -90,11 +93,12 @@ func TestDefragAsEtcdctl(t *testing.T) {
 		return status.RaftTerm
 	}
 	var leader, out string
-	eventually(t, "the only election is the move of the leader", func() bool {
+	wait.Until(t, "the only election is the move of the leader", func(context.Context) error {
 		before := term()
 		leader = c.leader(t)
 		out = must(t, tool("etcdha"), with(c.flags()[1:], "defrag", "--cluster", "--endpoints="+all[0])...)
-		return term() <= before+1
+		now := term()
+		return wait.That(now <= before+1, "the term went from %d to %d", before, now)
 	})
 	var done []string
 	for _, match := range finished.FindAllStringSubmatch(out, -1) {

@@ -1,13 +1,12 @@
 package e2e
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
 	configuration "github.com/etcdha/etcdha/cronjobs/config"
@@ -43,8 +42,11 @@ func TestChartRendersWhatTheCommandsPrint_long(t *testing.T) {
 			}, with.args[1:]...)...)
 			rendered := template(t, append([]string{"--set-file=config=" + file}, sets(with.values)...)...)
 			want, got := objectsIn(t, printed), objectsIn(t, rendered)
-			if len(want) == 0 || !reflect.DeepEqual(want, got) {
-				t.Errorf("the chart and the command differ:\n%s", difference(t, want, got))
+			if len(want) == 0 {
+				t.Error("the command prints no objects")
+			}
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("the objects differ (-command +chart):\n%s", diff)
 			}
 		})
 	}
@@ -64,13 +66,13 @@ func TestChartTakesAMap_long(t *testing.T) {
 			t.Fatal(err)
 		}
 		fromFile, fromMap := objectsIn(t, template(t, "--set-file=config="+file)), objectsIn(t, template(t, "--values="+values))
-		if !reflect.DeepEqual(config(t, fromFile), config(t, fromMap)) {
-			t.Errorf("%s: the map became %v", name, config(t, fromMap))
+		if diff := cmp.Diff(config(t, fromFile), config(t, fromMap)); diff != "" {
+			t.Errorf("%s: the configurations differ (-file +map):\n%s", name, diff)
 		}
 		delete(fromFile, configMap)
 		delete(fromMap, configMap)
-		if !reflect.DeepEqual(fromFile, fromMap) {
-			t.Errorf("%s: a map and a file differ:\n%s", name, difference(t, fromFile, fromMap))
+		if diff := cmp.Diff(fromFile, fromMap); diff != "" {
+			t.Errorf("%s: the objects differ (-file +map):\n%s", name, diff)
 		}
 	}
 }
@@ -101,8 +103,8 @@ clusters:
 		got := objectsIn(t, template(t, arg, "--set=kind=CronJob"))
 		given := got[configMap].(map[string]any)["data"].(map[string]any)["config.yaml"].(string)
 		delete(got, configMap)
-		if !reflect.DeepEqual(got, printed) {
-			t.Errorf("%s: the chart and the command differ:\n%s", how, difference(t, printed, got))
+		if diff := cmp.Diff(printed, got); diff != "" {
+			t.Errorf("%s: the objects differ (-command +chart):\n%s", how, diff)
 		}
 		write(t, filepath.Join(dir, "config.yaml"), given)
 		f, err := configuration.Read(filepath.Join(dir, "config.yaml"), configuration.Options{})
@@ -155,8 +157,8 @@ func TestChartUsesAConfigMap_long(t *testing.T) {
 		t.Errorf("mine is not mounted:\n%s", given)
 	}
 	delete(own, configMap)
-	if got := objectsIn(t, strings.ReplaceAll(given, "name: mine\n", "name: etcdha\n")); !reflect.DeepEqual(got, own) {
-		t.Errorf("more than the name differs:\n%s", difference(t, own, got))
+	if diff := cmp.Diff(own, objectsIn(t, strings.ReplaceAll(given, "name: mine\n", "name: etcdha\n"))); diff != "" {
+		t.Errorf("more than the name differs (-want +got):\n%s", diff)
 	}
 }
 
@@ -301,28 +303,4 @@ func objectsIn(t *testing.T, text string) map[string]any {
 		objects[key] = o
 	}
 	return objects
-}
-
-// difference returns the objects that differ.
-func difference(t *testing.T, want, got map[string]any) string {
-	t.Helper()
-	var b strings.Builder
-	show := func(o any) string {
-		data, err := json.MarshalIndent(o, "", "  ")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(data)
-	}
-	for key := range want {
-		if !reflect.DeepEqual(want[key], got[key]) {
-			b.WriteString(key + ", expected\n" + show(want[key]) + "\nand it is\n" + show(got[key]) + "\n")
-		}
-	}
-	for key := range got {
-		if want[key] == nil {
-			b.WriteString("unexpected: " + key + "\n")
-		}
-	}
-	return b.String()
 }

@@ -2,11 +2,12 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 )
 
@@ -114,8 +115,10 @@ func TestChartMonitoring_long(t *testing.T) {
 			t.Fatal(err)
 		}
 		var want, have any
-		if yaml.Unmarshal(text, &want) != nil || json.Unmarshal([]byte(got), &have) != nil || !reflect.DeepEqual(want, have) {
-			t.Errorf("%s became %s", file, got)
+		if err := errors.Join(yaml.Unmarshal(text, &want), json.Unmarshal([]byte(got), &have)); err != nil {
+			t.Errorf("%s became %s: %v", file, got, err)
+		} else if diff := cmp.Diff(want, have); diff != "" {
+			t.Errorf("%s differs in the chart (-want +got):\n%s", file, diff)
 		}
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 // By default, one kill for each part of a run.
@@ -55,8 +57,8 @@ func TestKilledSave_long(t *testing.T) {
 			older = wholeOnly(t, p.url, older)
 			verifyAll(t, p.url, older)
 			p.sweep(t)
-			if now := listed(t, p.url); !slices.Equal(now, older) {
-				t.Errorf("prune --apply has left %[2]d of %[1]d backups", len(older), len(now))
+			if diff := cmp.Diff(older, listed(t, p.url), cmpopts.EquateEmpty()); diff != "" {
+				t.Errorf("prune --apply has changed the backups (-want +got):\n%s", diff)
 			}
 			k.report()
 		})
@@ -109,8 +111,8 @@ func TestKilledCopy_long(t *testing.T) {
 				}
 				p.sweep(t)
 			}
-			if now := way.from.objects(t); !slices.Equal(now, source) {
-				t.Errorf("the source has changed:\n%s", strings.Join(now, "\n"))
+			if diff := cmp.Diff(source, way.from.objects(t), cmpopts.EquateEmpty()); diff != "" {
+				t.Errorf("the source has changed (-want +got):\n%s", diff)
 			}
 			k.report()
 		})

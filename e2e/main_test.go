@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -88,7 +89,7 @@ func newCluster(ctx context.Context, dir, version string, members int, quota int
 		return nil, err
 	}
 	c := &cluster{Cluster: tc, version: version}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, wait.Patience)
 	defer cancel()
 	if err := tc.Start(ctx); err != nil {
 		return c, err
@@ -153,19 +154,22 @@ func must(t *testing.T, name string, args ...string) string {
 	return stdout
 }
 
-// patience limits a wait that usually takes seconds.
-const patience = 3 * time.Minute
-
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, condition func() bool) {
+// attempt runs a command. If that fails, the error has its exit code and its output.
+func attempt(t *testing.T, name string, args ...string) error {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !condition() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", patience, what)
-		}
-		time.Sleep(100 * time.Millisecond) // many conditions start processes
-	}
+	stdout, stderr, code := run(t, name, args...)
+	return wait.That(code == 0, "%s %s: exit %d\n%s%s", filepath.Base(name), strings.Join(args, " "), code, stdout, stderr)
+}
+
+// untilItServes waits until a member that starts answers a linearizable read.
+func untilItServes(t *testing.T, client *clientv3.Client) {
+	t.Helper()
+	wait.Until(t, "the member serves", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		_, err := client.Get(ctx, "x")
+		return err
+	})
 }
 
 func with(args []string, more ...string) []string {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"maps"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 var (
@@ -209,9 +212,9 @@ func (s *chaosStory) play(t *testing.T, rnd *rand.Rand, struck *tally) {
 	c.operate()
 	storm.blow(s.mishaps)
 
-	eventually(t, "there is a quorum again", func() bool { return slices.ContainsFunc(c.running(), c.hasQuorum) })
+	wait.Until(t, "there is a quorum again", func(context.Context) error { return c.onAnyHost(c.checkQuorum) })
 	storm.recover()
-	eventually(t, "all other members are healthy again", func() bool { return c.allAnswer(s.dead) })
+	wait.Until(t, "all other members are healthy again", func(context.Context) error { return c.allAnswer(s.dead) })
 	if rnd.IntN(4) > 0 {
 		storm.freeLock("") // otherwise the last run waits for the lease of a killed one
 	}

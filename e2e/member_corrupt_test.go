@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -87,18 +88,18 @@ func TestCorruptionHints(t *testing.T) {
 		_, err := s.client(host).Put(t.Context(), "key", "written before the compaction")
 		return err
 	}
-	eventually(t, "etcd takes a write", func() bool { return put("m1") == nil })
+	wait.Until(t, "etcd takes a write", func(context.Context) error { return put("m1") })
 	wrong := []*throwaway.Server{s.host("m2"), s.host("m4")}
 	for _, m := range wrong {
-		eventually(t, m.Name+" has the key in its db", func() bool {
-			r, err := s.client(m.Name).Get(t.Context(), "key")
+		wait.Until(t, m.Name+" has the key in its db", func(ctx context.Context) error {
+			r, err := s.client(m.Name).Get(ctx, "key")
 			if err == nil && len(r.Kvs) == 1 {
-				_, err = s.client(m.Name).Defragment(t.Context(), m.ClientURL)
+				_, err = s.client(m.Name).Defragment(ctx, m.ClientURL)
 			}
-			return err == nil
+			return err
 		})
 		makeCorrupt(t, s.Cluster, m, "37")
-		eventually(t, "all members answer", func() bool { return s.allAnswer("") })
+		wait.Until(t, "all members answer", func(context.Context) error { return s.allAnswer("") })
 	}
 	all := s.on("m1", "m2", "m3", "m4", "m5")
 	if leader := s.leader(); leader != "m2" && leader != "m4" { // after a restart, one of them can lead already, and find the difference
@@ -169,15 +170,18 @@ func makeCorrupt(t *testing.T, c *throwaway.Cluster, m *throwaway.Server, versio
 // untilCorrupt waits for a CORRUPT alarm, and returns the member that it names.
 func untilCorrupt(t *testing.T, client *clientv3.Client) (member uint64) {
 	t.Helper()
-	eventually(t, "etcd raises a CORRUPT alarm", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), answerTime)
+	wait.Until(t, "etcd raises a CORRUPT alarm", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, answerTime)
 		defer cancel()
 		r, err := client.AlarmList(ctx)
-		if err != nil || len(r.Alarms) == 0 || r.Alarms[0].Alarm != pb.AlarmType_CORRUPT {
-			return false
+		if err != nil {
+			return err
+		}
+		if len(r.Alarms) == 0 || r.Alarms[0].Alarm != pb.AlarmType_CORRUPT {
+			return fmt.Errorf("the alarms are %v", r.Alarms)
 		}
 		member = r.Alarms[0].MemberID
-		return true
+		return nil
 	})
 	return member
 }

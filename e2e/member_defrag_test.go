@@ -1,9 +1,14 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // defragmentationWhileClientsWrite defragments every member, the leader last, while clients write.
@@ -12,12 +17,13 @@ func defragmentationWhileClientsWrite(t *testing.T) {
 	w := s.write()
 	var before map[string]int64
 	var leader, out string
-	eventually(t, "the only election is the move of the leader", func() bool {
+	wait.Until(t, "the only election is the move of the leader", func(context.Context) error {
 		s.leaveHoles(t)
-		term := s.sureStatus("m1").RaftTerm
+		term := s.statusOf("m1").RaftTerm
 		before, leader = s.sizes(t), s.leader()
 		out = s.etcdha(t, "m1", "member", "defrag")
-		return s.sureStatus("m1").RaftTerm <= term+1
+		now := s.statusOf("m1").RaftTerm
+		return wait.That(now <= term+1, "the term went from %d to %d", term, now)
 	})
 	w.flows(t)
 	w.stop(t)
@@ -42,16 +48,18 @@ func (s *site) leaveHoles(t *testing.T) {
 	value := strings.Repeat("v", 64<<10)
 	var revision int64
 	for i := range 200 {
-		revision = surePut(t, client, fmt.Sprintf("/hole/%d", i%4), value)
+		revision = wait.Etcd(t, func(ctx context.Context) (*clientv3.PutResponse, error) {
+			return client.Put(ctx, fmt.Sprintf("/hole/%d", i%4), value)
+		}).Header.Revision
 	}
-	sureCompact(t, client, revision)
+	compact(t, client, revision)
 }
 
 func (s *site) sizes(t *testing.T) map[string]int64 {
 	t.Helper()
 	sizes := make(map[string]int64)
 	for _, host := range s.running() {
-		sizes[host] = s.sureStatus(host).DbSize
+		sizes[host] = s.statusOf(host).DbSize
 	}
 	return sizes
 }

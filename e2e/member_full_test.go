@@ -1,11 +1,15 @@
 package e2e
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The dbs of all members reach their quota while one member is down. The commands that etcdha prints end the alarm, also
@@ -14,16 +18,18 @@ func TestFullCluster(t *testing.T) {
 	t.Parallel()
 	const quota = 8 << 20
 	c := startClusterWithQuota(t, "37", 3, quota)
-	full := func(size int) func() bool {
-		return func() bool {
-			_, err := c.client.Put(t.Context(), "/events/1", strings.Repeat("v", size))
-			if err != nil && !errors.Is(err, rpctypes.ErrNoSpace) {
-				t.Fatal(err)
-			}
-			return err != nil
+	// full returns nil if etcd refuses a value of that size for lack of space.
+	full := func(size int) error {
+		put, err := c.client.Put(t.Context(), "/events/1", strings.Repeat("v", size))
+		if err == nil {
+			return fmt.Errorf("%d bytes were written at revision %d", size, put.Header.Revision)
 		}
+		if !errors.Is(err, rpctypes.ErrNoSpace) {
+			t.Fatal(err)
+		}
+		return nil
 	}
-	eventually(t, "the quota is reached", full(500<<10))
+	wait.Until(t, "the quota is reached", func(context.Context) error { return full(500 << 10) })
 	m3 := c.Members[2]
 	c.KillMember(m3)
 
@@ -45,7 +51,7 @@ func TestFullCluster(t *testing.T) {
 	if stderr := frees(); !strings.Contains(stderr, "next  etcdha member defrag") || !strings.Contains(stderr, "m3 is down: if its db is full, the alarm comes back with it") {
 		t.Errorf("neither the next command nor m3 is named:\n%s", stderr)
 	}
-	if full(1)() {
+	if full(1) == nil {
 		t.Fatal("nothing can be written")
 	}
 
@@ -55,12 +61,12 @@ func TestFullCluster(t *testing.T) {
 	if err := c.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the alarm comes back", full(1400<<10)) // the dbs differ by some free pages
+	wait.Until(t, "the alarm comes back", func(context.Context) error { return full(1400 << 10) }) // the dbs differ by some free pages
 	if stderr := frees(); strings.Contains(stderr, "the alarm") {
 		t.Errorf("the alarm is said to return although all dbs have space:\n%s", stderr)
 	}
 	for range c.Members { // the client asks them in turn
-		if full(1)() { // each commit may copy the large value beside it
+		if full(1) == nil { // each commit may copy the large value beside it
 			t.Fatal("the dbs are full again")
 		}
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // twoOperators runs two commands. While the first one waits for a new etcd, the second one reports who has
@@ -15,7 +18,10 @@ import (
 func twoOperators(t *testing.T) {
 	s := newSite(t, "37", 3, 4)
 	first := s.begin(t, "member", "add", "m4", "--peer-urls="+s.host("m4").PeerURL, "--wait=5m")
-	eventually(t, "the first operator has added a learner", func() bool { return len(s.learners()) == 1 })
+	wait.Until(t, "the first operator has added a learner", func(context.Context) error {
+		learners := s.learners()
+		return wait.That(len(learners) == 1, "the learners are %q", learners)
+	})
 
 	_, stderr, code := etcdha(t, with(s.on("m1"), "member", "move-leader", "best")...)
 	who := fmt.Sprintf("pid %d", first.Process.Pid)
@@ -111,9 +117,15 @@ func addThatTakesTooLong(t *testing.T) {
 	var code2 int
 	var ended sync.WaitGroup
 	ended.Go(func() { _, stderr, code2 = run(t, tool("etcdha"), with(add, "--on-step="+onStep)...) })
-	eventually(t, "etcdha requests the start", func() bool { return exists(asked) })
+	wait.Until(t, "etcdha requests the start", func(context.Context) error {
+		_, err := os.Stat(asked)
+		return err
+	})
 	s.operate()
-	eventually(t, "m2 starts", func() bool { return s.member("m2") != nil && s.member("m2").Name != "" })
+	wait.Until(t, "m2 starts", func(context.Context) error {
+		m := s.member("m2")
+		return wait.That(m != nil && m.Name != "", "the member is %v", m)
+	})
 	s.pause("m2")
 	if err := os.WriteFile(ready, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -123,13 +135,7 @@ func addThatTakesTooLong(t *testing.T) {
 		t.Errorf("started: exit %d, learners %v\n%s", code2, learners, stderr)
 	}
 	s.resume("m2")
-	eventually(t, "m2 is promoted", func() bool {
-		_, _, code := run(t, tool("etcdha"), with(s.on("m1"), "member", "promote", "m2")...)
-		return code == 0
+	wait.Until(t, "m2 is promoted", func(context.Context) error {
+		return attempt(t, tool("etcdha"), with(s.on("m1"), "member", "promote", "m2")...)
 	})
-}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
 }

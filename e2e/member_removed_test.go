@@ -1,17 +1,34 @@
 package e2e
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
+
+// exited returns the condition that the process of a member has ended.
+func exited(m *throwaway.Server) func(context.Context) error {
+	return func(context.Context) error {
+		if m.Exited() {
+			return nil
+		}
+		log, err := os.ReadFile(m.LogFile)
+		if err != nil {
+			return err
+		}
+		return fmt.Errorf("%s runs, and its log ends with\n%s", m.Name, log[max(0, len(log)-2000):])
+	}
+}
 
 // endsInOrder waits for the end of a removed member. etcd would panic on a status request at that time.
 func endsInOrder(t *testing.T, m *throwaway.Server) {
 	t.Helper()
-	eventually(t, m.Name+" ends", m.Exited)
+	wait.Until(t, m.Name+" ends", exited(m))
 	log, err := os.ReadFile(m.LogFile)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // replaceWhileClientsWrite replaces a dead member, the leader, and a member with a new disk on the same host,
@@ -57,7 +59,7 @@ func upgradeByReplacement(t *testing.T) {
 	w.flows(t)
 	w.stop(t)
 	for _, name := range s.voters() {
-		if version := s.sureStatus(name).Version; !strings.HasPrefix(version, "3.6.") {
+		if version := s.statusOf(name).Version; !strings.HasPrefix(version, "3.6.") {
 			t.Errorf("%s has the version %s", name, version)
 		}
 	}
@@ -105,7 +107,7 @@ func replaceWhileKilled(t *testing.T, version string, noSpace bool) {
 	w.flows(t)
 	w.stop(t)
 	s.resume(stopped)
-	eventually(t, stopped+" ends by itself", s.host(stopped).Exited)
+	wait.Until(t, stopped+" ends by itself", exited(s.host(stopped)))
 }
 
 // untilDone repeats a command until nothing is left to do. etcdha is killed after each step and after each
@@ -141,7 +143,7 @@ func (s *site) untilDone(t *testing.T, args ...string) (steps []string) {
 func (s *site) raiseNoSpace(t *testing.T, host string) {
 	t.Helper()
 	_, err := pb.NewMaintenanceClient(s.client(host).ActiveConnection()).Alarm(t.Context(), &pb.AlarmRequest{
-		Action: pb.AlarmRequest_ACTIVATE, MemberID: s.sureStatus(host).Header.MemberId, Alarm: pb.AlarmType_NOSPACE,
+		Action: pb.AlarmRequest_ACTIVATE, MemberID: s.statusOf(host).Header.MemberId, Alarm: pb.AlarmType_NOSPACE,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore"
 )
@@ -85,15 +86,20 @@ func corrupt(t *testing.T, file string) {
 func (c *cluster) leader(t *testing.T) string {
 	t.Helper()
 	var url string
-	eventually(t, "there is a leader", func() bool {
+	wait.Until(t, "there is a leader", func(ctx context.Context) error {
+		var seen []error
 		for _, m := range c.Members {
-			s, err := c.client.Status(t.Context(), m.ClientURL)
-			if err == nil && s.Leader == s.Header.MemberId {
-				url = m.ClientURL
-				return true
+			s, err := c.client.Status(ctx, m.ClientURL)
+			if err == nil {
+				err = wait.That(s.Leader == s.Header.MemberId, "its leader is %x", s.Leader)
 			}
+			if err == nil {
+				url = m.ClientURL
+				return nil
+			}
+			seen = append(seen, fmt.Errorf("%s: %w", m.Name, err))
 		}
-		return false
+		return errors.Join(seen...)
 	})
 	return url
 }
@@ -104,11 +110,13 @@ func TestMemberIsChosen(t *testing.T) {
 	c := startCluster(t, "37", 3)
 	file := filepath.Join(t.TempDir(), "s.db")
 	var leader, out, ofLeader string
-	for leader != c.leader(t) { // the leader must not change during the command
+	wait.Until(t, "the leader stays during the commands", func(context.Context) error {
 		leader = c.leader(t)
 		out = must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
 		ofLeader = must(t, tool("etcdha"), with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+leader)...)
-	}
+		now := c.leader(t)
+		return wait.That(now == leader, "%s has taken over from %s", now, leader)
+	})
 	if !strings.Contains(out, "a follower") || strings.Contains(out, leader) {
 		t.Errorf("the leader was chosen:\n%s", out)
 	}
@@ -181,9 +189,8 @@ func (c *cluster) startExtra(t *testing.T, name, state, others string) (peerURL,
 // untilItAnswers waits until the etcd at clientURL answers.
 func (c *cluster) untilItAnswers(t *testing.T, clientURL string) {
 	t.Helper()
-	eventually(t, clientURL+" answers", func() bool {
-		_, _, code := run(t, tool("etcd37/etcdctl"), with(c.flags()[1:], "endpoint", "status", "--endpoints="+clientURL)...)
-		return code == 0
+	wait.Until(t, clientURL+" answers", func(context.Context) error {
+		return attempt(t, tool("etcd37/etcdctl"), with(c.flags()[1:], "endpoint", "status", "--endpoints="+clientURL)...)
 	})
 }
 

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -29,7 +31,7 @@ func additionOfAVoterThatIsNotThere(t *testing.T, version string) {
 	s := newSite(t, version, 1, 3)
 
 	out := must(t, tool("etcdha"), with(s.on("m1"), "member", "add", "m2", "--peer-urls="+s.host("m2").PeerURL)...)
-	if !strings.Contains(out, "ETCD_NAME=") || !s.hasQuorum("m1") {
+	if !strings.Contains(out, "ETCD_NAME=") || s.checkQuorum("m1") != nil {
 		t.Errorf("the new member is not a learner:\n%s", out)
 	}
 	s.refuses(t, "m1", "member", "promote", s.id("m2"))
@@ -53,7 +55,7 @@ func changesWhileAVoterHasStopped(t *testing.T, version string) {
 	s.pause(stopped)
 	s.loses(t, leader, "member", "add", "m4", url)
 	s.resume(stopped)
-	eventually(t, "quorum is back", func() bool { return s.hasQuorum(leader) })
+	wait.Until(t, "quorum is back", func(context.Context) error { return s.checkQuorum(leader) })
 	must(t, s.etcdctl(), with(s.on(leader), "member", "remove", s.id("m4"))...)
 
 	leader, stopped, live = s.trustingRoles(t)
@@ -73,10 +75,12 @@ func (s *site) roles() (leader, follower, other string) {
 // trustingRoles is like roles, with a leader that trusts its connections. That takes seconds, in which it can change.
 func (s *site) trustingRoles(t *testing.T) (leader, follower, other string) {
 	t.Helper()
-	for leader != s.leader() {
+	wait.Until(t, "a leader stays until it trusts its connections", func(context.Context) error {
 		leader, follower, other = s.roles()
 		s.trusts(t, leader)
-	}
+		now := s.leader()
+		return wait.That(now == leader, "%s has taken over from %s", now, leader)
+	})
 	return leader, follower, other
 }
 
@@ -87,7 +91,7 @@ func removalByAMemberThatDoesNotSeeTheOther(t *testing.T, version string) {
 	leader, dead, live := s.roles()
 	s.kill(dead)
 	s.net.cutLink(leader, live)
-	eventually(t, "writes are acknowledged", func() bool { return s.hasQuorum(leader) })
+	wait.Until(t, "writes are acknowledged", func(context.Context) error { return s.checkQuorum(leader) })
 
 	s.refuses(t, leader, "member", "remove", live)
 	s.loses(t, leader, "member", "remove", s.id(live))
@@ -100,14 +104,14 @@ func (s *site) refuses(t *testing.T, host string, args ...string) {
 	if code != 11 || !strings.Contains(stderr, "hint:") {
 		t.Errorf("etcdha %s: exit %d, expected a refusal with a hint\n%s%s", strings.Join(args, " "), code, stdout, stderr)
 	}
-	eventually(t, "quorum is there after etcdha "+strings.Join(args, " "), func() bool { return s.hasQuorum(host) })
+	wait.Until(t, "quorum is there after etcdha "+strings.Join(args, " "), func(context.Context) error { return s.checkQuorum(host) })
 }
 
 // loses runs the same command of etcdctl, and checks that quorum is lost.
 func (s *site) loses(t *testing.T, host string, args ...string) {
 	t.Helper()
 	must(t, s.etcdctl(), with(s.on(host), args...)...)
-	if s.hasQuorum(host) {
+	if s.checkQuorum(host) == nil {
 		t.Errorf("there is a quorum after etcdctl %s: the command is not dangerous any more", strings.Join(args, " "))
 	}
 }
@@ -127,10 +131,7 @@ func (s *site) writeSome() {
 func (s *site) trusts(t *testing.T, host string) {
 	t.Helper()
 	add := with(s.on(host), "member", "add", "trial", "--learner", "--peer-urls=https://"+throwaway.PeerAddress+":9")
-	eventually(t, host+" trusts its connections", func() bool {
-		_, _, code := run(t, s.etcdctl(), add...)
-		return code == 0
-	})
+	wait.Until(t, host+" trusts its connections", func(context.Context) error { return attempt(t, s.etcdctl(), add...) })
 	for _, m := range s.members() {
 		if m.IsLearner {
 			must(t, s.etcdctl(), with(s.on(host), "member", "remove", fmt.Sprintf("%x", m.ID))...)
@@ -141,12 +142,15 @@ func (s *site) trusts(t *testing.T, host string) {
 // caughtUp waits until a member has applied all entries.
 func (s *site) caughtUp(name string) {
 	s.t.Helper()
-	eventually(s.t, name+" catches up", func() bool {
+	wait.Until(s.t, name+" catches up", func(context.Context) error {
 		first, err := s.status(s.leader())
 		if err != nil {
-			return false
+			return err
 		}
 		status, err := s.status(name)
-		return err == nil && status.RaftAppliedIndex >= first.RaftIndex
+		if err != nil {
+			return err
+		}
+		return wait.That(status.RaftAppliedIndex >= first.RaftIndex, "it has applied %d of %d entries", status.RaftAppliedIndex, first.RaftIndex)
 	})
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -51,7 +53,7 @@ func newSite(t *testing.T, version string, members, hosts int) *site {
 	for _, m := range c.Members {
 		s.net.know(m.Name, m.PeerURL)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := c.Start(ctx); err != nil {
 		t.Fatal(err)
@@ -204,9 +206,11 @@ func (s *site) member(name string) *pb.Member {
 func (s *site) id(name string) string {
 	s.t.Helper()
 	var m *pb.Member
-	eventually(s.t, name+" is in the list", func() bool {
-		m = s.member(name)
-		return m != nil
+	wait.Until(s.t, name+" is in the list", func(context.Context) error {
+		if m = s.member(name); m == nil {
+			return fmt.Errorf("the members are %v", s.members())
+		}
+		return nil
 	})
 	return fmt.Sprintf("%x", m.ID)
 }
@@ -240,17 +244,31 @@ func (s *site) hostOf(m *pb.Member) string {
 func (s *site) leader() string {
 	s.t.Helper()
 	var leader string
-	eventually(s.t, "there is a leader", func() bool {
-		for _, host := range s.running() {
+	wait.Until(s.t, "there is a leader", func(context.Context) error {
+		return s.onAnyHost(func(host string) error {
 			status, err := s.status(host)
-			if err == nil && status.Leader == status.Header.MemberId && status.Leader != 0 {
-				leader = host
-				return true
+			if err != nil {
+				return err
 			}
-		}
-		return false
+			leader = host
+			return wait.That(status.Leader == status.Header.MemberId && status.Leader != 0, "its leader is %x", status.Leader)
+		})
 	})
 	return leader
+}
+
+// onAnyHost calls try for each running host until it returns nil. Otherwise it returns the errors of all hosts.
+func (s *site) onAnyHost(try func(host string) error) error {
+	hosts := s.running()
+	seen := []error{fmt.Errorf("the running hosts are %q", hosts)}
+	for _, host := range hosts {
+		err := try(host)
+		if err == nil {
+			return nil
+		}
+		seen = append(seen, fmt.Errorf("%s: %w", host, err))
+	}
+	return errors.Join(seen...)
 }
 
 func (s *site) status(host string) (*pb.StatusResponse, error) {
@@ -259,28 +277,31 @@ func (s *site) status(host string) (*pb.StatusResponse, error) {
 	return pb.NewMaintenanceClient(s.client(host).ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 }
 
-// sureStatus repeats the request until the member answers in time.
-func (s *site) sureStatus(host string) (status *pb.StatusResponse) {
+// statusOf repeats the request until the member answers in time.
+func (s *site) statusOf(host string) (status *pb.StatusResponse) {
 	s.t.Helper()
-	eventually(s.t, host+" answers", func() bool {
-		var err error
+	wait.Until(s.t, host+" answers", func(context.Context) (err error) {
 		status, err = s.status(host)
-		return err == nil
+		return err
 	})
 	return status
 }
 
-// allAnswer reports whether every member that has ever started, except one, follows a leader.
-func (s *site) allAnswer(except string) bool {
+// allAnswer returns nil if every member that has ever started, except one, follows a leader.
+func (s *site) allAnswer(except string) error {
 	list := s.members()
 	for _, m := range list {
 		if host := s.hostOf(m); m.Name != "" && host != except {
-			if status, err := s.status(host); err != nil || status.Leader == 0 {
-				return false
+			status, err := s.status(host)
+			if err != nil {
+				return fmt.Errorf("%s: %w", host, err)
+			}
+			if status.Leader == 0 {
+				return fmt.Errorf("%s has no leader in term %d", host, status.RaftTerm)
 			}
 		}
 	}
-	return len(list) > 0
+	return wait.That(len(list) > 0, "none of the hosts %q lists the members", s.running())
 }
 
 // follower returns a voter that is not the leader.
@@ -292,20 +313,20 @@ func (s *site) follower() string {
 // otherThan returns a voter that is neither a nor b.
 func (s *site) otherThan(a, b string) (other string) {
 	s.t.Helper()
-	eventually(s.t, "a voter besides", func() bool {
-		voters := slices.DeleteFunc(s.voters(), func(name string) bool { return name == a || name == b })
-		if len(voters) > 0 {
-			other = voters[0]
+	wait.Until(s.t, fmt.Sprintf("there is a voter besides %q and %q", a, b), func(context.Context) error {
+		voters := s.voters()
+		if i := slices.IndexFunc(voters, func(name string) bool { return name != a && name != b }); i >= 0 {
+			other = voters[i]
 		}
-		return other != ""
+		return wait.That(other != "", "the voters are %q", voters)
 	})
 	return other
 }
 
-// hasQuorum reports whether a write through that host is acknowledged.
-func (s *site) hasQuorum(host string) bool {
+// checkQuorum returns nil if a write through that host is acknowledged.
+func (s *site) checkQuorum(host string) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Second) // an election takes at most 1 s
 	defer cancel()
 	_, err := s.client(host).Put(ctx, "/quorum", "there")
-	return err == nil
+	return err
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // traffic has clients that write and read continuously, through any host that answers, and remember the
@@ -97,7 +99,10 @@ func (w *traffic) check(ctx context.Context, host string, writer, i int) {
 func (w *traffic) flows(t *testing.T) {
 	t.Helper()
 	before := w.count()
-	eventually(t, "writes are acknowledged", func() bool { return w.count() > before+writers })
+	wait.Until(t, "writes are acknowledged", func(context.Context) error {
+		since := w.count() - before
+		return wait.That(since > writers, "%d writes by %d writers", since, writers)
+	})
 }
 
 func (w *traffic) count() int {
@@ -117,17 +122,13 @@ func (w *traffic) stop(t *testing.T) {
 	}
 	for writer := range w.acked {
 		var resp *clientv3.GetResponse
-		eventually(t, "the cluster can be read", func() bool {
-			for _, host := range w.s.running() {
-				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-				var err error
+		wait.Until(t, "the cluster can be read", func(ctx context.Context) error {
+			return w.s.onAnyHost(func(host string) (err error) {
+				ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+				defer cancel()
 				resp, err = w.s.client(host).Get(ctx, fmt.Sprintf("/traffic/%d/", writer), clientv3.WithPrefix(), clientv3.WithKeysOnly())
-				cancel()
-				if err == nil {
-					return true
-				}
-			}
-			return false
+				return err
+			})
 		})
 		there := make(map[string]bool, len(resp.Kvs))
 		for _, kv := range resp.Kvs {

@@ -10,11 +10,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -160,7 +160,7 @@ func (w *witness) duringACompaction(t *testing.T) (file string, last int64) {
 	t.Helper()
 	file = filepath.Join(t.TempDir(), "s.db")
 	const many, atOnce = 20_000, 100
-	eventually(t, "a snapshot has an unfinished compaction", func() bool {
+	wait.Until(t, "a snapshot has an unfinished compaction", func(context.Context) error {
 		for i := 0; i < many; i += atOnce {
 			var puts []clientv3.Op
 			for j := range atOnce {
@@ -179,7 +179,7 @@ func (w *witness) duringACompaction(t *testing.T) (file string, last int64) {
 			t.Fatal(err)
 		}
 		w.stream(t, file)
-		return isCompacting(t, file)
+		return wait.That(isCompacting(t, file), "the compaction at revision %d was finished in the snapshot", w.compact)
 	})
 	w.look(t)
 	return file, last
@@ -243,12 +243,7 @@ func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 	}()
 	client := connect(t, address)
 	defer client.Close() // with its member
-	eventually(t, "the restored member answers", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := client.Get(ctx, "x")
-		return err == nil
-	})
+	untilItServes(t, client)
 	if contentAt(t, client, rev) != w.content[rev] {
 		t.Errorf("revision %d has other content than it had", rev)
 	}
@@ -275,13 +270,16 @@ func (w *witness) hasNoEndlessLease(t *testing.T, client *clientv3.Client) {
 		if kv.Lease == 0 {
 			continue
 		}
-		eventually(t, "the key expires", func() bool {
-			left, err := client.TimeToLive(t.Context(), clientv3.LeaseID(kv.Lease))
+		wait.Until(t, "the key expires", func(ctx context.Context) error {
+			left, err := client.TimeToLive(ctx, clientv3.LeaseID(kv.Lease))
 			if err == nil && left.TTL > 0 {
-				return true
+				return nil
 			}
-			now, err := client.Get(t.Context(), string(kv.Key)) // it has expired meanwhile
-			return err == nil && (len(now.Kvs) == 0 || now.Kvs[0].ModRevision != kv.ModRevision)
+			now, err := client.Get(ctx, string(kv.Key)) // it has expired meanwhile
+			if err != nil {
+				return err
+			}
+			return wait.That(len(now.Kvs) == 0 || now.Kvs[0].ModRevision != kv.ModRevision, "%s still exists, and its lease %x is %v", kv.Key, kv.Lease, left)
 		})
 	}
 }

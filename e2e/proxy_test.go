@@ -1,9 +1,12 @@
 package e2e
 
 import (
+	"context"
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // startWithoutTLS starts the members of a cluster without TLS, for etcd's proxy: it refuses client
@@ -40,8 +43,7 @@ func startProxy(t *testing.T, members []string, flags ...string) string {
 
 func untilHealthy(t *testing.T, endpoint string) {
 	t.Helper()
-	eventually(t, endpoint+" is healthy", func() bool {
-		_, _, code := run(t, tool("etcd37/etcdctl"), "endpoint", "health", "--endpoints="+endpoint)
-		return code == 0
+	wait.Until(t, endpoint+" is healthy", func(context.Context) error {
+		return attempt(t, tool("etcd37/etcdctl"), "endpoint", "health", "--endpoints="+endpoint)
 	})
 }

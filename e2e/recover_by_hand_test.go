@@ -1,14 +1,12 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // byHand returns the shell script in docs/recover-by-hand.md.
@@ -131,12 +129,7 @@ func checkRestored(t *testing.T, data string, want map[string]string) {
 		"--heartbeat-interval=50", "--election-timeout=500",
 	})
 	client := connect(t, url)
-	eventually(t, "the restored member answers", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := client.Get(ctx, "x")
-		return err == nil
-	})
+	untilItServes(t, client)
 	got := everything(t, client)
 	if len(got) != len(want) {
 		t.Errorf("%d keys are restored, %d were saved", len(got), len(want))

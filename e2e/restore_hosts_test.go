@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestOneRestoreLineOnThreeHosts runs the same restore command on each host, without a token. Two hosts make
@@ -47,22 +49,26 @@ func TestOneRestoreLineOnThreeHosts(t *testing.T) {
 
 	restoreOn("r1")
 	restoreOn("r2")
-	eventually(t, "two hosts take a write", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	wait.Until(t, "two hosts take a write", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		_, err := client.Put(ctx, "/written/meanwhile", "yes")
-		return err == nil
+		return err
 	})
 	restoreOn("r3")
-	eventually(t, "the third host has the data of the others", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	wait.Until(t, "the third host has the data of the others", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		want, err := client.HashKV(ctx, clients["r1"], 0)
 		if err != nil {
-			return false
+			return err
 		}
 		got, err := client.HashKV(ctx, clients["r3"], 0)
-		return err == nil && got.Hash == want.Hash && got.Header.ClusterId == want.Header.ClusterId
+		if err != nil {
+			return err
+		}
+		return wait.That(got.Hash == want.Hash && got.Header.ClusterId == want.Header.ClusterId,
+			"hash %08x in cluster %x, want %08x in cluster %x", got.Hash, got.Header.ClusterId, want.Hash, want.Header.ClusterId)
 	})
 
 	old, err := c.client.MemberList(t.Context())

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestRestoreToOtherHosts restores a cluster of one member as three members with other names and addresses. It types on
@@ -49,9 +51,9 @@ func TestRestoreToOtherHosts(t *testing.T) {
 		endpoints = append(endpoints, url)
 	}
 	check := []string{"restore", "check", "latest", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ",")}
-	eventually(t, "the check passes", func() bool {
-		stdout, _, code := etcdha(t, check...)
-		return code == 0 && strings.Contains(stdout, "3 of 3 healthy")
+	wait.Until(t, "the check passes", func(context.Context) error {
+		stdout, stderr, code := etcdha(t, check...)
+		return wait.That(code == 0 && strings.Contains(stdout, "3 of 3 healthy"), "exit %d\n%s%s", code, stdout, stderr)
 	})
 	stdout, _, _ := etcdha(t, check...)
 	for _, want := range []string{"ok    revision", "ok    keys            100, and 100 in the snapshot; 0 writes since", "ok    leases", "ok    alarms          none"} {
@@ -110,11 +112,14 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		t.Errorf("one of two members is rendered as:\n%s\n%s", rendered, others)
 	}
 	startEtcd(t, dir, append(unit, "--initial-cluster-state=existing"))
-	eventually(t, "the restored member serves", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	wait.Until(t, "the restored member serves", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		got, err := conn.Get(ctx, "/registry/pods/a")
-		return err == nil && got.Count == 1
+		if err != nil {
+			return err
+		}
+		return wait.That(got.Count == 1, "the pod is missing at revision %d", got.Header.Revision)
 	})
 	stdout, _, code := etcdha(t, "restore", "check", filepath.Join(dir, "s.db"), "--endpoints", client)
 	if code != 10 || !strings.Contains(stdout, "FAIL  revision") || !strings.Contains(stdout, "restore again with --kubernetes") ||

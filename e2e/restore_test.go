@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestRestoredMembersStartAsPrinted restores three of four members, each in the directory of its host, starts etcd
@@ -48,11 +50,11 @@ func TestRestoredMembersStartAsPrinted(t *testing.T) {
 
 	client := connect(t, endpoints...)
 	var after *clientv3.GetResponse
-	eventually(t, "the restored cluster answers", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	wait.Until(t, "the restored cluster answers", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		after, err = client.Get(ctx, "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
-		return err == nil
+		return err
 	})
 	// The lease of the events has expired by now, so only the pods are counted.
 	pods, err := c.client.Get(t.Context(), "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
@@ -73,11 +75,14 @@ func TestRestoredMembersStartAsPrinted(t *testing.T) {
 	url := "http://" + freeAddress(t)
 	startEtcd(t, dir, append(forgotten, "--data-dir="+filepath.Join(dir, "forgotten"), "--listen-client-urls="+url, "--advertise-client-urls="+url))
 	client = connect(t, url)
-	eventually(t, "the forgotten member has the data", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	wait.Until(t, "the forgotten member has the data", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		has, err := client.Get(ctx, "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly(), clientv3.WithSerializable())
-		return err == nil && has.Count == pods.Count
+		if err != nil {
+			return err
+		}
+		return wait.That(has.Count == pods.Count, "it has %d of %d pods", has.Count, pods.Count)
 	})
 }
 

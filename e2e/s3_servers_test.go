@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -41,9 +43,12 @@ func TestLoginPageInsteadOfS3(t *testing.T) {
 	}
 
 	d := startDaemon(t, "cp-1", fmt.Sprintf(twoStoresYAML, dir, bucket, c.endpointList(), c.tlsKeys()), "--leader-elect=false")
-	eventually(t, "the daemon has a backup in the other store", func() bool {
+	wait.Until(t, "the daemon has a backup in the other store", func(ctx context.Context) error {
 		made, _ := filepath.Glob(filepath.Join(dir, "production", "*", "snapshots", "*", "manifest.json"))
-		return len(made) > 0 && strings.Contains(d.said(), "it is a web page")
+		if len(made) == 0 {
+			return fmt.Errorf("%s has no backup, and the log ends with\n%s", dir, d.lastLines())
+		}
+		return d.saying("it is a web page")(ctx)
 	})
 	d.askToEnd()
 	d.hasEnded()

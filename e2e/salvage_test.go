@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -81,8 +82,8 @@ func (c *cluster) writeUntilKilled(t *testing.T, acknowledged map[string]int64, 
 	}
 	select {
 	case <-enough:
-	case <-time.After(patience):
-		t.Errorf("%d writes were not acknowledged within %s", writes, patience)
+	case <-time.After(wait.Patience):
+		t.Errorf("%d writes were not acknowledged within %s", writes, wait.Patience)
 	}
 	c.Kill()
 	cancel()
@@ -171,7 +172,7 @@ func (c *cluster) restart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if err := c.WaitReady(ctx); err != nil {
 		t.Fatal(err)

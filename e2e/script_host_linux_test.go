@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"flag"
 	"maps"
 	"net"
@@ -11,11 +12,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // hostScript is set in the process that TestHostScripts starts for a script.
@@ -92,9 +93,8 @@ func cmdEventually(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) == 0 {
 		ts.Fatalf("usage: eventually CMD...")
 	}
-	for deadline := time.Now().Add(patience); ts.Exec(args[0], args[1:]...) != nil; time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			ts.Fatalf("not within %s: %s", patience, strings.Join(args, " "))
-		}
+	err := wait.For(context.Background(), wait.Patience, func(context.Context) error { return ts.Exec(args[0], args[1:]...) })
+	if err != nil {
+		ts.Fatalf("%s: %v\n%s%s", strings.Join(args, " "), err, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
 	}
 }

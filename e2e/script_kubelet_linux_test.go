@@ -1,15 +1,17 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"strings"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // etcdPod is what kubelet needs of the manifest of etcd.
@@ -57,14 +59,11 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 		_ = cmd.Wait()
 	})
 	for name, p := range map[string]*probe{"startup": c.StartupProbe, "liveness": c.LivenessProbe, "readiness": c.ReadinessProbe} {
-		for deadline := time.Now().Add(patience); p != nil; time.Sleep(100 * time.Millisecond) {
-			err := p.ask()
-			if err == nil {
-				break
-			}
-			if time.Now().After(deadline) {
-				ts.Fatalf("the %s probe: %v\n%s", name, err, ts.ReadFile(args[0]+".log"))
-			}
+		if p == nil {
+			continue
+		}
+		if err := wait.For(context.Background(), wait.Patience, func(context.Context) error { return p.ask() }); err != nil {
+			ts.Fatalf("the %s probe: %v\n%s", name, err, ts.ReadFile(args[0]+".log"))
 		}
 	}
 }

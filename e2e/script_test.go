@@ -10,9 +10,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestScripts runs the scripts. Besides the commands of testscript they have:
@@ -157,7 +158,7 @@ func cmdKillMember(ts *testscript.TestScript, neg bool, args []string) {
 	pid, err := strconv.Atoi(ts.Getenv(strings.ToUpper(args[0]) + "_PID"))
 	ts.Check(err)
 	ts.Check(syscall.Kill(pid, syscall.SIGKILL))
-	for syscall.Kill(pid, 0) == nil { // until then, it has the lock of its db
-		time.Sleep(10 * time.Millisecond)
-	}
+	ts.Check(wait.For(context.Background(), wait.Patience, func(context.Context) error { // until its end, it has the lock of its db
+		return wait.That(syscall.Kill(pid, 0) != nil, "process %d of %s still exists", pid, args[0])
+	}))
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -182,7 +184,10 @@ func TestCredentialsAreNotInTheProcessList(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
-	eventually(t, "it asks for a listing", func() bool { return len(proxy.Requests()) > 0 })
+	wait.Until(t, "it asks for a listing", func(context.Context) error {
+		n := len(proxy.Requests())
+		return wait.That(n > 0, "the proxy has got %d requests from process %d", n, cmd.Process.Pid)
+	})
 	line, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(cmd.Process.Pid), "cmdline"))
 	if err != nil || !strings.Contains(string(line), "s3://listed") {
 		t.Fatalf("arguments are %q: %v", line, err)

@@ -2,12 +2,15 @@ package e2e
 
 import (
 	"bufio"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestPasswordsAreNotShown looks at what anybody may see of the process: its
@@ -31,10 +34,13 @@ func TestPasswordsAreNotShown(t *testing.T) {
 				t.Fatal(err)
 			}
 			commandLine := ""
-			eventually(t, "the arguments are blanked", func() bool {
+			wait.Until(t, "the arguments are blanked", func(context.Context) error {
 				data, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(cmd.Process.Pid), "cmdline"))
+				if err != nil {
+					return err
+				}
 				commandLine = string(data)
-				return err == nil && strings.Contains(commandLine, "snapshot") && !strings.Contains(commandLine, secret)
+				return wait.That(strings.Contains(commandLine, "snapshot") && !strings.Contains(commandLine, secret), "arguments are %q", commandLine)
 			})
 			if !strings.Contains(commandLine, "root") || !strings.Contains(commandLine, strings.Repeat("x", len(secret))) {
 				t.Errorf("arguments are %q", commandLine)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestSavesFromTheHost_long copies the db file of a member again and again, while the member is written to, compacted and
@@ -106,16 +108,16 @@ func startLargeCluster(t *testing.T, version string) *cluster {
 // a reason to try again.
 func (c *cluster) copyFromHost(t *testing.T, file string) {
 	t.Helper()
-	eventually(t, "the db file is copied", func() bool {
+	wait.Until(t, "the db file is copied", func(context.Context) error {
 		stdout, stderr, code := etcdha(t, with(c.flags(), "snapshot", "save", file, "--from", "host", "--live-hash", "on")...)
+		seen := fmt.Errorf("exit %d\n%s%s", code, stdout, stderr)
 		switch {
 		case code == 0 && strings.Contains(stderr, "copying the db file from this host") && strings.Contains(stdout, "ok    live"):
-			return true
+			return nil
 		case strings.Contains(stderr, "makes no progress"), strings.Contains(stderr, "it took more than"), strings.Contains(stdout, "is compacted away"):
-			return false
+			return seen
 		}
-		t.Fatalf("exit %d\n%s%s", code, stdout, stderr)
-		return false
+		return wait.Final(seen)
 	})
 }
 

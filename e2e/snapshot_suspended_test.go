@@ -3,6 +3,7 @@ package e2e
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"os/exec"
@@ -17,6 +18,8 @@ import (
 	"github.com/prometheus/procfs"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestASuspendedCopyFreesTheMember_long suspends etcdha while the member keeps pages for it. A defragmentation then waits, and all
@@ -93,7 +96,7 @@ func (c *cluster) suspendMidway(t *testing.T, file string) *suspended {
 		go func() { s.done <- s.cmd.Wait() }()
 		for running := true; running; {
 			s.signal(unix.SIGSTOP)
-			if s.readsDB() && c.openSnapshots(t) > 0 {
+			if s.readsDB(t) && c.openSnapshots(t) > 0 {
 				return s
 			}
 			s.signal(unix.SIGCONT)
@@ -115,18 +118,18 @@ func (s *suspended) signal(signal unix.Signal) { _ = s.cmd.Process.Signal(signal
 
 // readsDB waits until all threads of the save have stopped, and reports whether it has the db file open. The count of the member
 // is not enough: it still has a stream that the save has just ended.
-func (s *suspended) readsDB() bool {
+func (s *suspended) readsDB(t *testing.T) bool {
+	t.Helper()
 	pid := s.cmd.Process.Pid
-	runs := func(thread procfs.Proc) bool {
-		stat, err := thread.Stat()
-		return err == nil && stat.State != "T" && stat.State != "Z"
-	}
-	for {
-		if threads, _ := procfs.AllThreads(pid); !slices.ContainsFunc(threads, runs) { // there are none after its end
-			break
+	wait.Until(t, "the save has stopped", func(context.Context) error {
+		threads, _ := procfs.AllThreads(pid) // there are none after its end
+		for _, thread := range threads {
+			if stat, err := thread.Stat(); err == nil && stat.State != "T" && stat.State != "Z" {
+				return fmt.Errorf("thread %d is in state %s", thread.PID, stat.State)
+			}
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 	process, err := procfs.NewProc(pid)
 	if err != nil {
 		return false

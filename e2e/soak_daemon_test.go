@@ -79,7 +79,10 @@ func (d *soakDaemon) start() {
 	go func() { _ = cmd.Wait(); close(ended) }()
 	d.cmd, d.ended, d.starts = cmd, ended, d.starts+1
 	d.s.alone = len(d.s.figures)
-	d.s.until("the daemon answers", func() bool { return d.metrics() != nil })
+	d.s.until("the daemon answers", func(context.Context) error {
+		_, err := d.metrics()
+		return err
+	})
 }
 
 // runs reports whether it was started, and not ended by the test.
@@ -128,10 +131,10 @@ func (d *soakDaemon) lastWords() string {
 }
 
 // metrics are the values at this moment by name and labels, nil if nobody answers.
-func (d *soakDaemon) metrics() map[string]float64 {
+func (d *soakDaemon) metrics() (map[string]float64, error) {
 	resp, err := d.client.Get("http://daemon/metrics")
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer resp.Body.Close()
 	all := make(map[string]float64)
@@ -142,7 +145,7 @@ func (d *soakDaemon) metrics() map[string]float64 {
 			all[name] = value
 		}
 	}
-	return all
+	return all, nil
 }
 
 func cutLast(s, sep string) (before, after string, ok bool) {
@@ -160,24 +163,25 @@ func ofJob(metric, job string) string {
 // soakJobs have to pass when all is well. health never does: members on loopback are a finding.
 var soakJobs = []string{"snapshot", "verify-sample", "verify", "rehearse", "prune", "defrag"}
 
-// wellSince reports whether every job has passed since a moment, and the cluster and its
+// wellSince returns nil if every job has passed since a moment, and the cluster and its
 // stores are seen.
-func (d *soakDaemon) wellSince(moment time.Time) (well bool, why string) {
-	m := d.metrics()
-	if m == nil {
-		return false, "nobody answers"
+func (d *soakDaemon) wellSince(moment time.Time) error {
+	m, err := d.metrics()
+	if err != nil {
+		return err
 	}
 	began := float64(moment.UnixMilli()) / 1000
 	for _, job := range soakJobs {
-		took := m[ofJob("last_run_duration_seconds", job)]
-		if m[ofJob("last_run_successful", job)] != 1 || m[ofJob("last_run_timestamp_seconds", job)]-took < began {
-			return false, job + " has not passed"
+		successful := m[ofJob("last_run_successful", job)]
+		started := m[ofJob("last_run_timestamp_seconds", job)] - m[ofJob("last_run_duration_seconds", job)]
+		if successful != 1 || started < began {
+			return fmt.Errorf("the last run of %s started at %.3f with success %v, want a success after %.3f", job, started, successful, began)
 		}
 	}
 	for _, name := range []string{`store_up{cluster="production",store="s3"}`, `store_up{cluster="production",store="dir"}`, `cluster_up{cluster="production"}`, "config_last_load_successful"} {
-		if m["etcdha_"+name] != 1 {
-			return false, name
+		if value := m["etcdha_"+name]; value != 1 {
+			return fmt.Errorf("%s is %v", name, value)
 		}
 	}
-	return true, ""
+	return nil
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"regexp"
@@ -22,8 +23,8 @@ func (f figures) String() string {
 func (s *soak) quiet() {
 	s.t.Helper()
 	healed := time.Now()
-	s.until("all members answer", func() bool { return s.site.allAnswer("") })
-	s.untilWell(func() (bool, string) { return s.daemon.wellSince(healed) })
+	s.until("all members answer", func(context.Context) error { return s.site.allAnswer("") })
+	s.until("the daemon is well", func(context.Context) error { return s.daemon.wellSince(healed) })
 	well := time.Since(healed)
 	f := s.look()
 	s.figures = append(s.figures, f)
@@ -36,9 +37,9 @@ func (s *soak) look() figures {
 	const most, enough = 60, 4
 	var idle, busy figures
 	for looks, idles := 0, 0; looks < most && idles < enough; looks++ {
-		m := s.daemon.metrics()
-		if m == nil {
-			s.t.Fatalf("the daemon does not answer\n%s", s.daemon.lastWords())
+		m, err := s.daemon.metrics()
+		if err != nil {
+			s.t.Fatalf("the daemon does not answer: %v\n%s", err, s.daemon.lastWords())
 		}
 		f := figures{m["go_goroutines"], m["process_open_fds"], m["process_resident_memory_bytes"]}
 		if slices.ContainsFunc(soakJobs, func(job string) bool { return m[ofJob("running", job)] == 1 }) {

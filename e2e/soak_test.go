@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -84,23 +86,11 @@ func (s *soak) elapsed() time.Duration { return time.Since(s.began) }
 // process, or nobody would see that it grows.
 func (s *soak) early() bool { return s.elapsed() < *soakFor/4 }
 
-// until waits for what takes as long as a busy machine needs.
-func (s *soak) until(what string, condition func() bool) {
+// until is like [wait.Until], and adds the end of the daemon's log to a failure.
+func (s *soak) until(what string, try func(context.Context) error) {
 	s.t.Helper()
-	s.untilWell(func() (bool, string) { return condition(), what })
-}
-
-func (s *soak) untilWell(condition func() (well bool, missing string)) {
-	s.t.Helper()
-	for deadline := time.Now().Add(patience); ; {
-		well, missing := condition()
-		if well {
-			return
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("not within %s: %s\n%s", patience, missing, s.daemon.lastWords())
-		}
-		time.Sleep(50 * time.Millisecond)
+	if err := wait.For(s.t.Context(), wait.Patience, try); err != nil {
+		s.t.Fatalf("%s: %v\n%s", what, err, s.daemon.lastWords())
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // soakWrites is a client that writes the same keys over and over, and compacts what
@@ -40,11 +42,10 @@ func (s *site) rewrite() *soakWrites {
 		for i := range 100 {
 			ops = append(ops, clientv3.OpPut(soakKey(first+i), noise(rnd, 2<<10)))
 		}
-		eventually(s.t, "the cluster is filled", func() bool {
-			ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
+		wait.Etcd(s.t, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 			defer cancel()
-			_, err := s.client("m1").Txn(ctx).Then(ops...).Commit()
-			return err == nil
+			return s.client("m1").Txn(ctx).Then(ops...).Commit()
 		})
 	}
 	ctx, cancel := context.WithCancel(s.t.Context())

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"iter"
@@ -12,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/azblob/azblobtest"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -38,9 +40,8 @@ func (c *cluster) fillPlain(t *testing.T, keys int) {
 		for i := first; i < min(keys, first+100); i++ {
 			ops = append(ops, clientv3.OpPut(fmt.Sprintf("/registry/pods/ns/pod-%05d", i), noise(rnd, 2<<10)))
 		}
-		eventually(t, "etcd takes more pods", func() bool {
-			_, err := c.client.Txn(t.Context()).Then(ops...).Commit()
-			return err == nil
+		wait.Etcd(t, func(ctx context.Context) (*clientv3.TxnResponse, error) {
+			return c.client.Txn(ctx).Then(ops...).Commit()
 		})
 	}
 }

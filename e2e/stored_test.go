@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // What commit 8010504 stored, made by running its binary: backups in the clear, compressed, encrypted and signed, an
@@ -97,10 +100,13 @@ clusters:
   keep: {last: 5}
   jobs: {snapshot: {schedule: "@yearly"}, verify: {schedule: "@yearly"}, rehearse: {schedule: "@yearly"}, prune: {schedule: "@yearly"}, defrag: {schedule: "@yearly"}}
 `, socket, store))
-	eventually(t, "the daemon answers", func() bool { _, err := os.Stat(socket); return err == nil })
+	wait.Until(t, "the daemon answers", func(context.Context) error {
+		_, err := os.Stat(socket)
+		return err
+	})
 	for _, job := range []string{"snapshot", "verify", "rehearse", "prune", "defrag"} {
-		eventually(t, "the last run of "+job+" is known", func() bool {
-			return strings.Contains(answer(t, socket, "/metrics"), `etcdha_job_last_run_successful{cluster="production",job_name="`+job+`"} 1`)
+		wait.Until(t, "the last run of "+job+" is known", func(context.Context) error {
+			return hasMetric(answer(t, socket, "/metrics"), `etcdha_job_last_run_successful{cluster="production",job_name="`+job+`"} 1`)
 		})
 	}
 }

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,6 +11,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestEveryVersion_long takes a backup of a cluster of each etcd version while
@@ -19,8 +23,10 @@ func TestEveryVersion_long(t *testing.T) {
 		t.Run("etcd"+version, func(t *testing.T) {
 			c := startCluster(t, version, 3)
 			c.fill(t)
-			eventually(t, "the members' quota of 8 GiB is in their status", func() bool { // before 3.6 it is asked for by the way
-				return strings.Count(must(t, tool("etcdha"), with(c.flags(), "member", "status", "-w", "json")...), `"dbSizeQuota":8589934592`) == 3
+			wait.Until(t, "the members' quota of 8 GiB is in their status", func(context.Context) error {
+				// Before 3.6, the quota is asked for by the way.
+				status := must(t, tool("etcdha"), with(c.flags(), "member", "status", "-w", "json")...)
+				return wait.That(strings.Count(status, `"dbSizeQuota":8589934592`) == 3, "the status is\n%s", status)
 			})
 			c.enableAuth(t)
 			store := filepath.Join(t.TempDir(), "backups")
@@ -115,14 +121,15 @@ func (c *cluster) sameFileAsEtcdctl(t *testing.T) {
 	t.Helper()
 	dir := t.TempDir()
 	flags := with(c.flags()[1:], "--endpoints="+c.Members[0].ClientURL)
-	eventually(t, "the file is what etcdctl writes", func() bool {
+	wait.Until(t, "the file is what etcdctl writes", func(context.Context) error {
 		ours, stock := filepath.Join(dir, "ours.db"), filepath.Join(dir, "stock.db")
 		must(t, tool("etcdha"), with(flags, "snapshot", "save", ours)...)
 		must(t, tool("etcd"+c.version+"/etcdctl"), with(flags, "snapshot", "save", stock)...)
-		status := func(file string) string {
-			return must(t, tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json")
+		describe := func(file string) string {
+			return fmt.Sprintf("%d bytes, %s", len(read(t, file)), must(t, tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"))
 		}
-		return status(ours) == status(stock) && len(read(t, ours)) == len(read(t, stock))
+		got, want := describe(ours), describe(stock)
+		return wait.That(got == want, "got %swant %s", got, want)
 	})
 }
 
