@@ -138,14 +138,14 @@ func TestAlertsWithRealMetrics_long(t *testing.T) {
 	}
 	r.fires(t, "rehearsal failing", "EtcdhaRehearsalFailing", "EtcdhaBackupDamaged")
 
-	r.grow(t, quota*85/100)
+	growDB(t, r.cluster, quota*85/100)
 	r.fires(t, "db near quota", "EtcdhaRehearsalFailing", "EtcdhaBackupDamaged", "EtcdhaDBNearQuota")
 }
 
-// grow writes until the db of a member has a size. The size in its status is that of the last commit.
+// growDB writes until the db of a member has a size. The size in its status is that of the last commit.
 // Computing a hash makes etcd commit; without it, the db would grow by several MiB between two checks. The values are small,
 // because later writes copy the page of the last ones, and the db grows by that much.
-func (c *cluster) grow(t *testing.T, size int64) {
+func growDB(t *testing.T, c *cluster, size int64) {
 	t.Helper()
 	value := strings.Repeat("x", 16<<10)
 	for i := 0; ; i++ {

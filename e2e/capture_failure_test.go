@@ -70,7 +70,7 @@ func TestDamageInALog_long(t *testing.T) {
 		if err := flipByte(filepath.Join(filepath.Dir(filepath.Dir(end)), "snapshots", ids[1], name), 300); err != nil {
 			t.Fatal(err)
 		}
-		out := must(t, tool("etcdha"), c.reading(verify...)...)
+		out := mustEtcdha(t, c.reading(verify...)...)
 		saysAll(t, out, ids[0], fmt.Sprintf("up to %d", last))
 		follower := startCommand(t, c.reading("restore", "follow", "--data-dir", site)...)
 		standbyHas(t, site, last)
@@ -80,7 +80,7 @@ func TestDamageInALog_long(t *testing.T) {
 	// It is an error if it has more than the log: in a lineage of its own, as after a damaged backup, or in the same one.
 	for range 2 {
 		c.put("/a", "only in a backup")
-		id := regexp.MustCompile(`Backup (\S+)`).FindStringSubmatch(must(t, tool("etcdha"), c.writing("snapshot", "save")...))[1]
+		id := regexp.MustCompile(`Backup (\S+)`).FindStringSubmatch(mustEtcdha(t, c.writing("snapshot", "save")...))[1]
 		newest, _ := filepath.Glob(filepath.Join(c.store, "*", "*", "snapshots", id))
 		if err := flipByte(filepath.Join(newest[0], "manifest.json"), 300); err != nil {
 			t.Fatal(err)
@@ -126,14 +126,14 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 	for _, forced := range [][]string{{"restore", "now"}, c.reading("restore", "now")} {
 		copied := filepath.Join(t.TempDir(), "data")
 		must(t, "cp", "-a", dir, copied)
-		saysAll(t, must(t, tool("etcdha"), with(forced, "--data-dir", copied, "--skip-hash-check")...), "NOT PROVEN")
+		saysAll(t, mustEtcdha(t, with(forced, "--data-dir", copied, "--skip-hash-check")...), "NOT PROVEN")
 	}
 
 	// The next HashKV proves the standby again.
 	c.put("/a", "3")
 	c.start()
 	wait.Until(t, "the follower is content", follower.saying("the standby follows again"))
-	saysAll(t, must(t, tool("etcdha"), "restore", "now", "--data-dir", dir), fmt.Sprintf("matched 1 time, last at %d", last+1))
+	saysAll(t, mustEtcdha(t, "restore", "now", "--data-dir", dir), fmt.Sprintf("matched 1 time, last at %d", last+1))
 }
 
 // Revisions that were compacted before they were captured are a hole, after which there is a backup at once.
@@ -153,7 +153,7 @@ func TestAGapIsAHole(t *testing.T) {
 	c.sealing = with(c.sealing, "--with-files", kept)
 	c.start()
 	last := c.putStored("/a", "captured again")
-	saysAll(t, must(t, tool("etcdha"), c.reading("restore", "files", "latest")...), kept)
+	saysAll(t, mustEtcdha(t, c.reading("restore", "files", "latest")...), kept)
 	saysAll(t, c.process.said(), fmt.Sprintf("the cluster has compacted revisions %d to %d before they were captured", lost, compacted))
 	if p := c.periods(); len(p) != 2 || p[0].Last != before || p[1].First != compacted || p[1].Last != last {
 		t.Errorf("periods: %+v", p)
@@ -195,7 +195,7 @@ func TestHistoryThatWentBack_long(t *testing.T) {
 			if now := c.get("now"); now.value(t, "/lost") != "with the disk" || now.value(t, "/other") != "" {
 				t.Errorf("before the new backup is accepted, now has %q", now.records)
 			}
-			must(t, tool("etcdha"), c.reading("snapshot", "accept", listed(t, c.store)[1])...)
+			mustEtcdha(t, c.reading("snapshot", "accept", listed(t, c.store)[1])...)
 			c.putStored("/a", "in the new lineage")
 			if p := c.periods(); len(p) != 2 || p[0].Lineage == p[1].Lineage {
 				t.Errorf("periods: %+v", p)

@@ -71,7 +71,7 @@ func (c *captured) stop() {
 
 func (c *captured) save() {
 	c.t.Helper()
-	must(c.t, tool("etcdha"), c.writing("snapshot", "save")...)
+	mustEtcdha(c.t, c.writing("snapshot", "save")...)
 }
 
 // put returns the revision of the change.
@@ -141,7 +141,7 @@ func (c *captured) get(what ...string) *dbState {
 	c.t.Helper()
 	name := filepath.Join(c.t.TempDir(), "at.db")
 	defer func() { _ = os.Remove(name) }()
-	must(c.t, tool("etcdha"), c.reading(slices.Concat([]string{"snapshot", "get"}, what, []string{name})...)...)
+	mustEtcdha(c.t, c.reading(slices.Concat([]string{"snapshot", "get"}, what, []string{name})...)...)
 	return readState(c.t, name)
 }
 
@@ -167,7 +167,7 @@ func saysAll(t *testing.T, text string, want ...string) {
 // periods returns what snapshot list --history says.
 func (c *captured) periods() (periods []snapshot.Period) {
 	c.t.Helper()
-	unmarshal(c.t, must(c.t, tool("etcdha"), c.reading("snapshot", "list", "--history", "-w=json")...), &periods)
+	unmarshal(c.t, mustEtcdha(c.t, c.reading("snapshot", "list", "--history", "-w=json")...), &periods)
 	return periods
 }
 

@@ -61,7 +61,7 @@ func TestCaptureOfRandomChanges_long(t *testing.T) {
 			if ids := listed(t, c.store); len(ids) != 1 {
 				t.Errorf("backups %v: the log had a hole", ids)
 			}
-			if out := must(t, tool("etcdha"), c.reading("snapshot", "verify", "now")...); !strings.Contains(out, "HashKV of the cluster matched") {
+			if out := mustEtcdha(t, c.reading("snapshot", "verify", "now")...); !strings.Contains(out, "HashKV of the cluster matched") {
 				t.Errorf("no HashKV was compared:\n%s", out)
 			}
 		})

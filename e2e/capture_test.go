@@ -53,13 +53,13 @@ func TestAllDisksBurn(t *testing.T) {
 		t.Errorf("--at gives revision %d, want %d", got.Revision, before)
 	}
 	rev := fmt.Sprint(before)
-	saysAll(t, must(t, tool("etcdha"), c.reading("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...), `put -- "/shop/price" "12"`)
-	saysAll(t, must(t, tool("etcdha"), c.reading("restore", "rehearse", "latest", "--rev", rev, "--members=1")...), "ok    changes", "Restored and compared", "--rev "+rev)
+	saysAll(t, mustEtcdha(t, c.reading("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...), `put -- "/shop/price" "12"`)
+	saysAll(t, mustEtcdha(t, c.reading("restore", "rehearse", "latest", "--rev", rev, "--members=1")...), "ok    changes", "Restored and compared", "--rev "+rev)
 	c.fails(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the log does not have it either")
 	if periods := c.periods(); len(periods) != 1 || periods[0].Last < last {
 		t.Errorf("periods: %+v", periods)
 	}
-	saysAll(t, must(t, tool("etcdha"), c.reading("snapshot", "list", "--history")...), "A restore of now would lose at most the last")
+	saysAll(t, mustEtcdha(t, c.reading("snapshot", "list", "--history")...), "A restore of now would lose at most the last")
 	_, stderr, _ := etcdha(t, c.reading("restore", "latest", "--data-dir", filepath.Join(t.TempDir(), "data"))...)
 	saysAll(t, stderr, "type now in place of the backup")
 }
@@ -145,7 +145,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	if err != nil || len(data) != 1 {
 		t.Fatal(data, err)
 	}
-	plain := must(t, tool("etcdha"), c.reading(with(members, "restore", newest, "--rev", fmt.Sprint(last), "--data-dir", t.TempDir())...)...)
+	plain := mustEtcdha(t, c.reading(with(members, "restore", newest, "--rev", fmt.Sprint(last), "--data-dir", t.TempDir())...)...)
 	must(t, "rm", data[0]) // a restore from the standby does not read it
 	standby, stderr, _ := etcdha(t, c.reading(with(members, "restore", "now", "--data-dir", second)...)...)
 	token := regexp.MustCompile(`token +\S+`)
@@ -281,7 +281,7 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 	c.stop()
 	ids := listed(t, c.store)
 
-	out := must(t, tool("etcdha"), c.reading("snapshot", "prune", "--keep-moments=7d", "--apply")...)
+	out := mustEtcdha(t, c.reading("snapshot", "prune", "--keep-moments=7d", "--apply")...)
 	if left := listed(t, c.store); fmt.Sprint(left) != fmt.Sprint([]string{ids[0], ids[3]}) || strings.Contains(out, "changes of revisions") {
 		t.Errorf("of %v, %v are left\n%s", ids, left, out)
 	}
@@ -291,7 +291,7 @@ func TestPruneKeepsThePromisedMoments_long(t *testing.T) {
 		}
 	}
 
-	saysAll(t, must(t, tool("etcdha"), c.reading("snapshot", "prune", "--keep-last=1", "--apply")...), "removed  changes of revisions 2 to ")
+	saysAll(t, mustEtcdha(t, c.reading("snapshot", "prune", "--keep-last=1", "--apply")...), "removed  changes of revisions 2 to ")
 	c.fails(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(revisions[1])})
 	c.start()
 	c.putStored("/a", "the log goes on")

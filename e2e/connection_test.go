@@ -21,7 +21,7 @@ func TestAPIServerBehindProxy(t *testing.T) {
 	if err := os.WriteFile(manifest, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out := must(t, tool("etcdha"), "apiserver", "show", "--file", manifest)
+	out := mustEtcdha(t, "apiserver", "show", "--file", manifest)
 	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out, ": a proxy answers there") {
 		t.Errorf("shown:\n%s", out)
 	}
@@ -58,8 +58,8 @@ func TestPasswordWithoutQuorum(t *testing.T) {
 			t.Errorf("%s:\n%s", strings.Join(command, " "), stderr)
 		}
 	}
-	must(t, tool("etcdha"), with(survivor, "snapshot", "save", file, "--emergency")...)
-	if out := must(t, tool("etcdha"), with(survivor, "member", "list")...); !strings.Contains(out, "m2") {
+	mustEtcdha(t, with(survivor, "snapshot", "save", file, "--emergency")...)
+	if out := mustEtcdha(t, with(survivor, "member", "list")...); !strings.Contains(out, "m2") {
 		t.Errorf("member list:\n%s", out)
 	}
 }

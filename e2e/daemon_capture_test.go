@@ -92,7 +92,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 		return strconv.FormatInt(r.Header.Revision, 10)
 	}
 	etcdha := func(args ...string) {
-		must(t, tool("etcdha"), with(args, "--store="+store, "--cluster=production", "--identity="+identity)...)
+		mustEtcdha(t, with(args, "--store="+store, "--cluster=production", "--identity="+identity)...)
 	}
 
 	first := start("cp-1")
@@ -115,7 +115,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 	}
 
 	for range 2 {
-		must(t, tool("etcdha"), "daemon", "--once=snapshot", "--config="+second.file)
+		mustEtcdha(t, "daemon", "--once=snapshot", "--config="+second.file)
 		put("after a backup")
 		second.catchUp()
 	}
@@ -141,7 +141,7 @@ func TestDaemonsCapture_long(t *testing.T) {
 	put("the last write")
 	second.catchUp()
 	second.kill()
-	c.loseDisk(t, func(dir string) {
+	loseDisk(t, c, func(dir string) {
 		etcdha("restore", "now", "--kubernetes", "--apiserver-stopped", "--data-dir="+dir, "--name="+c.Members[0].Name,
 			"--initial-cluster="+c.InitialCluster(), "--initial-advertise-peer-urls="+c.Members[0].PeerURL)
 	})

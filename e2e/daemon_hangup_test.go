@@ -34,7 +34,7 @@ func startHangUp(t *testing.T, args ...string) *daemon {
 }
 
 // hangUp sends SIGHUPs until a condition is true or the process has ended.
-func (d *daemon) hangUp(what string, until func() bool) {
+func hangUp(d *daemon, what string, until func() bool) {
 	d.t.Helper()
 	wait.Until(d.t, what, func(context.Context) error {
 		for range 50 {
@@ -62,9 +62,9 @@ func TestDaemonWithManyHangups(t *testing.T) {
 	const again = "reading the configuration again: SIGHUP"
 	for range 5 {
 		d := startHangUp(t, "daemon", "--config="+file)
-		d.hangUp("the daemon reloads the file", func() bool { return strings.Count(d.said(), again) > 3 })
+		hangUp(d, "the daemon reloads the file", func() bool { return strings.Count(d.said(), again) > 3 })
 		d.askToEnd()
-		d.hangUp("it ends", never)
+		hangUp(d, "it ends", never)
 		d.hasEnded()
 		if said := d.said(); !strings.Contains(said, again) || !strings.Contains(said, "the daemon has ended") {
 			t.Fatalf("the daemon did not reload and end in order:\n%s", said)
@@ -82,7 +82,7 @@ func TestHangupEndsOtherCommands(t *testing.T) {
 		file, asked := askedCluster(t)
 		d := startCommand(t, append(args, "--config="+file)...)
 		<-asked // it has begun
-		d.hangUp(name+" ends", never)
+		hangUp(d, name+" ends", never)
 		<-d.ended
 		if code := d.cmd.ProcessState.ExitCode(); code != 130 {
 			t.Errorf("%s ended with %d after SIGHUP:\n%s", name, code, d.said())
@@ -91,7 +91,7 @@ func TestHangupEndsOtherCommands(t *testing.T) {
 	file, asked := askedCluster(t)
 	d := startHangUp(t, "daemon", "--once=snapshot", "--config="+file)
 	<-asked
-	d.hangUp("it connects again", func() bool {
+	hangUp(d, "it connects again", func() bool {
 		select {
 		case <-asked:
 			return true

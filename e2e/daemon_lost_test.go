@@ -46,13 +46,13 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 		}
 	}
 	in := []string{"--store=" + store, "--cluster=production"}
-	list := func() string { return must(t, tool("etcdha"), with([]string{"snapshot", "list"}, in...)...) }
+	list := func() string { return mustEtcdha(t, with([]string{"snapshot", "list"}, in...)...) }
 	after(t, "there is a backup, and the daemon has seen it", func(context.Context) error {
 		return hasMetric(answer(t, socket, "/metrics"), `etcdha_backup_revision{`)
 	})
 
-	pods := c.pods(t)
-	c.loseDisk(t, nil)
+	pods := countPods(t, c)
+	loseDisk(t, c, nil)
 	after(t, "the daemon reports the loss", shows(1))
 	wait.Until(t, "it names the member, once it has its lock again", d.saying("level=ERROR", "the cluster has lost its data", "members="+c.Members[0].Name))
 	if page := answer(t, socket, "/"); !strings.Contains(page, "the cluster has lost its data: "+c.Members[0].Name+" has revision") {
@@ -63,11 +63,11 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 		return wait.That(strings.Contains(out, "(suspicious)"), "the list is\n%s", out)
 	})
 
-	c.loseDisk(t, func(dir string) {
-		must(t, tool("etcdha"), with([]string{"restore", "latest", "--kubernetes", "--apiserver-stopped", "--data-dir=" + dir, "--name=" + c.Members[0].Name,
+	loseDisk(t, c, func(dir string) {
+		mustEtcdha(t, with([]string{"restore", "latest", "--kubernetes", "--apiserver-stopped", "--data-dir=" + dir, "--name=" + c.Members[0].Name,
 			"--initial-cluster=" + c.InitialCluster(), "--initial-advertise-peer-urls=" + c.Members[0].PeerURL}, in...)...)
 	})
-	if got := c.pods(t); got != pods || got == 0 {
+	if got := countPods(t, c); got != pods || got == 0 {
 		t.Errorf("restored were %d of %d pods", got, pods)
 	}
 	after(t, "the daemon sees the restored data", shows(0))
@@ -77,20 +77,20 @@ func TestDiskLostWithDaemon_long(t *testing.T) {
 		return wait.That(strings.Contains(last, "-r10000"), "the list ends with %q", last)
 	})
 
-	c.loseDisk(t, nil)
+	loseDisk(t, c, nil)
 	after(t, "the daemon reports another loss", shows(1))
 	wait.Until(t, "a suspicious backup is accepted", func(context.Context) error {
 		out := list()
 		_, rest, found := strings.Cut(out, "etcdha snapshot accept ")
 		if found {
-			must(t, tool("etcdha"), with([]string{"snapshot", "accept", strings.Fields(rest)[0]}, in...)...)
+			mustEtcdha(t, with([]string{"snapshot", "accept", strings.Fields(rest)[0]}, in...)...)
 		}
 		return wait.That(found, "the list is\n%s", out)
 	})
 	after(t, "the daemon takes the new cluster for right", shows(0))
 }
 
-func (c *cluster) pods(t *testing.T) int64 {
+func countPods(t *testing.T, c *cluster) int64 {
 	t.Helper()
 	r, err := c.client.Get(t.Context(), "/registry/pods/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
@@ -100,7 +100,7 @@ func (c *cluster) pods(t *testing.T) int64 {
 }
 
 // loseDisk stops the only member, removes its data, and starts it again with its old flags.
-func (c *cluster) loseDisk(t *testing.T, restore func(dir string)) {
+func loseDisk(t *testing.T, c *cluster, restore func(dir string)) {
 	t.Helper()
 	m := c.Members[0]
 	c.KillMember(m)

@@ -96,7 +96,7 @@ type stored struct {
 func (o *outage) backups(t *testing.T, kind string) (all []stored) {
 	t.Helper()
 	var listed []stored
-	unmarshal(t, must(t, tool("etcdha"), "snapshot", "list", "--store="+o.store, "--cluster=production", "-w", "json"), &listed)
+	unmarshal(t, mustEtcdha(t, "snapshot", "list", "--store="+o.store, "--cluster=production", "-w", "json"), &listed)
 	for _, b := range listed {
 		if b.Kind == kind {
 			all = append(all, b)
@@ -112,7 +112,7 @@ func (o *outage) once(t *testing.T, job string) {
 	if err := os.WriteFile(file, []byte(o.config(0)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	must(t, tool("etcdha"), "daemon", "--config="+file, "--once="+job)
+	mustEtcdha(t, "daemon", "--config="+file, "--once="+job)
 }
 
 // longWait limits the wait for something that happens a minute after something else.
@@ -160,11 +160,11 @@ func TestQuorumLossWithDaemons_long(t *testing.T) {
 	}
 	emergency := o.areOfSurvivors(t, survivors)
 	ordinary := o.backups(t, "ordinary")
-	if newest := must(t, tool("etcdha"), "snapshot", "verify", "latest", "--store="+o.store, "--cluster=production"); !strings.Contains(newest, ordinary[len(ordinary)-1].ID) {
+	if newest := mustEtcdha(t, "snapshot", "verify", "latest", "--store="+o.store, "--cluster=production"); !strings.Contains(newest, ordinary[len(ordinary)-1].ID) {
 		t.Errorf("the latest backup is not %v:\n%s", ordinary[len(ordinary)-1], newest)
 	}
 	for _, b := range emergency {
-		out := must(t, tool("etcdha"), "restore", "rehearse", b.ID, "--store="+o.store, "--cluster=production", "--members=1")
+		out := mustEtcdha(t, "restore", "rehearse", b.ID, "--store="+o.store, "--cluster=production", "--members=1")
 		if !strings.Contains(out, "Restored and compared") {
 			t.Errorf("the backup of %s does not restore:\n%s", b.Member.Name, out)
 		}

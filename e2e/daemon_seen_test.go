@@ -212,7 +212,7 @@ func TestDaemonInterfaces(t *testing.T) {
 		return len(found)
 	}
 	before, began := backups(), time.Now()
-	must(t, tool("etcdha"), "daemon", "--once=snapshot", "--config="+s.file)
+	mustEtcdha(t, "daemon", "--once=snapshot", "--config="+s.file)
 	if got := backups(); got != before+1 {
 		t.Errorf("%d backups after %[3]s, %[2]d before", got, before, time.Since(began))
 	}

@@ -26,24 +26,24 @@ var largeMiB = flag.Int("large-mib", 300, "MiB of data in TestRehearsalOfEveryth
 func TestRehearsalOfEverythingHard_long(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 1)
-	c.fillMiB(t, *largeMiB)
+	fillMiB(t, c, *largeMiB)
 	c.putShortLived(t, "/registry/events/e-", 100)
 	c.enableAuth(t)
 	c.raiseNoSpace(t)
 	dir := t.TempDir()
 	store := filepath.Join(dir, "backups")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", store, "--spool-dir", dir)...)
-	if err := c.close(); err != nil { // its disk space is needed
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store", store, "--spool-dir", dir)...)
+	if err := c.Close(); err != nil { // its disk space is needed
 		t.Fatal(err)
 	}
 
-	out := must(t, tool("etcdha"), "restore", "rehearse", "latest", "--store", store, "--spool-dir", dir, "--members", "1")
+	out := mustEtcdha(t, "restore", "rehearse", "latest", "--store", store, "--spool-dir", dir, "--members", "1")
 	for _, want := range []string{"ok    boot", "ok    leases", "1 inherited (NOSPACE), disarmed", "ok    hash", "ok    keys", "ok    write"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in the output of the rehearsal:\n%s", want, out)
 		}
 	}
-	status := must(t, tool("etcdha"), "snapshot", "status", "latest", "--store", store, "--spool-dir", dir)
+	status := mustEtcdha(t, "snapshot", "status", "latest", "--store", store, "--spool-dir", dir)
 	for _, want := range []string{"leases            1", "NOSPACE of member", "authentication    on"} {
 		if !strings.Contains(status, want) {
 			t.Errorf("%q is missing in the status:\n%s", want, status)
@@ -68,7 +68,7 @@ func TestRehearsalOfEverythingHard_long(t *testing.T) {
 }
 
 // fillMiB writes values of 1 MiB, several at a time. They are cheap to compress: only the size of the db counts.
-func (c *cluster) fillMiB(t *testing.T, mib int) {
+func fillMiB(t *testing.T, c *cluster, mib int) {
 	t.Helper()
 	value := "k8s\x00" + strings.Repeat("large", 1<<20/5)
 	group, ctx := errgroup.WithContext(t.Context())
@@ -97,7 +97,7 @@ func TestKilledRehearsal_long(t *testing.T) {
 	c.fill(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
 	for name, etcd := range map[string][]string{"embedded": nil, "stock": {"--etcd", tool("etcd37/etcd")}} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command(tool("etcdha"), with(etcd, "restore", "rehearse", file, "--keep", "--spool-dir", dir)...)
@@ -129,7 +129,7 @@ func TestKilledRehearsal_long(t *testing.T) {
 				pids := processesNaming(t, left[0])
 				return wait.That(len(pids) == 0, "the processes %v run", pids)
 			})
-			must(t, tool("etcdha"), with(etcd, "restore", "rehearse", file, "--members", "1", "--spool-dir", dir)...)
+			mustEtcdha(t, with(etcd, "restore", "rehearse", file, "--members", "1", "--spool-dir", dir)...)
 			if _, err := os.Stat(left[0]); err == nil {
 				t.Errorf("%s was not removed by the next rehearsal", left[0])
 			}
@@ -183,7 +183,7 @@ func TestKilledFileSave_long(t *testing.T) {
 	c.fill(t)
 	dir := t.TempDir()
 	file, store := filepath.Join(dir, "s.db"), filepath.Join(dir, "backups")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file, "--store", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file, "--store", store)...)
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGINT} {
 		for range 10 {
@@ -203,11 +203,11 @@ func TestKilledFileSave_long(t *testing.T) {
 			}
 		}
 	}
-	must(t, tool("etcdha"), "snapshot", "verify", file)
+	mustEtcdha(t, "snapshot", "verify", file)
 	var backups []struct{ ID string }
-	unmarshal(t, must(t, tool("etcdha"), "snapshot", "list", "--store", store, "-w", "json"), &backups)
+	unmarshal(t, mustEtcdha(t, "snapshot", "list", "--store", store, "-w", "json"), &backups)
 	for _, b := range backups {
-		must(t, tool("etcdha"), "snapshot", "verify", b.ID, "--store", store)
+		mustEtcdha(t, "snapshot", "verify", b.ID, "--store", store)
 	}
 }
 
@@ -222,7 +222,7 @@ func TestDiskFull_long(t *testing.T) {
 		}
 	}
 	good := filepath.Join(t.TempDir(), "good.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", good)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", good)...)
 	small := func(t *testing.T, script string, args ...string) (string, int) {
 		t.Helper()
 		// With its own mount namespace, nothing has to be unmounted.

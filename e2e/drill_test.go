@@ -14,12 +14,12 @@ func TestDrill_long(t *testing.T) {
 	c := startCluster(t, "37", 1)
 	c.fill(t)
 	file, spool := filepath.Join(t.TempDir(), "s.db"), t.TempDir()
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
-	if err := c.close(); err != nil {
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
+	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
 
-	out := must(t, tool("etcdha"), "restore", "rehearse", file, "--drill", "--spool-dir", spool, "-w", "json")
+	out := mustEtcdha(t, "restore", "rehearse", file, "--drill", "--spool-dir", spool, "-w", "json")
 	var got struct {
 		Passed bool
 		Checks []struct{ Name, Verdict, Detail string }

@@ -95,8 +95,8 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	var leader, out string
 	wait.Until(t, "the only election is the move of the leader", func(context.Context) error {
 		before := term()
-		leader = c.leader(t)
-		out = must(t, tool("etcdha"), with(c.flags()[1:], "defrag", "--cluster", "--endpoints="+all[0])...)
+		leader = leaderURL(t, c)
+		out = mustEtcdha(t, with(c.flags()[1:], "defrag", "--cluster", "--endpoints="+all[0])...)
 		now := term()
 		return wait.That(now <= before+1, "the term went from %d to %d", before, now)
 	})
@@ -107,7 +107,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	if len(done) != 3 || strings.Count(out, "\n") != 3 || done[2] != leader {
 		t.Errorf("%q were defragmented, led by %s:\n%s", done, leader, out)
 	}
-	out = must(t, tool("etcdha"), with(c.flags()[1:], "defrag", "--endpoints="+all[1])...)
+	out = mustEtcdha(t, with(c.flags()[1:], "defrag", "--endpoints="+all[1])...)
 	if match := finished.FindStringSubmatch(out); strings.Count(out, "\n") != 1 || match == nil || match[1] != all[1] {
 		t.Errorf("want only %s to be defragmented:\n%s", all[1], out)
 	}

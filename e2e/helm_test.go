@@ -37,7 +37,7 @@ func TestChartRendersWhatTheCommandsPrint_long(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := configurations + with.config + ".yaml"
-			printed := must(t, tool("etcdha"), append([]string{
+			printed := mustEtcdha(t, append([]string{
 				with.args[0], "manifest", "--config=" + file, "--image=registry.example/etcdha:1.2.3", "--namespace=backups",
 			}, with.args[1:]...)...)
 			rendered := template(t, append([]string{"--set-file=config=" + file}, sets(with.values)...)...)
@@ -97,7 +97,7 @@ clusters:
 	file, values := filepath.Join(dir, "etcdha.yaml"), filepath.Join(dir, "values.yaml")
 	write(t, file, text)
 	write(t, values, "config:"+strings.ReplaceAll(text, "\n", "\n  ")+"\n")
-	printed := objectsIn(t, must(t, tool("etcdha"), "cronjob", "manifest", "--config="+file, "--image=registry.example/etcdha:1.2.3", "--namespace=backups"))
+	printed := objectsIn(t, mustEtcdha(t, "cronjob", "manifest", "--config="+file, "--image=registry.example/etcdha:1.2.3", "--namespace=backups"))
 	delete(printed, configMap)
 	for how, arg := range map[string]string{"file": "--set-file=config=" + file, "map": "--values=" + values} {
 		got := objectsIn(t, template(t, arg, "--set=kind=CronJob"))

@@ -26,7 +26,7 @@ func TestKilledPrune_long(t *testing.T) {
 	c := startCluster(t, "37", 1)
 	c.fillPlain(t, 10)
 	template := filepath.Join(t.TempDir(), "template")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store="+template)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store="+template)...)
 	multiply(t, filepath.Dir(only(t, template, "manifest.json")))
 	server := startS3(t)
 	server.MakeBucket(t, "prunes")
@@ -47,7 +47,7 @@ func TestKilledPrune_long(t *testing.T) {
 		}},
 		{"in azblob", func(t *testing.T, n int) place {
 			p := azurePlace(azurite, fmt.Sprintf("store-%d", n))
-			must(t, tool("etcdha"), "snapshot", "copy", "--all", "--store="+template, "--to="+p.url)
+			mustEtcdha(t, "snapshot", "copy", "--all", "--store="+template, "--to="+p.url)
 			return p
 		}},
 	} {
@@ -64,7 +64,7 @@ func TestKilledPrune_long(t *testing.T) {
 				k.killPrune(p, prune(p), all[len(all)-1])
 				if n%10 == 0 {
 					verifyAll(t, p.url, listed(t, p.url))
-					p.sweep(t)
+					sweep(t, p)
 				}
 			}
 			k.report()
@@ -88,7 +88,7 @@ func (k *killer) killPrune(p place, prune []string, newest string) {
 			k.t.Fatalf("backup %s is listed without its data", id)
 		}
 	}
-	must(k.t, tool("etcdha"), prune...)
+	mustEtcdha(k.t, prune...)
 	if now := listed(k.t, p.url); len(now) != 1 || now[0] != newest {
 		k.t.Fatalf("the prune after a killed one leaves %v", now)
 	}
@@ -154,7 +154,7 @@ func upload(t *testing.T, server *s3test.Server, bucket, prefix, dir string) {
 
 // sweep lets prune remove the leftovers of killed runs. In a directory, their times are set back first. That
 // is not possible in a bucket, so it checks only that prune would find them later.
-func (p place) sweep(t *testing.T) {
+func sweep(t *testing.T, p place) {
 	t.Helper()
 	onDisk := !strings.Contains(p.url, "://")
 	if onDisk {
@@ -165,7 +165,7 @@ func (p place) sweep(t *testing.T) {
 			}
 		}
 	}
-	must(t, tool("etcdha"), "snapshot", "prune", "--keep-last=1000", "--apply", "--store="+p.url)
+	mustEtcdha(t, "snapshot", "prune", "--keep-last=1000", "--apply", "--store="+p.url)
 	objects := p.objects(t)
 	for _, name := range objects {
 		manifest := filepath.Join(snapshotOf(strings.TrimPrefix(name, unfinished)), "manifest.json")

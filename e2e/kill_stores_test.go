@@ -46,7 +46,7 @@ func TestKilledSave_long(t *testing.T) {
 				}
 				older = wholeOnly(t, p.url, older)
 				for _, file := range p.more { // the old file or the new one
-					must(t, tool("etcdha"), "snapshot", "verify", file)
+					mustEtcdha(t, "snapshot", "verify", file)
 				}
 				if round%20 == 0 {
 					verifyAll(t, p.url, older[:2])
@@ -56,7 +56,7 @@ func TestKilledSave_long(t *testing.T) {
 			k.undisturbed(save)
 			older = wholeOnly(t, p.url, older)
 			verifyAll(t, p.url, older)
-			p.sweep(t)
+			sweep(t, p.place)
 			if diff := cmp.Diff(older, listed(t, p.url), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("prune --apply has changed the backups (-want +got):\n%s", diff)
 			}
@@ -75,8 +75,8 @@ func TestKilledCopy_long(t *testing.T) {
 	server.MakeBucket(t, "copies")
 	dir, bucket := dirPlace(t.TempDir()), s3Place(server, "copies", "source")
 	azurite := startAzurite(t)
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store="+dir.url, "--store="+bucket.url)...)
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store="+dir.url, "--store="+bucket.url)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store="+dir.url, "--store="+bucket.url)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store="+dir.url, "--store="+bucket.url)...)
 	for _, way := range []struct {
 		name string
 		from place
@@ -105,11 +105,11 @@ func TestKilledCopy_long(t *testing.T) {
 					k.phases[added(before, p.objects(t))]++
 					there = wholeOnly(t, p.url, there)
 				}
-				must(t, tool("etcdha"), copyTo(p)...)
+				mustEtcdha(t, copyTo(p)...)
 				if now := wholeOnly(t, p.url, there); !slices.Equal(now, ids) {
 					t.Fatalf("%v of %v were copied", now, ids)
 				}
-				p.sweep(t)
+				sweep(t, p)
 			}
 			if diff := cmp.Diff(source, way.from.objects(t), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("the source has changed (-want +got):\n%s", diff)

@@ -190,7 +190,7 @@ func listed(t *testing.T, url string) []string {
 func verifyAll(t *testing.T, url string, ids []string) {
 	t.Helper()
 	for _, id := range ids {
-		if out := must(t, tool("etcdha"), "snapshot", "verify", id, "--store="+url, "--endpoints=127.0.0.1:1"); !strings.Contains(out, "ok    records") {
+		if out := mustEtcdha(t, "snapshot", "verify", id, "--store="+url, "--endpoints=127.0.0.1:1"); !strings.Contains(out, "ok    records") {
 			t.Fatalf("verify %s:\n%s", id, out)
 		}
 	}

@@ -72,7 +72,7 @@ func startClusterWithQuota(t *testing.T, version string, members int, quota int6
 	t.Helper()
 	c, err := newCluster(t.Context(), t.TempDir(), version, members, quota)
 	if c != nil {
-		t.Cleanup(func() { _ = c.close() })
+		t.Cleanup(func() { _ = c.Close() })
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -99,11 +99,12 @@ func newCluster(ctx context.Context, dir, version string, members int, quota int
 	return c, err
 }
 
-func (c *cluster) close() error {
+// Close closes the client, stops the members and removes their data.
+func (c *cluster) Close() error {
 	if c.client != nil {
 		_ = c.client.Close()
 	}
-	return c.Close()
+	return c.Cluster.Close()
 }
 
 // flags returns the flags with which etcdha and etcdctl connect to the cluster.
@@ -152,6 +153,12 @@ func must(t *testing.T, name string, args ...string) string {
 		t.Fatalf("%s %s: exit %d\n%s%s", filepath.Base(name), strings.Join(args, " "), code, stdout, stderr)
 	}
 	return stdout
+}
+
+// mustEtcdha runs the binary, which has to succeed.
+func mustEtcdha(t *testing.T, args ...string) string {
+	t.Helper()
+	return must(t, tool("etcdha"), args...)
 }
 
 // attempt runs a command. If that fails, the error has its exit code and its output.

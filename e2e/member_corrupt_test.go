@@ -28,12 +28,12 @@ func corruptLeader(t *testing.T, version string) {
 	c.fill(t)
 	m2 := c.Members[1]
 	file := filepath.Join(t.TempDir(), "s.db")
-	must(t, tool("etcdha"), with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+m2.ClientURL)...) // m2 catches up and commits
+	mustEtcdha(t, with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+m2.ClientURL)...) // m2 catches up and commits
 	makeCorrupt(t, c.Cluster, m2, version)
 	if err := c.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	must(t, tool("etcdha"), with(c.flags(), "member", "move-leader", "m2")...)
+	mustEtcdha(t, with(c.flags(), "member", "move-leader", "m2")...)
 	blamed := untilCorrupt(t, c.client)
 
 	refused := func(want string, line ...string) {
@@ -43,7 +43,7 @@ func corruptLeader(t *testing.T, version string) {
 			t.Errorf("etcdha %s: exit %d, want 11 and %q\n%s%s", strings.Join(line, " "), code, want, stdout, stderr)
 		}
 	}
-	if out := must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...); strings.Contains(out, m2.ClientURL) {
+	if out := mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...); strings.Contains(out, m2.ClientURL) {
 		t.Errorf("a backup of wrong data:\n%s", out)
 	}
 	refused("no member to take a snapshot from", "snapshot", "save", file, "--endpoints="+m2.ClientURL)
@@ -51,7 +51,7 @@ func corruptLeader(t *testing.T, version string) {
 	wants := []string{"3 voters, 2 healthy, 1 corrupt", "m2 differs from the majority", "stop m2, then: etcdha member replace"}
 	sound := c.Members[2].Name
 	for _, m := range c.Members {
-		if c.id(t, m) == blamed {
+		if memberID(t, c, m) == blamed {
 			sound = m.Name
 			wants = append(wants, "The alarm names "+sound+", whose data are right")
 		}
@@ -59,7 +59,7 @@ func corruptLeader(t *testing.T, version string) {
 	if named := blamed != 0; named != (version != "35") || sound == "m2" {
 		t.Errorf("the alarm names %x, which is %s", blamed, sound)
 	}
-	status := must(t, tool("etcdha"), with(c.flags(), "member", "status")...)
+	status := mustEtcdha(t, with(c.flags(), "member", "status")...)
 	for _, want := range wants {
 		if !strings.Contains(status, want) {
 			t.Errorf("%q is missing in the status:\n%s", want, status)
@@ -69,10 +69,10 @@ func corruptLeader(t *testing.T, version string) {
 	refused("m2 differs from", "alarm", "disarm", all)
 	refused("remove "+sound+": ", "member", "remove", sound, "--apiservers=none", all)
 
-	must(t, tool("etcdha"), with(c.flags(), "member", "remove", "m2", "--apiservers=none")...)
+	mustEtcdha(t, with(c.flags(), "member", "remove", "m2", "--apiservers=none")...)
 	endsInOrder(t, m2)
 	left := with(c.flags()[1:], "--endpoints="+c.Members[0].ClientURL)
-	if out := must(t, tool("etcdha"), with(left, "alarm", "disarm")...); !strings.Contains(out, "alarm:CORRUPT") {
+	if out := mustEtcdha(t, with(left, "alarm", "disarm")...); !strings.Contains(out, "alarm:CORRUPT") {
 		t.Errorf("the ended alarms are\n%s", out)
 	}
 	must(t, tool("etcd37/etcdctl"), with(left, "put", "key", "value")...)
@@ -103,12 +103,12 @@ func TestCorruptionHints(t *testing.T) {
 	}
 	all := s.on("m1", "m2", "m3", "m4", "m5")
 	if leader := s.leader(); leader != "m2" && leader != "m4" { // after a restart, one of them can lead already, and find the difference
-		must(t, tool("etcdha"), with(all, "member", "move-leader", "m4")...)
+		mustEtcdha(t, with(all, "member", "move-leader", "m4")...)
 	}
 	untilCorrupt(t, s.client("m1"))
 
 	file := filepath.Join(t.TempDir(), "s.db")
-	save := must(t, tool("etcdha"), with(all, "snapshot", "save", file)...)
+	save := mustEtcdha(t, with(all, "snapshot", "save", file)...)
 	for _, m := range wrong {
 		if strings.Contains(save, m.ClientURL) {
 			t.Errorf("a backup of wrong data:\n%s", save)
@@ -135,7 +135,7 @@ func TestCorruptionHints(t *testing.T) {
 	if err := put("m1"); err != nil {
 		t.Errorf("the cluster accepts no writes: %v", err)
 	}
-	status := must(t, tool("etcdha"), with(s.on("m1"), "member", "status", "--hash")...)
+	status := mustEtcdha(t, with(s.on("m1"), "member", "status", "--hash")...)
 	if !strings.Contains(status, "4 voters, 4 healthy") || strings.Contains(status, "FAIL") {
 		t.Errorf("in the end:\n%s", status)
 	}
@@ -186,7 +186,7 @@ func untilCorrupt(t *testing.T, client *clientv3.Client) (member uint64) {
 	return member
 }
 
-func (c *cluster) id(t *testing.T, m *throwaway.Server) uint64 {
+func memberID(t *testing.T, c *cluster, m *throwaway.Server) uint64 {
 	t.Helper()
 	status, err := c.client.Status(t.Context(), m.ClientURL)
 	if err != nil {
@@ -205,7 +205,7 @@ func TestNoMajorityHoldsTheSameData(t *testing.T) {
 	if err := c.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	must(t, tool("etcdha"), with(c.flags(), "member", "move-leader", "m2")...)
+	mustEtcdha(t, with(c.flags(), "member", "move-leader", "m2")...)
 	untilCorrupt(t, c.client)
 	for _, m := range c.Members {
 		_, stderr, code := etcdha(t, with(c.flags(), "member", "remove", m.Name, "--apiservers=none")...)
@@ -213,7 +213,7 @@ func TestNoMajorityHoldsTheSameData(t *testing.T) {
 			t.Errorf("remove %s: exit %d\n%s", m.Name, code, stderr)
 		}
 	}
-	status := must(t, tool("etcdha"), with(c.flags(), "member", "status")...)
+	status := mustEtcdha(t, with(c.flags(), "member", "status")...)
 	if !strings.Contains(status, "an older backup shows which data are wrong: etcdha snapshot verify ") {
 		t.Errorf("the status does not say how to find out:\n%s", status)
 	}

@@ -15,7 +15,7 @@ import (
 // etcdha runs etcdha on a host of the site. It has to succeed.
 func (s *site) etcdha(t *testing.T, host string, args ...string) string {
 	t.Helper()
-	return must(t, tool("etcdha"), with(s.on(host), args...)...)
+	return mustEtcdha(t, with(s.on(host), args...)...)
 }
 
 // growAndShrink changes a cluster from one member to five and back to one, while clients write. No

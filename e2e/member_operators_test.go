@@ -39,7 +39,7 @@ func twoOperators(t *testing.T) {
 		if said := fmt.Sprint(second.Stderr); !strings.Contains(said, who) {
 			t.Errorf("the second operator: %v\n%s", err, said)
 		}
-		must(t, tool("etcdha"), with(s.on("m1"), "member", "move-leader", "best")...)
+		mustEtcdha(t, with(s.on("m1"), "member", "move-leader", "best")...)
 	}
 	if got := len(s.voters()); got != 4 || s.leader() == leader {
 		t.Errorf("%d voters, and %s still leads", got, leader)
@@ -88,12 +88,12 @@ func applyGoesOnAfterACrash(t *testing.T) {
 	if ids := listed(t, store); len(ids) != 1 {
 		t.Errorf("backups before the first step: %v", ids)
 	}
-	must(t, tool("etcdha"), args...)
+	mustEtcdha(t, args...)
 	if got := strings.Join(s.voters(), " "); got != kept+" m4 m5" || len(s.learners()) > 0 {
 		t.Errorf("voters: %s", got)
 	}
 	endsInOrder(t, s.host(goes))
-	if out := must(t, tool("etcdha"), args...); strings.Contains(out, "added") || len(listed(t, store)) > 2 {
+	if out := mustEtcdha(t, args...); strings.Contains(out, "added") || len(listed(t, store)) > 2 {
 		t.Errorf("with nothing left to do:\n%s", out)
 	}
 	w.flows(t)

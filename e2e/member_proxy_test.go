@@ -24,18 +24,18 @@ func TestThroughProxy(t *testing.T) {
 			}
 		}
 		file := filepath.Join(t.TempDir(), "s.db")
-		must(t, tool("etcdha"), "snapshot", "save", file, "--endpoints="+proxy)
-		if out := must(t, tool("etcdha"), "snapshot", "verify", file, "--live=all", "--endpoints="+members[0]); strings.Count(out, "ok    live") != 3 {
+		mustEtcdha(t, "snapshot", "save", file, "--endpoints="+proxy)
+		if out := mustEtcdha(t, "snapshot", "verify", file, "--live=all", "--endpoints="+members[0]); strings.Count(out, "ok    live") != 3 {
 			t.Errorf("the snapshot through the proxy:\n%s", out)
 		}
 	}
-	list := must(t, tool("etcdha"), "member", "list", "--endpoints="+handedOn)
+	list := mustEtcdha(t, "member", "list", "--endpoints="+handedOn)
 	if stock := must(t, tool("etcd37/etcdctl"), "member", "list", "--endpoints="+handedOn); list != stock {
 		t.Errorf("the list is\n%swant\n%s", list, stock)
 	}
 
 	// An endpoint of the proxy beside one of a member is ignored.
-	if out := must(t, tool("etcdha"), "member", "status", "--endpoints="+own+","+members[0]); !strings.HasPrefix(out, "3 voters, 3 healthy") {
+	if out := mustEtcdha(t, "member", "status", "--endpoints="+own+","+members[0]); !strings.HasPrefix(out, "3 voters, 3 healthy") {
 		t.Errorf("beside a proxy:\n%s", out)
 	}
 }

@@ -42,7 +42,7 @@ func endsInOrder(t *testing.T, m *throwaway.Server) {
 func TestRemovedMembersEndInOrder(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, "37", 3)
-	leader := c.leader(t)
+	leader := leaderURL(t, c)
 	var members []*throwaway.Server
 	for _, m := range c.Members {
 		if m.ClientURL != leader {
@@ -52,7 +52,7 @@ func TestRemovedMembersEndInOrder(t *testing.T) {
 		}
 	}
 	for _, m := range []*throwaway.Server{members[0], members[2]} {
-		must(t, tool("etcdha"), with(c.flags(), "member", "remove", m.Name)...)
+		mustEtcdha(t, with(c.flags(), "member", "remove", m.Name)...)
 		endsInOrder(t, m)
 	}
 }

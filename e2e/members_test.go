@@ -25,7 +25,7 @@ func TestDifferingMemberIsNamed(t *testing.T) {
 	c := startCluster(t, "37", 3)
 	c.fill(t)
 	store := filepath.Join(t.TempDir(), "backups")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store", store)...)
 
 	m3 := c.Members[2]
 	c.KillMember(m3)
@@ -46,7 +46,7 @@ func TestDifferingMemberIsNamed(t *testing.T) {
 	}
 	// The snapshot of this member is valid and equals its own data, but differs from the others.
 	file := filepath.Join(t.TempDir(), "m3.db")
-	must(t, tool("etcdha"), with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+m3.ClientURL, "--live-hash=on")...)
+	mustEtcdha(t, with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+m3.ClientURL, "--live-hash=on")...)
 	stdout, _, code = etcdha(t, with(c.flags(), "snapshot", "verify", file, "--live=all")...)
 	if code != 10 || strings.Count(stdout, "FAIL  live") != 2 {
 		t.Errorf("exit %d:\n%s", code, stdout)
@@ -82,8 +82,8 @@ func corrupt(t *testing.T, file string) {
 	}
 }
 
-// leader returns the client URL of the leader.
-func (c *cluster) leader(t *testing.T) string {
+// leaderURL returns the client URL of the leader.
+func leaderURL(t *testing.T, c *cluster) string {
 	t.Helper()
 	var url string
 	wait.Until(t, "there is a leader", func(ctx context.Context) error {
@@ -111,10 +111,10 @@ func TestMemberIsChosen(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "s.db")
 	var leader, out, ofLeader string
 	wait.Until(t, "the leader stays during the commands", func(context.Context) error {
-		leader = c.leader(t)
-		out = must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
-		ofLeader = must(t, tool("etcdha"), with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+leader)...)
-		now := c.leader(t)
+		leader = leaderURL(t, c)
+		out = mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
+		ofLeader = mustEtcdha(t, with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+leader)...)
+		now := leaderURL(t, c)
 		return wait.That(now == leader, "%s has taken over from %s", now, leader)
 	})
 	if !strings.Contains(out, "a follower") || strings.Contains(out, leader) {
@@ -124,8 +124,8 @@ func TestMemberIsChosen(t *testing.T) {
 		t.Errorf("with one endpoint, another member was chosen:\n%s", ofLeader)
 	}
 
-	_, stranger := c.startExtra(t, "stranger", "new", "")
-	c.untilItAnswers(t, stranger)
+	_, stranger := startExtra(t, c, "stranger", "new", "")
+	untilItAnswers(t, c, stranger)
 	_, stderr, code := etcdha(t, with(c.flags()[1:], "snapshot", "save", file, "--endpoints="+c.Members[0].ClientURL+","+stranger)...)
 	if code != 2 || !strings.Contains(stderr, "endpoints of different clusters") {
 		t.Errorf("endpoints of two clusters: exit %d:\n%s", code, stderr)
@@ -139,18 +139,18 @@ func TestMemberIsChosen(t *testing.T) {
 // A learner is refused, because it may be far behind.
 func TestLearnerIsRefused(t *testing.T) {
 	c := startCluster(t, "37", 1)
-	peer, learner := c.startExtra(t, "learner", "existing", c.InitialCluster())
+	peer, learner := startExtra(t, c, "learner", "existing", c.InitialCluster())
 	if _, err := c.client.MemberAddAsLearner(t.Context(), []string{peer}); err != nil {
 		t.Fatal(err)
 	}
-	c.untilItAnswers(t, learner)
+	untilItAnswers(t, c, learner)
 	flags := c.flags()[1:]
 	file := filepath.Join(t.TempDir(), "s.db")
 	_, stderr, code := etcdha(t, with(flags, "snapshot", "save", file, "--endpoints="+learner)...)
 	if code != 11 || !strings.Contains(stderr, "is a learner") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
-	out := must(t, tool("etcdha"), with(flags, "snapshot", "save", file, "--endpoints="+learner+","+c.Members[0].ClientURL)...)
+	out := mustEtcdha(t, with(flags, "snapshot", "save", file, "--endpoints="+learner+","+c.Members[0].ClientURL)...)
 	if !strings.Contains(out, c.Members[0].ClientURL+"), a leader") {
 		t.Errorf("the voter was not chosen:\n%s", out)
 	}
@@ -158,7 +158,7 @@ func TestLearnerIsRefused(t *testing.T) {
 
 // startExtra starts another etcd with the certificates of c. others are the members that it joins. etcd exits
 // until it is a member, and is restarted.
-func (c *cluster) startExtra(t *testing.T, name, state, others string) (peerURL, clientURL string) {
+func startExtra(t *testing.T, c *cluster, name, state, others string) (peerURL, clientURL string) {
 	t.Helper()
 	peerURL, clientURL = "https://"+freeAddress(t), "https://"+freeAddress(t)
 	initial := name + "=" + peerURL
@@ -187,7 +187,7 @@ func (c *cluster) startExtra(t *testing.T, name, state, others string) (peerURL,
 }
 
 // untilItAnswers waits until the etcd at clientURL answers.
-func (c *cluster) untilItAnswers(t *testing.T, clientURL string) {
+func untilItAnswers(t *testing.T, c *cluster, clientURL string) {
 	t.Helper()
 	wait.Until(t, clientURL+" answers", func(context.Context) error {
 		return attempt(t, tool("etcd37/etcdctl"), with(c.flags()[1:], "endpoint", "status", "--endpoints="+clientURL)...)
@@ -211,25 +211,25 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	first := startCluster(t, "37", 1)
 	first.fill(t)
 	store := filepath.Join(t.TempDir(), "backups")
-	must(t, tool("etcdha"), with(first.flags(), "snapshot", "save", "--store", store)...)
-	must(t, tool("etcdha"), with(first.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(first.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(first.flags(), "snapshot", "save", "--store", store)...)
 
 	m := first.Members[0]
 	first.Kill()
 	must(t, "mv", filepath.Join(m.DataDir, "member"), filepath.Join(t.TempDir(), "member.old"))
-	must(t, tool("etcdha"), "restore", "latest", "--store", store, "--data-dir", m.DataDir, "--name", m.Name, "--kubernetes", "--apiserver-stopped",
+	mustEtcdha(t, "restore", "latest", "--store", store, "--data-dir", m.DataDir, "--name", m.Name, "--kubernetes", "--apiserver-stopped",
 		"--initial-cluster", first.InitialCluster(), "--initial-cluster-token", first.Token(), "--initial-advertise-peer-urls", m.PeerURL)
 	if err := first.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	must(t, tool("etcdha"), with(first.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(first.flags(), "snapshot", "save", "--store", store)...)
 
 	var backups []struct {
 		ID       string
 		Revision int64
 		Cluster  struct{ ID, Lineage string }
 	}
-	unmarshal(t, must(t, tool("etcdha"), "snapshot", "list", "--store", store, "-w", "json"), &backups)
+	unmarshal(t, mustEtcdha(t, "snapshot", "list", "--store", store, "-w", "json"), &backups)
 	if len(backups) != 3 {
 		t.Fatalf("%d backups, expected 3", len(backups))
 	}
@@ -238,13 +238,13 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 		t.Errorf("lineages: %v %v %v", a, b, now)
 	}
 
-	list := must(t, tool("etcdha"), "snapshot", "list", "--store", store)
+	list := mustEtcdha(t, "snapshot", "list", "--store", store)
 	if !strings.HasPrefix(list, "default/"+a.Lineage+": m1\nID ") || !strings.Contains(list, "\n\ndefault/"+now.Lineage+": m1\nID ") {
 		t.Errorf("the lineages are not listed:\n%s", list)
 	}
 
 	// If the live cluster answers, its lineage is used. Otherwise the user has to choose.
-	out := must(t, tool("etcdha"), with(first.flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
+	out := mustEtcdha(t, with(first.flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
 	if !strings.Contains(out, "ok    live") {
 		t.Errorf("the newest backup of the current lineage:\n%s", out)
 	}
@@ -252,10 +252,10 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 	if code != 2 || !strings.Contains(stderr, "default/"+a.Lineage) || !strings.Contains(stderr, "the newest is first:\n  etcdha snapshot verify ") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
-	must(t, tool("etcdha"), "snapshot", "verify", "latest", "--store", store, "--cluster", "default/"+a.Lineage)
+	mustEtcdha(t, "snapshot", "verify", "latest", "--store", store, "--cluster", "default/"+a.Lineage)
 
 	// A second restore of the same backup ends above what the first one had reached: no watch misses an event.
-	again := must(t, tool("etcdha"), "restore", backups[1].ID, "--store", store, "--data-dir", filepath.Join(t.TempDir(), "again"), "--kubernetes", "--apiserver-stopped")
+	again := mustEtcdha(t, "restore", backups[1].ID, "--store", store, "--data-dir", filepath.Join(t.TempDir(), "again"), "--kubernetes", "--apiserver-stopped")
 	raised := regexp.MustCompile(`bumped +to revision (\d+)`).FindStringSubmatch(again)
 	if revision, err := strconv.ParseInt(raised[1], 10, 64); err != nil || backups[2].Revision < restore.KubernetesBump || revision <= backups[2].Revision {
 		t.Errorf("raised to %d from %+v: %v", revision, backups, err)

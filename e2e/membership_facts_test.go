@@ -30,12 +30,12 @@ func promotionOfADeadLearner(t *testing.T, version string) {
 func additionOfAVoterThatIsNotThere(t *testing.T, version string) {
 	s := newSite(t, version, 1, 3)
 
-	out := must(t, tool("etcdha"), with(s.on("m1"), "member", "add", "m2", "--peer-urls="+s.host("m2").PeerURL)...)
+	out := mustEtcdha(t, with(s.on("m1"), "member", "add", "m2", "--peer-urls="+s.host("m2").PeerURL)...)
 	if !strings.Contains(out, "ETCD_NAME=") || s.checkQuorum("m1") != nil {
 		t.Errorf("the new member is not a learner:\n%s", out)
 	}
 	s.refuses(t, "m1", "member", "promote", s.id("m2"))
-	must(t, tool("etcdha"), with(s.on("m1"), "member", "remove", s.id("m2"))...)
+	mustEtcdha(t, with(s.on("m1"), "member", "remove", s.id("m2"))...)
 	// Another URL, because the id of a member is made from its URLs and the second of its addition.
 	s.loses(t, "m1", "member", "add", "m3", "--peer-urls="+s.host("m3").PeerURL)
 }

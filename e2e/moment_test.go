@@ -31,7 +31,7 @@ func TestMoments_long(t *testing.T) {
 				w.change(t)
 			}
 			store := filepath.Join(t.TempDir(), "backups")
-			must(t, tool("etcdha"), with(w.flags(), "snapshot", "save", "--store", store)...)
+			mustEtcdha(t, with(w.flags(), "snapshot", "save", "--store", store)...)
 			var saved struct{ Revision int64 }
 			readJSON(t, only(t, store, "manifest.json"), &saved)
 			w.look(t)
@@ -228,7 +228,7 @@ func isCompacting(t *testing.T, file string) bool {
 func (w *witness) restoredAt(t *testing.T, rev int64, from ...string) {
 	t.Helper()
 	dir, peer, address := t.TempDir(), "http://"+freeAddress(t), "http://"+freeAddress(t)
-	out := must(t, tool("etcdha"), with([]string{
+	out := mustEtcdha(t, with([]string{
 		"restore", "--rev", fmt.Sprint(rev), "--without=webhooks", "--data-dir", filepath.Join(dir, "data"),
 		"--name=m1", "--initial-cluster=m1=" + peer, "--initial-advertise-peer-urls=" + peer,
 	}, from...)...)

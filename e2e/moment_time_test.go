@@ -60,7 +60,7 @@ func TestRestoreToAMinute(t *testing.T) {
 			}
 		}
 	}
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", store)...)
 
 	// The log goes on in later backups, and says which changes none of them has.
 	for _, name := range []string{"lost", "later"} {
@@ -72,7 +72,7 @@ func TestRestoreToAMinute(t *testing.T) {
 		}
 	}
 	c.renew(t, start.Add(300*time.Second))
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", store)...)
 	stdout, stderr, code := etcdha(t, "snapshot", "log", "--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
 	if !regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`).MatchString(stdout) || code != 0 || strings.Contains(stdout, "lost") ||
 		!strings.Contains(stderr, "no backup has the changes in between") {
@@ -80,13 +80,13 @@ func TestRestoreToAMinute(t *testing.T) {
 	}
 
 	at := func(d time.Duration) string { return start.Add(d).UTC().Format(time.RFC3339) }
-	out := must(t, tool("etcdha"), "restore", "--at", at(165*time.Second), store, "--data-dir", filepath.Join(t.TempDir(), "data"))
+	out := mustEtcdha(t, "restore", "--at", at(165*time.Second), store, "--data-dir", filepath.Join(t.TempDir(), "data"))
 	if want := fmt.Sprintf("moment     revision %d;", good+1); !strings.Contains(out, want) { // with the lease after it
 		t.Errorf("restore does not say %q:\n%s", want, out)
 	}
 
 	// The history begins at the first lease after the compaction.
-	list := must(t, tool("etcdha"), "snapshot", "list", "--history", store)
+	list := mustEtcdha(t, "snapshot", "list", "--history", store)
 	if want := at(10*time.Second) + ` .* 2 +-\n`; len(regexp.MustCompile(want).FindAllString(list, -1)) != 1 {
 		t.Errorf("the history does not match %q:\n%s", want, list)
 	}

@@ -96,7 +96,7 @@ func TestRecoverByHand_long(t *testing.T) {
 				if signed {
 					flags = append(flags, "--sign-key="+keys.sign)
 				}
-				must(t, tool("etcdha"), with(c.flags(), append([]string{"snapshot", "save"}, flags...)...)...)
+				mustEtcdha(t, with(c.flags(), append([]string{"snapshot", "save"}, flags...)...)...)
 				bucket := t.TempDir()
 				download(t, server, "by-hand", name, bucket)
 				for _, dir := range []string{store, bucket} {
@@ -155,7 +155,7 @@ func TestRecoverByHandRefusesDamage_long(t *testing.T) {
 	refused := 0
 	for _, sealing := range sealings {
 		store := t.TempDir()
-		must(t, tool("etcdha"), with(c.flags(), append(sealing.flags(keys), "snapshot", "save", "--store="+store, "--sign-key="+keys.sign)...)...)
+		mustEtcdha(t, with(c.flags(), append(sealing.flags(keys), "snapshot", "save", "--store="+store, "--sign-key="+keys.sign)...)...)
 		dir := filepath.Dir(only(t, store, "manifest.json"))
 		keys.copyTo(t, dir, true)
 		sound := filepath.Join(t.TempDir(), "backup")

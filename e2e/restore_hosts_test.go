@@ -21,7 +21,7 @@ func TestOneRestoreLineOnThreeHosts(t *testing.T) {
 	c.fillPlain(t, 100)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
 
 	names := []string{"r1", "r2", "r3"}
 	peers, clients := map[string]string{}, map[string]string{}

@@ -21,7 +21,7 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	c.fillPlain(t, 100)
 	dir := t.TempDir()
 	store := filepath.Join(dir, "backups")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store", store)...)
 
 	target := "members:\n"
 	clients := make(map[string]string)
@@ -63,14 +63,14 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	}
 
 	// The store has backups of two lives now. If neither cluster answers, "latest" is not decided, and the lines to type are printed.
-	must(t, tool("etcdha"), "snapshot", "save", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ","))
+	mustEtcdha(t, "snapshot", "save", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ","))
 	restored := regexp.MustCompile(`compared with (\S+)`).FindStringSubmatch(stdout)[1]
 	_, stderr, code := etcdha(t, check...)
 	if code != 2 || !strings.Contains(stderr, "is a backup of this cluster itself") || !strings.Contains(stderr, "give the id of the backup that was restored") {
 		t.Errorf("exit %d for a backup of the new cluster:\n%s", code, stderr)
 	}
 	check[2] = restored
-	must(t, tool("etcdha"), check...)
+	mustEtcdha(t, check...)
 	_, stderr, code = etcdha(t, "restore", "latest", "--store", store, "--data-dir", filepath.Join(dir, "again"), "--kubernetes", "--apiserver-stopped", "--endpoints=http://127.0.0.1:1")
 	lines := regexp.MustCompile(`(?m)^  (etcdha restore \S+-r(\d+)-.* --data-dir .* --kubernetes .*)$`).FindAllStringSubmatch(stderr, -1)
 	if code != 2 || len(lines) != 2 || len(lines[0][2]) < len("1000000000") {

@@ -21,7 +21,7 @@ func TestRestoredMembersStartAsPrinted(t *testing.T) {
 	c.fill(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "s.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
 	before, err := c.client.Get(t.Context(), "/registry/", clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
 		t.Fatal(err)

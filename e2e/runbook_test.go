@@ -16,9 +16,9 @@ func TestRunbook_long(t *testing.T) {
 	c.fill(t)
 	dir, spool := t.TempDir(), t.TempDir()
 	store := filepath.Join(dir, "backups")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store", store)...)
 
-	book := must(t, tool("etcdha"), with(c.flags(), "restore", "runbook", "--store", store)...)
+	book := mustEtcdha(t, with(c.flags(), "restore", "runbook", "--store", store)...)
 	for _, want := range []string{
 		"| m2 | " + c.Members[1].PeerURL + " | " + c.Members[1].ClientURL + " |", "export ETCDHA_STORE=" + store + "\n", "export ETCDCTL_CACERT=",
 		"MEMBER=m3 PEER_URL=" + c.Members[2].PeerURL + "\n", "## A member is lost, and the others serve", "**no backup was ever restored in a rehearsal**",

@@ -117,26 +117,26 @@ func TestEveryKindOfS3Server_long(t *testing.T) {
 			proxy := server.NewProxy(t)
 			proxy.Speak(d)
 			store := "--store=" + proxy.URL("backups", strings.ReplaceAll(strings.ToLower(d.Name), " ", "-")).String()
-			must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", store)...)
-			must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", store)...)
-			must(t, tool("etcdha"), "snapshot", "verify", "latest", store)
-			must(t, tool("etcdha"), "snapshot", "prune", "--keep-last=1", "--apply", store)
-			if listed := must(t, tool("etcdha"), "snapshot", "list", "--write-out=json", store); strings.Count(listed, `"kind":"ordinary"`) != 1 {
+			mustEtcdha(t, with(c.flags(), "snapshot", "save", store)...)
+			mustEtcdha(t, with(c.flags(), "snapshot", "save", store)...)
+			mustEtcdha(t, "snapshot", "verify", "latest", store)
+			mustEtcdha(t, "snapshot", "prune", "--keep-last=1", "--apply", store)
+			if listed := mustEtcdha(t, "snapshot", "list", "--write-out=json", store); strings.Count(listed, `"kind":"ordinary"`) != 1 {
 				t.Errorf("after a prune, the list is %s", listed)
 			}
 			dir := filepath.Join(t.TempDir(), "data")
-			must(t, tool("etcdha"), "restore", "latest", store, "--data-dir="+dir)
+			mustEtcdha(t, "restore", "latest", store, "--data-dir="+dir)
 			if _, err := os.Stat(filepath.Join(dir, "member", "snap", "db")); err != nil {
 				t.Error(err)
 			}
-			checked := must(t, tool("etcdha"), "storage", "check", store)
+			checked := mustEtcdha(t, "storage", "check", store)
 			if strings.Contains(checked, "ok    conditional put") != strings.Contains(checked, "ok    create race") {
 				t.Errorf("writers must race if, and only if, the server has conditional puts:\n%s", checked)
 			}
 
 			file := filepath.Join(t.TempDir(), "etcdha.yaml") // the daemon keeps records of its jobs there
 			write(t, file, fmt.Sprintf(twoStoresYAML, t.TempDir(), strings.TrimPrefix(store, "--store="), c.endpointList(), c.tlsKeys()))
-			must(t, tool("etcdha"), "daemon", "--once=snapshot", "--leader-elect=false", "--config="+file)
+			mustEtcdha(t, "daemon", "--once=snapshot", "--leader-elect=false", "--config="+file)
 		})
 	}
 }

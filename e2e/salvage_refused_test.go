@@ -99,7 +99,7 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 	var out struct {
 		Snapshot struct{ Entries, Refused, OverQuota int }
 	}
-	if err := json.Unmarshal([]byte(must(t, tool("etcdha"), "restore", "salvage", data, "--out", file, "-w", "json")), &out); err != nil {
+	if err := json.Unmarshal([]byte(mustEtcdha(t, "restore", "salvage", data, "--out", file, "-w", "json")), &out); err != nil {
 		t.Fatal(err)
 	}
 	if out.Snapshot.Refused != 2 || out.Snapshot.OverQuota != 1 || out.Snapshot.Entries < 3 {

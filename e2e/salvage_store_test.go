@@ -50,5 +50,5 @@ func checkLostStore(t *testing.T, file, stdout, stderr string, code int) {
 	if code != 12 || !strings.Contains(stdout, "Snapshot saved at "+file) || !strings.Contains(stderr, "store unavailable") {
 		t.Errorf("exit %d:\n%s%s", code, stdout, stderr)
 	}
-	must(t, tool("etcdha"), "snapshot", "verify", file)
+	mustEtcdha(t, "snapshot", "verify", file)
 }

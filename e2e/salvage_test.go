@@ -37,25 +37,25 @@ func TestSalvage_long(t *testing.T) {
 				rnd := rand.New(rand.NewPCG(*salvageSeed, 0))
 				acknowledged := make(map[string]int64)
 				for range *salvageRounds {
-					c.writeUntilKilled(t, acknowledged, 200+rnd.IntN(800))
-					c.salvage(t, acknowledged, 1+rnd.IntN(members))
-					c.salvage(t, acknowledged, members/2+1)
+					writeUntilKilled(t, c, acknowledged, 200+rnd.IntN(800))
+					salvage(t, c, acknowledged, 1+rnd.IntN(members))
+					salvage(t, c, acknowledged, members/2+1)
 					if version == "37" {
-						c.salvageDamaged(t, acknowledged)
+						salvageDamaged(t, c, acknowledged)
 					}
-					c.restart(t)
+					restartAll(t, c)
 				}
-				c.restoreAll(t) // with new ids
-				c.writeUntilKilled(t, acknowledged, 200)
-				c.salvage(t, acknowledged, members/2+1)
-				c.salvage(t, acknowledged, members/2)
+				restoreAll(t, c) // with new ids
+				writeUntilKilled(t, c, acknowledged, 200)
+				salvage(t, c, acknowledged, members/2+1)
+				salvage(t, c, acknowledged, members/2)
 			})
 		}
 	}
 }
 
 // writeUntilKilled kills every member after some writes. It adds each acknowledged key with its revision.
-func (c *cluster) writeUntilKilled(t *testing.T, acknowledged map[string]int64, writes int) {
+func writeUntilKilled(t *testing.T, c *cluster, acknowledged map[string]int64, writes int) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -91,17 +91,17 @@ func (c *cluster) writeUntilKilled(t *testing.T, acknowledged map[string]int64, 
 }
 
 // salvage makes a snapshot from some of the members, and compares it with what was acknowledged.
-func (c *cluster) salvage(t *testing.T, acknowledged map[string]int64, survivors int) {
+func salvage(t *testing.T, c *cluster, acknowledged map[string]int64, survivors int) {
 	t.Helper()
 	dirs := make([]string, 0, survivors)
 	for _, i := range rand.Perm(len(c.Members))[:survivors] {
 		dirs = append(dirs, c.Members[i].DataDir)
 	}
-	c.salvageFrom(t, acknowledged, survivors > len(c.Members)/2, dirs)
+	salvageFrom(t, c, acknowledged, survivors > len(c.Members)/2, dirs)
 }
 
 // salvageDamaged does the same with copies of all members. One whole db is enough, and every whole log counts.
-func (c *cluster) salvageDamaged(t *testing.T, acknowledged map[string]int64) {
+func salvageDamaged(t *testing.T, c *cluster, acknowledged map[string]int64) {
 	t.Helper()
 	copies := make([]string, len(c.Members))
 	for i, m := range c.Members {
@@ -112,19 +112,19 @@ func (c *cluster) salvageDamaged(t *testing.T, acknowledged map[string]int64) {
 			cutOff(t, filepath.Join(copies[i], "snap", "db"), 20_000)
 		}
 	}
-	c.salvageFrom(t, acknowledged, true, copies)
+	salvageFrom(t, c, acknowledged, true, copies)
 	store := filepath.Join(t.TempDir(), "backups")
-	if out := must(t, tool("etcdha"), append([]string{"restore", "salvage", "--store", store}, copies...)...); !strings.Contains(out, "Backup ") {
+	if out := mustEtcdha(t, append([]string{"restore", "salvage", "--store", store}, copies...)...); !strings.Contains(out, "Backup ") {
 		t.Errorf("no backup is named:\n%s", out)
 	}
-	must(t, tool("etcdha"), "snapshot", "verify", "latest", "--store", store)
+	mustEtcdha(t, "snapshot", "verify", "latest", "--store", store)
 	logs, err := filepath.Glob(filepath.Join(copies[1], "wal", "*.wal"))
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("%v, error %v", logs, err)
 	}
 	cutOff(t, logs[len(logs)-1], 20_001)
 	majority := len(copies)/2 + 1
-	c.salvageFrom(t, acknowledged, false, copies[:majority])
+	salvageFrom(t, c, acknowledged, false, copies[:majority])
 }
 
 func cutOff(t *testing.T, file string, size int64) {
@@ -134,7 +134,7 @@ func cutOff(t *testing.T, file string, size int64) {
 	}
 }
 
-func (c *cluster) salvageFrom(t *testing.T, acknowledged map[string]int64, complete bool, dirs []string) {
+func salvageFrom(t *testing.T, c *cluster, acknowledged map[string]int64, complete bool, dirs []string) {
 	t.Helper()
 	survivors := len(dirs)
 	file := filepath.Join(t.TempDir(), "salvaged.db")
@@ -142,13 +142,13 @@ func (c *cluster) salvageFrom(t *testing.T, acknowledged map[string]int64, compl
 		Complete bool
 		Snapshot struct{ Revision, CertainRevision int64 }
 	}
-	if err := json.Unmarshal([]byte(must(t, tool("etcdha"), append([]string{"restore", "salvage", "--out", file, "-w", "json"}, dirs...)...)), &out); err != nil {
+	if err := json.Unmarshal([]byte(mustEtcdha(t, append([]string{"restore", "salvage", "--out", file, "-w", "json"}, dirs...)...)), &out); err != nil {
 		t.Fatal(err)
 	}
 	if out.Complete != complete {
 		t.Errorf("%d of %d survivors: complete is %t", survivors, len(c.Members), out.Complete)
 	}
-	must(t, tool("etcdha"), "snapshot", "verify", file)
+	mustEtcdha(t, "snapshot", "verify", file)
 	keys := keysIn(t, file)
 	lost := 0
 	for key, revision := range acknowledged {
@@ -164,8 +164,8 @@ func (c *cluster) salvageFrom(t *testing.T, acknowledged map[string]int64, compl
 		survivors, len(c.Members), lost, len(acknowledged), out.Snapshot.CertainRevision, out.Snapshot.Revision)
 }
 
-// restart starts the members again with their own data.
-func (c *cluster) restart(t *testing.T) {
+// restartAll starts the members again with their own data.
+func restartAll(t *testing.T, c *cluster) {
 	t.Helper()
 	for _, m := range c.Members {
 		if err := c.StartMember(m); err != nil {
@@ -180,17 +180,17 @@ func (c *cluster) restart(t *testing.T) {
 }
 
 // restoreAll replaces the data of the members by a snapshot of it, as a new cluster.
-func (c *cluster) restoreAll(t *testing.T) {
+func restoreAll(t *testing.T, c *cluster) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "snapshot.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
 	c.Kill()
 	for _, m := range c.Members {
 		must(t, "mv", filepath.Join(m.DataDir, "member"), filepath.Join(t.TempDir(), "member.old"))
-		must(t, tool("etcdha"), "restore", file, "--data-dir", m.DataDir, "--name", m.Name, "--initial-cluster", c.InitialCluster(),
+		mustEtcdha(t, "restore", file, "--data-dir", m.DataDir, "--name", m.Name, "--initial-cluster", c.InitialCluster(),
 			"--initial-cluster-token", c.Token()+"-restored", "--initial-advertise-peer-urls", m.PeerURL)
 	}
-	c.restart(t)
+	restartAll(t, c)
 }
 
 // keysIn returns the live keys of a snapshot.

@@ -70,7 +70,7 @@ func cmdCluster(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(os.MkdirAll(dir, 0o700))
 	c, err := newCluster(context.Background(), dir, "37", members, ampleQuota)
 	if c != nil {
-		ts.Defer(func() { _ = c.close() })
+		ts.Defer(func() { _ = c.Close() })
 	}
 	ts.Check(err)
 	config := c.Config()

@@ -69,7 +69,7 @@ func TestPlainBytesStay_long(t *testing.T) {
 
 	// The search finds the Secret in an unencrypted backup.
 	proxy.Plan()
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store="+azurite.URL("plain"), "--store="+proxy.URL("sealed", "plain").String(), "--compress=none")...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store="+azurite.URL("plain"), "--store="+proxy.URL("sealed", "plain").String(), "--compress=none")...)
 	if len(holding(t, filepath.Dir(server.CAFile))) == 0 || len(holding(t, azurite.CA.Dir)) == 0 {
 		t.Error("the Secret was not found in an unencrypted backup")
 	}
@@ -127,7 +127,7 @@ func TestCredentialsAreNotShown_long(t *testing.T) {
 	server := startS3(t)
 	server.MakeBucket(t, "shown")
 	store := server.URL("shown", "x").String()
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store="+store)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store="+store)...)
 	const wrong = "wrong-and-still-a-secret"
 	azurite := startAzurite(t)
 	wrongSAS := []string{"AZURE_STORAGE_KEY=", "AZURE_STORAGE_SAS_TOKEN=sv=2025-11-05&sr=c&sp=rl&sig=" + wrong}

@@ -68,7 +68,7 @@ func TestPasswordFile(t *testing.T) {
 		}
 	}
 	snapshot := filepath.Join(dir, "s.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+good)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+good)...)
 	_, stderr, code := etcdha(t, with(c.flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+bad)...)
 	if code != 1 || !strings.Contains(stderr, "wrong user name or password") || !strings.Contains(stderr, "hint: check user name and password") {
 		t.Errorf("exit %d:\n%s", code, stderr)

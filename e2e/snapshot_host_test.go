@@ -23,7 +23,7 @@ func TestSavesFromTheHost_long(t *testing.T) {
 		t.Run("etcd"+version, func(t *testing.T) {
 			c := startLargeCluster(t, version)
 			c.enableAuth(t)
-			stop := c.changeInBackground(t)
+			stop := changeInBackground(t, c)
 			defer stop()
 			dir := t.TempDir()
 			for i := range 6 {
@@ -37,7 +37,7 @@ func TestSavesFromTheHost_long(t *testing.T) {
 					defragmented <- nil
 				}
 				copied, streamed := filepath.Join(dir, fmt.Sprint(i, ".db")), filepath.Join(dir, "streamed.db")
-				c.copyFromHost(t, copied)
+				copyFromHost(t, c, copied)
 				must(t, tool("etcd"+version+"/etcdctl"), with(c.flags(), "snapshot", "save", streamed)...)
 				sameHistory(t, copied, streamed)
 				must(t, tool("etcd37/etcdutl"), "snapshot", "restore", copied, "--data-dir", filepath.Join(dir, fmt.Sprint(i)))
@@ -45,7 +45,7 @@ func TestSavesFromTheHost_long(t *testing.T) {
 					t.Errorf("defragment: %v", err)
 				}
 			}
-			if requests := c.snapshotRequests(t); requests["OK"] != 6 || requests["Unknown"] < 6 { // what the alerts of etcd count
+			if requests := snapshotRequests(t, c); requests["OK"] != 6 || requests["Unknown"] < 6 { // what the alerts of etcd count
 				t.Errorf("the member counts the snapshots as %v", requests)
 			}
 		})
@@ -85,7 +85,7 @@ func TestAClonedMemberIsNotCopied(t *testing.T) {
 	if code == 0 || !strings.Contains(stderr, "another member writes it") {
 		t.Errorf("exit %d\n%s", code, stderr)
 	}
-	must(t, tool("etcdha"), "snapshot", "save", file, "--endpoints", url, "--from", "host")
+	mustEtcdha(t, "snapshot", "save", file, "--endpoints", url, "--from", "host")
 	if keys := keysIn(t, file); !keys["production"] || keys["clone-0"] {
 		t.Errorf("the snapshot has the keys %v", keys)
 	}
@@ -106,7 +106,7 @@ func startLargeCluster(t *testing.T, version string) *cluster {
 
 // copyFromHost saves from the db file, and compares its HashKV with the member's. Only a machine that is too slow for that is
 // a reason to try again.
-func (c *cluster) copyFromHost(t *testing.T, file string) {
+func copyFromHost(t *testing.T, c *cluster, file string) {
 	t.Helper()
 	wait.Until(t, "the db file is copied", func(context.Context) error {
 		stdout, stderr, code := etcdha(t, with(c.flags(), "snapshot", "save", file, "--from", "host", "--live-hash", "on")...)
@@ -122,7 +122,7 @@ func (c *cluster) copyFromHost(t *testing.T, file string) {
 }
 
 // changeInBackground writes, deletes and compacts until the returned function is called.
-func (c *cluster) changeInBackground(t *testing.T) (stop func()) {
+func changeInBackground(t *testing.T, c *cluster) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})

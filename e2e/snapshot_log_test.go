@@ -48,7 +48,7 @@ func (c *loggedCluster) compacts(revision int64) {
 
 func (c *loggedCluster) isBackedUp() {
 	c.t.Helper()
-	must(c.t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", c.store, "--encrypt-to", c.keys.recipient)...)
+	mustEtcdha(c.t, with(c.flags(), "snapshot", "save", "--store", c.store, "--encrypt-to", c.keys.recipient)...)
 }
 
 // log returns the log since a time. The identity can be read only once, as if it came from a password manager.
@@ -107,7 +107,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 
 	// A file says the same of its own history.
 	file := filepath.Join(t.TempDir(), "now.db")
-	must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
+	mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
 	for since, want := range map[string]string{
 		c.at(1): "begins after --since: it does not have the changes in between\" from=" + c.at(1) + " to=" + c.at(2),
 		c.at(5): "the snapshot ends before --since\" end=" + c.at(3),
@@ -148,8 +148,8 @@ func TestLogOverMidnight(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "night.db")
 	log := func() string {
 		t.Helper()
-		must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", file)...)
-		return must(t, tool("etcdha"), "snapshot", "log", file)
+		mustEtcdha(t, with(c.flags(), "snapshot", "save", file)...)
+		return mustEtcdha(t, "snapshot", "log", file)
 	}
 	c.renewed(0)
 	c.creates("evening")

@@ -31,7 +31,7 @@ func TestASuspendedCopyFreesTheMember_long(t *testing.T) {
 			t.Parallel()
 			c := startLargeCluster(t, version)
 			file := filepath.Join(t.TempDir(), "snapshot.db")
-			s := c.suspendMidway(t, file)
+			s := suspendMidway(t, c, file)
 			// The member is free after 30 seconds. The rest is for the defragmentation, on a busy machine.
 			limited, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
@@ -57,7 +57,7 @@ func TestAMemberRestartsDuringACopy_long(t *testing.T) {
 		t.Run("etcd"+version, func(t *testing.T) {
 			c := startLargeCluster(t, version)
 			file := filepath.Join(t.TempDir(), "snapshot.db")
-			s := c.suspendMidway(t, file)
+			s := suspendMidway(t, c, file)
 			c.KillMember(c.Members[0])
 			if err := c.StartMember(c.Members[0]); err != nil {
 				t.Fatal(err)
@@ -65,7 +65,7 @@ func TestAMemberRestartsDuringACopy_long(t *testing.T) {
 			if err := c.WaitReady(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			stop := c.changeInBackground(t)
+			stop := changeInBackground(t, c)
 			log := s.resume(t)
 			stop()
 			if !strings.Contains(log, "gave up the copy of the db file") {
@@ -84,7 +84,7 @@ type suspended struct {
 }
 
 // suspendMidway lets a save run in short steps until the member keeps pages for it.
-func (c *cluster) suspendMidway(t *testing.T, file string) *suspended {
+func suspendMidway(t *testing.T, c *cluster, file string) *suspended {
 	t.Helper()
 	for range 100 {
 		s := &suspended{log: new(strings.Builder), done: make(chan error, 1)}
@@ -96,7 +96,7 @@ func (c *cluster) suspendMidway(t *testing.T, file string) *suspended {
 		go func() { s.done <- s.cmd.Wait() }()
 		for running := true; running; {
 			s.signal(unix.SIGSTOP)
-			if s.readsDB(t) && c.openSnapshots(t) > 0 {
+			if s.readsDB(t) && openSnapshots(t, c) > 0 {
 				return s
 			}
 			s.signal(unix.SIGCONT)
@@ -149,9 +149,9 @@ func (s *suspended) resume(t *testing.T) string {
 }
 
 // openSnapshots returns the number of snapshot streams that the member has begun and not ended.
-func (c *cluster) openSnapshots(t *testing.T) int {
+func openSnapshots(t *testing.T, c *cluster) int {
 	t.Helper()
-	requests := c.snapshotRequests(t)
+	requests := snapshotRequests(t, c)
 	open := requests["started"]
 	for code, n := range requests {
 		if code != "started" {
@@ -164,7 +164,7 @@ func (c *cluster) openSnapshots(t *testing.T) int {
 var snapshotMetric = regexp.MustCompile(`(?m)^grpc_server_(started|handled)_total\{(?:grpc_code="(\w+)",)?grpc_method="Snapshot",.*\} (\d+)$`)
 
 // snapshotRequests returns how many snapshot streams the member has started, and how many have ended with each code.
-func (c *cluster) snapshotRequests(t *testing.T) map[string]int {
+func snapshotRequests(t *testing.T, c *cluster) map[string]int {
 	t.Helper()
 	config := c.Config()
 	trust, err := transport.TLSInfo{TrustedCAFile: config.CACert, CertFile: config.Cert, KeyFile: config.Key}.ClientConfig()

@@ -72,7 +72,7 @@ func (s *soak) listed(store *soakStore) {
 		Started        time.Time
 		Revision       int64
 	}
-	unmarshal(s.t, must(s.t, tool("etcdha"), "snapshot", "list", "--store="+store.url, "--cluster="+soakCluster, "-w=json"), &rows)
+	unmarshal(s.t, mustEtcdha(s.t, "snapshot", "list", "--store="+store.url, "--cluster="+soakCluster, "-w=json"), &rows)
 	if len(rows) == 0 {
 		s.t.Fatalf("%s: there is no backup", store.name)
 	}

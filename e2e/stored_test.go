@@ -44,7 +44,7 @@ func openStoredBefore(t *testing.T, store string) {
 	t.Helper()
 	run := func(command string, args ...string) string {
 		t.Helper()
-		return must(t, tool("etcdha"), with(with(strings.Fields(command), args...), store)...)
+		return mustEtcdha(t, with(with(strings.Fields(command), args...), store)...)
 	}
 	list := func(cluster string) (backups []storedBackup) {
 		t.Helper()

@@ -25,31 +25,31 @@ func TestEveryVersion_long(t *testing.T) {
 			c.fill(t)
 			wait.Until(t, "the members' quota of 8 GiB is in their status", func(context.Context) error {
 				// Before 3.6, the quota is asked for by the way.
-				status := must(t, tool("etcdha"), with(c.flags(), "member", "status", "-w", "json")...)
+				status := mustEtcdha(t, with(c.flags(), "member", "status", "-w", "json")...)
 				return wait.That(strings.Count(status, `"dbSizeQuota":8589934592`) == 3, "the status is\n%s", status)
 			})
 			c.enableAuth(t)
 			store := filepath.Join(t.TempDir(), "backups")
 			stop := c.writeInBackground(t)
-			out := must(t, tool("etcdha"), with(c.flags(), "snapshot", "save", "--store", store)...)
+			out := mustEtcdha(t, with(c.flags(), "snapshot", "save", "--store", store)...)
 			stop()
 			for _, want := range []string{"ok    stored bytes", "ok    digest", "ok    structure", "ok    records", "ok    live", "a follower"} {
 				if !strings.Contains(out, want) {
 					t.Errorf("save does not say %q:\n%s", want, out)
 				}
 			}
-			c.provenByMembers(t, store)
-			c.sameStatusAsEtcdutl(t, store)
-			c.rehearsedOnItsVersion(t, store)
-			c.sameFileAsEtcdctl(t)
-			c.compactedAway(t, store)
+			provenByMembers(t, c, store)
+			sameStatusAsEtcdutl(t, c, store)
+			rehearsedOnItsVersion(t, c, store)
+			sameFileAsEtcdctl(t, c)
+			compactedAway(t, c, store)
 		})
 	}
 }
 
-func (c *cluster) provenByMembers(t *testing.T, store string) {
+func provenByMembers(t *testing.T, c *cluster, store string) {
 	t.Helper()
-	out := must(t, tool("etcdha"), with(c.flags(), "snapshot", "verify", "latest", "--live=all", "--store", store)...)
+	out := mustEtcdha(t, with(c.flags(), "snapshot", "verify", "latest", "--live=all", "--store", store)...)
 	if n := strings.Count(out, "ok    live"); n != 3 {
 		t.Errorf("%d members agree, expected 3:\n%s", n, out)
 	}
@@ -72,12 +72,12 @@ func (c *cluster) provenByMembers(t *testing.T, store string) {
 
 // sameStatusAsEtcdutl compares field by field with the newest etcdutl, whose
 // way of counting keys is the right one.
-func (c *cluster) sameStatusAsEtcdutl(t *testing.T, store string) {
+func sameStatusAsEtcdutl(t *testing.T, c *cluster, store string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "plain.db")
-	must(t, tool("etcdha"), "snapshot", "get", "latest", file, "--store", store)
+	mustEtcdha(t, "snapshot", "get", "latest", file, "--store", store)
 	var ours, theirs map[string]any
-	unmarshal(t, must(t, tool("etcdha"), "snapshot", "status", file, "-w", "json"), &ours)
+	unmarshal(t, mustEtcdha(t, "snapshot", "status", file, "-w", "json"), &ours)
 	unmarshal(t, must(t, tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"), &theirs)
 	if len(theirs) != 5 {
 		t.Errorf("etcdutl prints %d fields, expected 5: %v", len(theirs), theirs)
@@ -89,24 +89,24 @@ func (c *cluster) sameStatusAsEtcdutl(t *testing.T, store string) {
 	}
 	for _, form := range []string{"simple", "table"} {
 		stock := must(t, tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", form)
-		if got := must(t, tool("etcdha"), "snapshot", "status", file, "-w", form); !strings.HasPrefix(got, stock) {
+		if got := mustEtcdha(t, "snapshot", "status", file, "-w", form); !strings.HasPrefix(got, stock) {
 			t.Errorf("status in the form %s does not begin as etcdutl's:\n%s\n%s", form, got, stock)
 		}
 	}
-	text := must(t, tool("etcdha"), "snapshot", "status", file)
+	text := mustEtcdha(t, "snapshot", "status", file)
 	for _, want := range []string{`authentication +on`, `leases +[12]`, `member +m1 [0-9a-f]+ https`, `encrypted \(aescbc:v1:key1\)`, `JSON`} {
 		if !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("status does not match %q:\n%s", want, text)
 		}
 	}
-	if yaml := must(t, tool("etcdha"), "snapshot", "status", file, "-w", "yaml"); !strings.Contains(yaml, "\nauth: true\n") && !strings.HasPrefix(yaml, "auth: true\n") {
+	if yaml := mustEtcdha(t, "snapshot", "status", file, "-w", "yaml"); !strings.Contains(yaml, "\nauth: true\n") && !strings.HasPrefix(yaml, "auth: true\n") {
 		t.Errorf("status in yaml:\n%s", yaml)
 	}
 }
 
-func (c *cluster) rehearsedOnItsVersion(t *testing.T, store string) {
+func rehearsedOnItsVersion(t *testing.T, c *cluster, store string) {
 	t.Helper()
-	out := must(t, tool("etcdha"), "restore", "rehearse", "latest", "--kubernetes", "--store", store, "--etcd", tool("etcd"+c.version+"/etcd"))
+	out := mustEtcdha(t, "restore", "rehearse", "latest", "--kubernetes", "--store", store, "--etcd", tool("etcd"+c.version+"/etcd"))
 	for _, want := range []string{"ok    boot            all 3", "on all 3", "ok    keys", "ok    write", "ok    bumped content", "ok    bumped write"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("rehearsal does not say %q:\n%s", want, out)
@@ -117,13 +117,13 @@ func (c *cluster) rehearsedOnItsVersion(t *testing.T, store string) {
 // sameFileAsEtcdctl compares the files of both once the cluster is quiet. etcd
 // moves its root page for every snapshot that it sends, so that two files of
 // etcdctl differ too; content, size and form are the same.
-func (c *cluster) sameFileAsEtcdctl(t *testing.T) {
+func sameFileAsEtcdctl(t *testing.T, c *cluster) {
 	t.Helper()
 	dir := t.TempDir()
 	flags := with(c.flags()[1:], "--endpoints="+c.Members[0].ClientURL)
 	wait.Until(t, "the file is what etcdctl writes", func(context.Context) error {
 		ours, stock := filepath.Join(dir, "ours.db"), filepath.Join(dir, "stock.db")
-		must(t, tool("etcdha"), with(flags, "snapshot", "save", ours)...)
+		mustEtcdha(t, with(flags, "snapshot", "save", ours)...)
 		must(t, tool("etcd"+c.version+"/etcdctl"), with(flags, "snapshot", "save", stock)...)
 		describe := func(file string) string {
 			return fmt.Sprintf("%d bytes, %s", len(read(t, file)), must(t, tool("etcd37/etcdutl"), "snapshot", "status", file, "-w", "json"))
@@ -135,7 +135,7 @@ func (c *cluster) sameFileAsEtcdctl(t *testing.T) {
 
 // compactedAway compacts past the backup: then the members cannot be asked any
 // more, which is neither pass nor fail.
-func (c *cluster) compactedAway(t *testing.T, store string) {
+func compactedAway(t *testing.T, c *cluster, store string) {
 	t.Helper()
 	resp, err := c.client.Put(t.Context(), "/last", "one")
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *cluster) compactedAway(t *testing.T, store string) {
 	if _, err := c.client.Compact(t.Context(), resp.Header.Revision); err != nil {
 		t.Fatal(err)
 	}
-	out := must(t, tool("etcdha"), with(c.flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
+	out := mustEtcdha(t, with(c.flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
 	if !strings.Contains(out, "n/a   live") || !strings.Contains(out, "is compacted away on") {
 		t.Errorf("verify of a compacted revision:\n%s", out)
 	}
