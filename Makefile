@@ -63,28 +63,33 @@ build: ## build bin/etcdha, one static binary
 empty :=
 either = ^($(subst $(empty) ,|,$(strip $(1))))$$
 
-# make check vets the tests. ./e2e is first, because it mostly waits, and the other packages can run at the same time.
-gotest = go test -vet=off -p 4 -parallel 8
-packages = ./e2e $$(go list ./... | grep -vE '/e2e(/controlplane|/install)?$$')
+# The packages that test the binary with real clusters. members takes longest. deploy is next, because it starts the
+# fewest clusters beside the soak in members.
+STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture
+
+# $(call beside,FLAGS,PACKAGES,LIMITS OF STORIES,LIMITS OF THE OTHERS) runs two go commands at once. The stories mostly
+# wait, so the other packages can run at the same time, but only a few clusters may. make check vets the tests.
+beside = printf '%s\n' '$(3) $(filter $(2),$(STORIES))' '$(4) $(filter-out $(STORIES),$(2))' | xargs -P 2 -L 1 go test -vet=off $(1)
+
+packages = $(filter-out ./e2e/controlplane ./e2e/install,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
 
 .PHONY: test
 test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
 	$(say) test './...'
-	$(Q)$(gotest) -timeout 10m -skip '_long$$' $(packages)
+	$(Q)$(call beside,-timeout 10m -skip '_long$$',$(packages),-p 2 -parallel 4,-p 3 -parallel 8)
 
 .PHONY: test-all
 test-all: test test-long test-race test-page test-kubernetes test-install ## and all others: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, packages
 	@:
 
 # A test whose name ends in _long takes long, or needs tools that take long to build.
-with_long = $$(git grep -lE --untracked '^func Test\w+_long\(' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
+with_long = $(shell git grep -lE --untracked '^func Test\w+_long\b' -- '*_test.go' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
-# Six at a time, because three of them change memberships and wait for each other.
 .PHONY: test-long
 test-long: build packages tools
 	$(Q)e2e/packages.sh prometheus-alertmanager
 	$(say) test 'the tests that make test skips'
-	$(Q)go test -vet=off -parallel 6 -timeout 40m -run '_long$$' $(with_long)
+	$(Q)$(call beside,-timeout 40m -run '_long$$',$(with_long),-p 2 -parallel 3,-p 1 -parallel 6)
 
 # Packages with concurrent code.
 CONCURRENT := ./cronjobs ./cronjobs/election ./cronjobs/notify ./cronjobs/server ./cronjobs/jobs ./cmd/etcdha/command \
@@ -102,7 +107,7 @@ ROUNDS := TestRandomDays TestStories TestRandomHistories TestRandomHistoriesWith
 .PHONY: test-race
 test-race:
 	$(say) test 'under the race detector'
-	$(Q)CGO_ENABLED=1 $(gotest) -race -timeout 30m -skip '$(call either,$(ROUNDS))' $(RACES)
+	$(Q)CGO_ENABLED=1 go test -vet=off -p 4 -parallel 8 -race -timeout 30m -skip '$(call either,$(ROUNDS))' $(RACES)
 
 # Never from the cache: go does not see that a program outside of the module has changed.
 .PHONY: test-page
@@ -146,16 +151,18 @@ kubernetes: $(KUBERNETES)
 # The stories are random; -chaos-seed and -daemons-seed repeat one.
 .PHONY: test-chaos
 test-chaos: build tools $(KUBERNETES) ## play random stories: a hundred of membership changes, hundreds of kills, daemons with thirty failures
-	$(say) test './e2e, TestKilled*, and more data than etcd takes by default'
-	$(Q)go test -timeout 60m ./e2e -run '^(TestKilled|TestRehearsalOfEverythingHard_long$$)' -v -kills=100 -large-mib=2200
-	$(say) test './e2e, TestSalvage_long'
-	$(Q)go test -timeout 60m ./e2e -run '^TestSalvage_long$$' -v -salvage-rounds=50 -salvage-seed=$$(date +%s)
-	$(say) test './e2e, TestCaptureOfRandomChanges_long'
-	$(Q)go test -timeout 60m ./e2e -run '^TestCaptureOfRandomChanges_long$$' -v -capture-rounds=30 -capture-seed=$$(date +%s)
-	$(say) test './e2e, TestMembership_long with each version of etcd'
-	$(Q)go test -timeout 60m ./e2e -run '^TestMembership_long$$' -v -every-version
-	$(say) test './e2e, TestChaos_long'
-	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e -run '^TestChaos_long$$' -v -chaos-runs=100 -chaos-seed=$$(date +%s)
+	$(say) test './e2e/backup, TestKilled*'
+	$(Q)go test -timeout 60m ./e2e/backup -run '^TestKilled' -v -kills=100
+	$(say) test './e2e/restore, TestKilled*, and more data than etcd takes by default'
+	$(Q)go test -timeout 60m ./e2e/restore -run '^(TestKilled|TestRehearsalOfEverythingHard_long$$)' -v -large-mib=2200
+	$(say) test './e2e/restore, TestSalvage_long'
+	$(Q)go test -timeout 60m ./e2e/restore -run '^TestSalvage_long$$' -v -salvage-rounds=50 -salvage-seed=$$(date +%s)
+	$(say) test './e2e/capture, TestCaptureOfRandomChanges_long'
+	$(Q)go test -timeout 60m ./e2e/capture -run '^TestCaptureOfRandomChanges_long$$' -v -capture-rounds=30 -capture-seed=$$(date +%s)
+	$(say) test './e2e/members, TestMembership_long with each version of etcd'
+	$(Q)go test -timeout 60m ./e2e/members -run '^TestMembership_long$$' -v -every-version
+	$(say) test './e2e/members, TestChaos_long'
+	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e/members -run '^TestChaos_long$$' -v -chaos-runs=100 -chaos-seed=$$(date +%s)
 	$(Q)e2e/packages.sh $(LAB)
 	$(say) test './e2e/controlplane, TestThreeDaemons'
 	$(Q)CGO_ENABLED=1 go test -race -timeout 60m ./e2e/controlplane -run '^TestThreeDaemons$$' -v -daemons-rounds=30 -daemons-seed=$$(date +%s)
@@ -166,9 +173,9 @@ FOR := 15m
 .PHONY: soak
 soak: build tools ## let a daemon back up for 15 minutes while everything around it fails
 	$(say) test 'concurrent packages under the race detector'
-	$(Q)CGO_ENABLED=1 $(gotest) -race -timeout 60m $(CONCURRENT)
-	$(say) test './e2e, TestSoak_long for $(FOR)'
-	$(Q)CGO_ENABLED=1 go test -race -timeout 0 ./e2e -run '^TestSoak_long$$' -v -soak=$(FOR) -soak-seed=$$(date +%s)
+	$(Q)CGO_ENABLED=1 go test -vet=off -p 4 -parallel 8 -race -timeout 60m $(CONCURRENT)
+	$(say) test './e2e/members, TestSoak_long for $(FOR)'
+	$(Q)CGO_ENABLED=1 go test -race -timeout 0 ./e2e/members -run '^TestSoak_long$$' -v -soak=$(FOR) -soak-seed=$$(date +%s)
 
 # BENCH='-keys 50000 -rounds 1' is a quick trial.
 BENCH :=

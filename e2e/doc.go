@@ -3,5 +3,6 @@
 //
 // testdata/*.txtar are scripts that a reader could type; see script_test.go
 // for the commands that they have besides etcdha, etcdctl and etcdutl. What
-// needs more than a script is a Go test.
+// needs more than a script is a Go test in the folder of its subject: backup,
+// capture, restore, members, daemon or deploy. They share the package e2etest.
 package e2e

@@ -58,6 +58,7 @@ func TestHostScripts_long(t *testing.T) { runOnHosts(t, "testdata/host/long") }
 // runOnHosts runs each script of a directory in a process of its own, which is the first one of a new host.
 func runOnHosts(t *testing.T, dir string) {
 	t.Parallel()
+	dependOnBinaries()
 	scripts, err := filepath.Glob(filepath.Join(dir, "*.txtar"))
 	if err != nil || len(scripts) == 0 {
 		t.Fatalf("no scripts: %v", err)

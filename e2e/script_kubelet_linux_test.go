@@ -11,6 +11,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -69,7 +70,7 @@ func cmdKubelet(ts *testscript.TestScript, neg bool, args []string) {
 }
 
 func (p *probe) ask() error {
-	client := &http.Client{Timeout: answerTime}
+	client := &http.Client{Timeout: e2etest.AnswerTime}
 	get := p.HTTPGet
 	answer, err := client.Get(fmt.Sprintf("%s://%s:%d%s", strings.ToLower(get.Scheme), get.Host, get.Port, get.Path))
 	if err != nil {

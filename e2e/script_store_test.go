@@ -1,9 +1,6 @@
 package e2e
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -11,12 +8,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
-
-// sumLength is the length of the last member of a record, with the closing bracket; see
-// docs/recover-by-hand.md.
-const sumLength = 83
 
 // cmdResum corrects the SHA-256 of an edited record, as anybody can who may write to a store.
 func cmdResum(ts *testscript.TestScript, neg bool, args []string) {
@@ -24,19 +18,13 @@ func cmdResum(ts *testscript.TestScript, neg bool, args []string) {
 		file := one(ts, pattern)
 		data, err := os.ReadFile(file)
 		ts.Check(err)
-		ts.Check(os.WriteFile(file, resummed(data), 0o600))
+		ts.Check(os.WriteFile(file, e2etest.WithChecksum(data), 0o600))
 	}
-}
-
-// resummed returns a record with its correct SHA-256.
-func resummed(record []byte) []byte {
-	body := record[:len(record)-sumLength]
-	return fmt.Appendf(bytes.Clone(body), ",\n  \"sha256\": \"%x\"\n}\n", sha256.Sum256(body))
 }
 
 // s3Command returns the command s3. All scripts share one server, which the first one starts.
 func s3Command(t *testing.T) func(*testscript.TestScript, bool, []string) {
-	server := sync.OnceValue(func() *s3test.Server { return s3test.Start(t, tool("versitygw")) })
+	server := sync.OnceValue(func() *s3test.Server { return s3test.Start(t, e2etest.Tool("versitygw")) })
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		lock := len(args) == 2 && args[1] == "lock"
 		if neg || len(args) == 0 || len(args) == 2 && !lock || len(args) > 2 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -29,7 +30,17 @@ func TestScripts(t *testing.T) { runScripts(t, "testdata") }
 
 func TestScripts_long(t *testing.T) { runScripts(t, "testdata/long") }
 
+// dependOnBinaries lets go test run the scripts again if a binary has changed. It does not see what the processes of a
+// script run.
+func dependOnBinaries() {
+	e2etest.Tool("etcdha")
+	for _, name := range []string{"etcd35", "etcd3510", "etcd36", "etcd368", "etcd37"} {
+		e2etest.Tool(name + "/etcd")
+	}
+}
+
 func runScripts(t *testing.T, dir string) {
+	dependOnBinaries()
 	params := scriptParams(t)
 	params.Dir = dir
 	testscript.Run(t, params)
@@ -52,8 +63,8 @@ func scriptParams(t *testing.T) testscript.Params {
 }
 
 func setUpScript(env *testscript.Env) error {
-	env.Setenv("PATH", strings.Join([]string{bin, tool("etcd37"), os.Getenv("PATH")}, string(os.PathListSeparator)))
-	env.Setenv("BIN", bin)
+	env.Setenv("PATH", strings.Join([]string{e2etest.Bin, e2etest.Tool("etcd37"), os.Getenv("PATH")}, string(os.PathListSeparator)))
+	env.Setenv("BIN", e2etest.Bin)
 	env.Setenv("TMPDIR", filepath.Join(env.WorkDir, ".tmp"))
 	env.Setenv("NO_COLOR", "1")
 	return nil
@@ -68,7 +79,7 @@ func cmdCluster(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	dir := ts.MkAbs("etcd")
 	ts.Check(os.MkdirAll(dir, 0o700))
-	c, err := newCluster(context.Background(), dir, "37", members, ampleQuota)
+	c, err := e2etest.NewCluster(context.Background(), dir, "37", members, e2etest.AmpleQuota)
 	if c != nil {
 		ts.Defer(func() { _ = c.Close() })
 	}
@@ -116,30 +127,7 @@ func one(ts *testscript.TestScript, pattern string) string {
 func cmdFlipByte(ts *testscript.TestScript, neg bool, args []string) {
 	offset, err := strconv.ParseInt(args[1], 10, 64)
 	ts.Check(err)
-	ts.Check(flipByte(one(ts, args[0]), offset))
-}
-
-// flipByte changes a byte of a file; a negative offset counts from the end.
-func flipByte(file string, offset int64) error {
-	f, err := os.OpenFile(file, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if offset < 0 {
-		fi, err := f.Stat()
-		if err != nil {
-			return err
-		}
-		offset += fi.Size()
-	}
-	b := make([]byte, 1)
-	if _, err := f.ReadAt(b, offset); err != nil {
-		return err
-	}
-	b[0] ^= 0x40
-	_, err = f.WriteAt(b, offset)
-	return err
+	ts.Check(e2etest.FlipByte(one(ts, args[0]), offset))
 }
 
 func cmdTruncate(ts *testscript.TestScript, neg bool, args []string) {

@@ -1,0 +1,3 @@
+// Package restore tests the ways back to a running cluster with the built binary: restores to other hosts and to a
+// moment, salvage, rehearsals, drills, runbooks, and recovery by hand.
+package restore
