@@ -8,7 +8,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/internal/testing/released"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // All released commands, aliases and flags still exist, with their types, defaults and variables.
@@ -58,15 +62,27 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("alarm", etcdctlAlarms{}),
 		released.Fields("apiserver rewire", rewired{}),
 		released.Fields("apiserver show", shownFile{}),
+		released.Fields("audit", audit.Report{}),
 		released.Fields("daemon check", checkedFile{}),
+		released.Fields("endpoint hashkv", []endpointHashJSON{}),
+		released.Fields("endpoint health", []endpointHealthJSON{}),
+		released.Fields("endpoint status", []endpointStatusJSON{}),
+		released.Fields("loadbalancer check", checkedFront{}),
 		released.Fields("member", etcdctlMembers{}),
 		released.Fields("member --dry-run", stepsJSON{}),
+		released.Fields("member --on-step", membership.Event{}),
 		released.Fields("member status", memberStatusJSON{}),
 		released.Fields("member what-if", []momentJSON{}),
+		released.Fields("restore salvage", salvageOutput{}),
+		released.Fields("snapshot diff", []kubernetes.Difference{}),
+		released.Fields("snapshot inspect", kubernetes.Usage{}),
 		released.Fields("snapshot list", []listed{}),
+		released.Fields("snapshot list --history", []snapshot.Period{}),
+		released.Fields("snapshot log", []kubernetes.Change{}),
 		released.Fields("snapshot list", []unreadable{}),
 		released.Fields("snapshot prune", planJSON{}),
 		released.Fields("snapshot status", statusOutput{}),
 		released.Fields("snapshot verify", verifyOutput{}),
+		released.Fields("topology", audit.Topology{}),
 	))
 }
