@@ -33,6 +33,17 @@ func Value(args []string, name string) (value string, ok bool) {
 	return value, ok
 }
 
+// Values returns the items of a flag whose value is a comma-separated list, without spaces around them.
+func Values(args []string, name string) (items []string) {
+	list, _ := Value(args, name)
+	for item := range strings.SplitSeq(list, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
 // Complete reports whether a command line has all settings of a member, so that a missing flag means its default. Settings can
 // also be in the environment or in a file; --name shows that they are not, because a member of a cluster always has one.
 func Complete(args []string) bool {

@@ -66,7 +66,7 @@ func listAlarms(ctx context.Context, c *call, o *alarmOptions) error {
 	}
 	for _, a := range seen.Alarms { // what it means, and what ends it
 		f := seen.AlarmFinding(a)
-		fmt.Fprintf(c.stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(c.toType(f.Remedy), "\n", "\n  "))
+		fmt.Fprintf(c.stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(toType(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
 }
@@ -153,7 +153,7 @@ func (o *alarmOptions) warnForced(c *call, seen *membership.Observation, a membe
 // warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
 func warnFull(c *call, seen *membership.Observation) {
 	warn := func(format string, args ...any) {
-		printText(unheld(c.stderr), "%s  %s\n", paint(c.stderr, yellow, "warn"), c.toType(fmt.Sprintf(format, args...)))
+		printText(unheld(c.stderr), "%s  %s\n", paint(c.stderr, yellow, "warn"), toType(c, fmt.Sprintf(format, args...)))
 	}
 	for _, m := range seen.Members {
 		switch {

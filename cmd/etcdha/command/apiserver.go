@@ -40,7 +40,7 @@ func fileFlag(file *string) cli.Flag {
 }
 
 // repeatApiserver returns the flags for the same apiserver and its etcd, for a command to type next.
-func repeatApiserver(c *call) string { return c.repeat("file") + c.repeatConnection() }
+func repeatApiserver(c *call) string { return c.repeat("file") + repeatConnection(c) }
 
 // findFile returns the absolute path of --file, or of the file found on this host.
 func findFile(c *call, file string) (string, error) {
@@ -134,7 +134,7 @@ type siteOptions struct {
 	timeout        time.Duration
 	restartCommand string
 	copies         string // a directory
-	kubeconfig     string
+	kubeconfig     kubeconfigOption
 	etcd           connectionOptions
 
 	canBeOffline bool // the command has --offline, for hints
@@ -150,7 +150,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: apiserver.DefaultTimeout, Action: positive("timeout"), Usage: "`TIME` in which the apiserver must become ready; after it, the old file is restored"},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: notEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
 		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: notEmpty("copies"), Usage: "`DIR` for copies of changed files"},
-		&cli.StringFlag{Name: "kubeconfig", Destination: &o.kubeconfig, Action: notEmpty("kubeconfig"), Usage: "kubeconfig `FILE`, used to update kubeadm's configuration in the cluster too (default: kubeadm's super-admin.conf or admin.conf, if one exists)"},
+		o.kubeconfig.flag("used to update kubeadm's configuration in the cluster too"),
 	}
 }
 

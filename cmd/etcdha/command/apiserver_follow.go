@@ -193,7 +193,7 @@ func (o *installOptions) agent(c *call) (*apiserver.Agent, error) {
 	if a.Copies, err = filepath.Abs(site.copies); err != nil {
 		return nil, err
 	}
-	if kubeconfig := site.findKubeconfig(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
+	if kubeconfig := site.kubeconfig.find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
 		// A pod needs kubeadm's as a volume, but a unit finds it without a flag.
 		if a.Kubeconfig, err = filepath.Abs(kubeconfig); err != nil {
 			return nil, err

@@ -202,7 +202,7 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 			return err
 		}
 	}
-	site.Reporter = &siteReporter{stderr: r.stderr}
+	site.Reporter = r.newStages()
 	if err := site.Rewire(ctx, r.File, r.Choice.Servers); err != nil {
 		r.printAfter(err)
 		return withWay(err)

@@ -141,13 +141,18 @@ func cutAround(line string, servers []string) string {
 	return " ..."
 }
 
-// siteReporter prints the progress of a rewiring to stderr.
+// siteReporter prints the stages of a long change to stderr.
 type siteReporter struct {
 	stderr io.Writer
+	now    func() time.Time
 	why    string    // last reason for waiting
 	at     time.Time // when it was printed
 }
 
+// newStages returns a reporter for one change.
+func (c *console) newStages() *siteReporter { return &siteReporter{stderr: c.stderr, now: c.now} }
+
+// Doing prints the stage that begins.
 func (r *siteReporter) Doing(stage string) {
 	r.why = ""
 	printText(r.stderr, "-> %s\n", stage)
@@ -155,7 +160,7 @@ func (r *siteReporter) Doing(stage string) {
 
 // Waiting prints a reason once, and repeats it from time to time.
 func (r *siteReporter) Waiting(why string) {
-	t := now()
+	t := r.now()
 	if why == r.why && t.Sub(r.at) < repeatAfter {
 		return
 	}
@@ -163,4 +168,5 @@ func (r *siteReporter) Waiting(why string) {
 	printText(r.stderr, "   %s\n", paint(r.stderr, faint, "waiting: "+why))
 }
 
+// Done prints the result of a stage.
 func (r *siteReporter) Done(result string) { printText(r.stderr, "   %s\n", result) }

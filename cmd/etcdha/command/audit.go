@@ -66,7 +66,7 @@ func runAudit(ctx context.Context, c *call, o *auditOptions) error {
 	}
 	for _, r := range report.Results {
 		for i := range r.Findings {
-			r.Findings[i].Remedy = c.toType(r.Findings[i].Remedy)
+			r.Findings[i].Remedy = toType(c, r.Findings[i].Remedy)
 		}
 	}
 	if err := printAudit(c, o, report); err != nil {

@@ -49,7 +49,7 @@ spec:
 		o := new(auditSources)
 		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(ctx context.Context, c *call, o *auditSources) (err error) {
 			got, err = o.etcd.connection(ctx, c)
-			remedy = c.toType("etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
+			remedy = toType(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 			return err
 		}, o)}}}
 		err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, c.flags...))

@@ -84,11 +84,11 @@ func (l *commandLine) repeat(flags ...string) string {
 }
 
 // retype returns the command line with another argument, without passwords.
-func (l *commandLine) retype(arg string) string {
-	others := slices.DeleteFunc(slices.Clone(l.flags), func(flag string) bool {
+func retype(c *call, arg string) string {
+	others := slices.DeleteFunc(slices.Clone(c.flags), func(flag string) bool {
 		return slices.ContainsFunc(connectionTable, func(row connectionFlag) bool { return row.name == flag })
 	})
-	return l.name + " " + text.Quote(arg) + l.repeat(others...) + l.repeatConnection()
+	return c.name + " " + text.Quote(arg) + c.repeat(others...) + repeatConnection(c)
 }
 
 // oneArg returns the only argument.

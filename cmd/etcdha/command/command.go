@@ -112,15 +112,7 @@ etcdha audit`,
 		Action:                    group,
 		Commands: []*cli.Command{
 			demoCommand(),
-			{
-				Name:   "snapshot",
-				Usage:  "take, verify and manage snapshots",
-				Action: group,
-				Subcommands: []*cli.Command{
-					saveCommand(), captureCommand(), statusCommand(), verifyCommand(), listCommand(), getCommand(), copyCommand(), extractCommand(), logCommand(), inspectCommand(), diffCommand(),
-					pruneCommand(), holdCommand(), releaseCommand(), acceptCommand(), etcdctlRestoreCommand(),
-				},
-			},
+			snapshotCommand(etcdctlRestoreCommand()),
 			restoreCommand(),
 			recoverCommand(),
 			membersCommand(),
@@ -178,10 +170,12 @@ func checked(action cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// The clock and the random source of all commands.
+// The clock, the random source and the user of all commands. Tests replace them.
 var (
-	now              = time.Now
-	random io.Reader = rand.Reader
+	now      = time.Now
+	sleep    func(context.Context, time.Duration) error // nil: a timer
+	operator                                            = userAndHost
+	random   io.Reader                                  = rand.Reader
 )
 
 // memberCommand runs the built-in etcd. Members of throwaway clusters are child processes

@@ -42,7 +42,7 @@ watch from an older revision read everything again.`,
 }
 
 func compact(ctx context.Context, c *call, o *compactOptions) error {
-	revision, err := c.revisionOrNewest()
+	revision, err := revisionOrNewest(c)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func compact(ctx context.Context, c *call, o *compactOptions) error {
 		}
 	}
 	fmt.Fprintln(c.stdout, "compacted revision", cmp.Or(revision, newest))
-	printNext(c.stderr, "%s", c.toType("etcdha member defrag"))
+	printNext(c.stderr, "%s", toType(c, "etcdha member defrag"))
 	return nil
 }
 
@@ -108,7 +108,7 @@ func (r compaction) send(ctx context.Context, config etcdclient.Config) error {
 }
 
 // revisionOrNewest returns the argument REVISION, or 0 without one.
-func (c *call) revisionOrNewest() (int64, error) {
+func revisionOrNewest(c *call) (int64, error) {
 	if len(c.args) == 0 {
 		return 0, nil
 	}

@@ -126,17 +126,17 @@ func (o *connectionOptions) hasTimeout(c *call) bool { return c.isSet("command-t
 
 // repeatConnection returns the connection flags on the command line, for a command to type next. It omits
 // passwords.
-func (l *commandLine) repeatConnection() string {
-	return l.repeatRows(func(connectionFlag) bool { return true })
+func repeatConnection(c *call) string {
+	return repeatRows(c, func(connectionFlag) bool { return true })
 }
 
-func (l *commandLine) repeatRows(repeats func(connectionFlag) bool) string {
+func repeatRows(c *call, repeats func(connectionFlag) bool) string {
 	s := ""
 	for _, f := range connectionTable {
 		if !repeats(f) {
 			continue
 		}
-		for _, value := range l.typed[f.name] {
+		for _, value := range c.typed[f.name] {
 			if f.secret != nil { // "NAME:" would be a name with an empty password
 				value = strings.TrimSuffix(strings.TrimSuffix(value, f.secret(value)), ":")
 			}

@@ -3,7 +3,6 @@ package command
 import (
 	"context"
 	"log/slog"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -18,12 +17,14 @@ import (
 )
 
 const (
-	kubeadmPKI      = "/etc/kubernetes/pki"
+	// kubeadmPKI is the directory of kubeadm's certificates.
+	kubeadmPKI = "/etc/kubernetes/pki"
+	// defaultEndpoint is that of etcdctl.
 	defaultEndpoint = "127.0.0.1:2379"
-
-	// diskTimeout limits the time to read the members in a data directory, which takes milliseconds. The disk may be what stops etcd.
-	diskTimeout = 2 * time.Second
 )
+
+// diskTimeout limits the time to read the members in a data directory, which takes milliseconds. The disk may be what stops etcd.
+const diskTimeout = 2 * time.Second
 
 // useHost connects as the programs of this host do; see [etcdOfHost]. Where they use a member on this host, that is the only endpoint. If it
 // does not answer, the other members come first.
@@ -126,29 +127,21 @@ type hostDB struct {
 	revision int64
 }
 
+// readDB reads the db of an etcd that may run. It gives up after diskTimeout, and only logs errors.
 func readDB(ctx context.Context, log *slog.Logger, name string) hostDB {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	read, err := timer.Within(ctx, log, 0, func() (found hostDB, err error) {
-		f, err := os.Open(name)
-		if err != nil {
-			return found, err
-		}
-		defer f.Close()
-		info, err := f.Stat()
-		if err != nil {
-			return found, err
-		}
-		db, err := dbfile.Open(f, info.Size())
-		if err != nil {
-			return found, err
-		}
-		content, err := db.Content(ctx)
-		if err != nil {
-			return found, err
-		}
-		last, err := db.LastRevision(ctx)
-		return hostDB{*content, max(last, content.CompactRevision)}, err
+		err = withDB(name, func(db *dbfile.File) error {
+			content, err := db.Content(ctx)
+			if err != nil {
+				return err
+			}
+			last, err := db.LastRevision(ctx)
+			found = hostDB{*content, max(last, content.CompactRevision)}
+			return err
+		})
+		return found, err
 	})
 	if err != nil {
 		log.Debug("the db of the etcd on this host cannot be read", "file", name, "error", err)

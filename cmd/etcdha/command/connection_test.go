@@ -130,7 +130,7 @@ func TestConnectionToType(t *testing.T) {
 	for _, args := range []string{line, want} {
 		o := new(connectionOptions)
 		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(_ context.Context, c *call, _ *connectionOptions) error {
-			if got := c.repeatConnection(); got != want {
+			if got := repeatConnection(c); got != want {
 				t.Errorf("%s, expected\n%s", got, want)
 			}
 			return nil

@@ -15,11 +15,12 @@ type console struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer // for people; data goes to dataWriter(stdout)
 	log            *slog.Logger
+	now            func() time.Time
 	bars           bool // progress is shown by a bar, and not in the log
 }
 
 func newConsole(c *cli.Context) console {
-	return console{c.App.Reader, c.App.Writer, c.App.ErrWriter, newLog(c), isTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
+	return console{c.App.Reader, c.App.Writer, c.App.ErrWriter, newLog(c), now, isTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
 }
 
 // progressTick is the interval of progress messages in the log.
@@ -31,9 +32,9 @@ func (c *console) progress(what string) func(done, total int64) {
 	if c.bars {
 		return barProgress(what)
 	}
-	last := now()
+	last := c.now()
 	return func(done, total int64) {
-		if t := now(); t.Sub(last) >= progressTick {
+		if t := c.now(); t.Sub(last) >= progressTick {
 			last = t
 			c.log.Info(what, "done", size(done), "of", size(total))
 		}

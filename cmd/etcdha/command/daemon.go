@@ -21,11 +21,11 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// Names by which [Reloads] recognises a long-running daemon.
-const (
-	daemonName = "daemon"
-	onceName   = "once"
-)
+// daemonName is the name of the command that runs the daemon.
+const daemonName = "daemon"
+
+// onceName is the flag with which the daemon runs one job and ends.
+const onceName = "once"
 
 // daemonOptions are the flags of the daemon.
 type daemonOptions struct {

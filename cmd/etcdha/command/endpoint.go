@@ -71,10 +71,10 @@ func (o *endpointOptions) connection(ctx context.Context, c *call) (etcdclient.C
 	}
 	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
 	defer m.client.Close()
-	list, _, err := m.list(ctx, true, config.CommandTimeout)
+	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
 	if err != nil {
 		var from string
-		if list, from, _ = m.list(ctx, false, config.CommandTimeout); from == "" {
+		if list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout); from == "" {
 			return config, fmt.Errorf("fetch endpoints from the member list: %w", err)
 		}
 		fmt.Fprintf(unheld(c.stderr), "no quorum: using the member list of %s\n", from)

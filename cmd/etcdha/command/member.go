@@ -10,7 +10,6 @@ import (
 	"os/user"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -33,13 +32,11 @@ func membersCommand() *cli.Command {
 	}
 }
 
-// How these commands reach a cluster. Tests replace it by a cluster in memory with its own clock.
-var (
-	connectMembers = func(config etcdclient.Config) memberClient { return etcdMembers{membership.Connect(config, now)} }
-	sleep          func(context.Context, time.Duration) error // nil: a timer
-	lookupHost     = net.DefaultResolver.LookupHost
-	operator       = userAndHost
-)
+// connectMembers connects to a cluster. Tests replace it by a cluster in memory.
+var connectMembers = func(config etcdclient.Config) memberClient { return etcdMembers{membership.Connect(config, now)} }
+
+// lookupHost resolves a host name. Tests replace it.
+var lookupHost = net.DefaultResolver.LookupHost
 
 // memberClient is a connection to a cluster.
 type memberClient interface {

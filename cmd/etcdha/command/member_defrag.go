@@ -54,7 +54,7 @@ func printAfterDefrag(c *call, o *membership.Observation) {
 		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
 	}
 	if next != "" {
-		printNext(c.stderr, "%s", c.toType(next))
+		printNext(c.stderr, "%s", toType(c, next))
 	}
 }
 
@@ -97,7 +97,7 @@ func defragEndpoints(ctx context.Context, c *call, o *endpointOptions) error {
 	if err != nil {
 		return err
 	}
-	asked, failed := m.byID(ctx, config.CommandTimeout)
+	asked, failed := endpointsByID(ctx, m, config.CommandTimeout)
 	if len(asked) == 0 {
 		return failed
 	}
@@ -131,9 +131,9 @@ func defragEndpoints(ctx context.Context, c *call, o *endpointOptions) error {
 	return nil
 }
 
-// byID maps the ID of each member to its endpoint. The error joins the failures of
+// endpointsByID maps the ID of each member to its endpoint. The error joins the failures of
 // all endpoints that do not answer.
-func (m *members) byID(ctx context.Context, timeout time.Duration) (map[quorum.ID]string, error) {
+func endpointsByID(ctx context.Context, m *members, timeout time.Duration) (map[quorum.ID]string, error) {
 	var failed []error
 	endpoints := make(map[quorum.ID]string)
 	for _, endpoint := range m.endpoints {

@@ -28,7 +28,7 @@ const apiPatience = time.Minute
 type guardOptions struct {
 	dryRun, yes bool
 	wait        time.Duration
-	site        siteOptions // only the kubeconfig
+	kubeconfig  kubeconfigOption
 	cluster     memberOptions
 }
 
@@ -48,7 +48,7 @@ not become healthy, the old file is restored.`,
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
 			waitFlag(&o.wait, restartWait, "`TIME` for the etcd to become healthy again; after it, the old file is restored"),
-			&cli.StringFlag{Name: "kubeconfig", Destination: &o.site.kubeconfig, Action: notEmpty("kubeconfig"), Usage: "kubeconfig `FILE`, to change kubeadm's configuration in the cluster (default: kubeadm's super-admin.conf or admin.conf, if one exists)"},
+			o.kubeconfig.flag("to change kubeadm's configuration in the cluster"),
 		}, o.cluster.etcd.flags()...),
 		Action: action(guardMember, o),
 	}
@@ -74,7 +74,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 	}
 	if g.path == "" && g.kubeadm == nil {
 		if setup.Image == "" && !o.dryRun { // an earlier call may have ended before it did so
-			if err := g.reload(ctx); err != nil {
+			if err := reloadUnits(ctx); err != nil {
 				return err
 			}
 		}
@@ -148,7 +148,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 	if g.setup.Image == "" {
 		return nil
 	}
-	client, err := g.site.kubeClient()
+	client, err := g.kubeconfig.client()
 	if err != nil {
 		return err
 	}
@@ -158,7 +158,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 		}
 		return nil
 	}
-	report := &siteReporter{stderr: g.stderr}
+	report := g.newStages()
 	for began := now(); ; {
 		_, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
 			after, err := host.GuardedByKubeadm(before)
@@ -181,7 +181,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 
 // change changes kubeadm's configuration first: the apiserver of this host may need its etcd.
 func (g *guard) change(ctx context.Context) error {
-	report := &siteReporter{stderr: g.stderr}
+	report := g.newStages()
 	if g.kubeadm != nil {
 		report.Doing("change kubeadm's configuration in the cluster")
 		if _, err := g.kubeadm.ChangeClusterConfiguration(ctx, host.GuardedByKubeadm); err != nil {
@@ -195,18 +195,13 @@ func (g *guard) change(ctx context.Context) error {
 	case g.path != "":
 		report.Doing("write " + g.path)
 		if err = g.write(g.old, g.new); err == nil {
-			err = g.reload(ctx)
+			err = reloadUnits(ctx)
 		}
 	}
 	if err == nil {
 		printText(g.stdout, "done: without its data, the etcd of %s does not start\n", g.member.Label())
 	}
 	return err
-}
-
-// reload lets systemd read the changed unit.
-func (g *guard) reload(ctx context.Context) error {
-	return runShell(ctx, "systemctl daemon-reload", nil, g.stderr)
 }
 
 // restart writes the manifest, and waits for the etcd that kubelet starts with it.

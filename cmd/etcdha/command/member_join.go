@@ -279,7 +279,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.dataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.commandLine.name}, j.args...), " ")+j.repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+j.repeatConnection())
+			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.commandLine.name}, j.args...), " ")+j.repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.call))
 	}
 	if j.step.dryRun {
 		printText(j.stderr, "it would set aside the data in %s, which %s\n", dir, why)

@@ -42,7 +42,7 @@ func newJoiner(c *call, o *joinOptions) (*joiner, error) {
 	}
 	j.name = cmp.Or(j.name, value("name"))
 	if len(j.urls) == 0 {
-		j.urls = stringsOf(value("initial-advertise-peer-urls"))
+		j.urls = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	}
 	o.step.cluster.joins = true
 	if !c.isSet("endpoints") && !c.isSet("discovery-srv") {
@@ -51,7 +51,12 @@ func newJoiner(c *call, o *joinOptions) (*joiner, error) {
 	if setup.Path != "" && o.dataDir == "" && value("data-dir") == "" {
 		return nil, fail.WithHint(fail.Usagef("%s does not say where etcd has its data", setup.Path), "give --data-dir")
 	}
-	j.service = etcdService{call: c, setup: setup, wait: o.wait, dataDir: cmp.Or(o.dataDir, onHost(setup, value("data-dir")), datadir.Default), walDir: cmp.Or(o.walDir, onHost(setup, value("wal-dir")))}
+	j.service = etcdService{
+		setup: setup, wait: o.wait, now: now,
+		dataDir: cmp.Or(o.dataDir, onHost(setup, value("data-dir")), datadir.Default),
+		walDir:  cmp.Or(o.walDir, onHost(setup, value("wal-dir"))),
+		say:     func(format string, args ...any) { printText(c.stderr, format, args...) },
+	}
 	if setup.Path == "" && o.start.render == "" {
 		o.start.render, o.start.out = membership.RenderSystemd, etcdUnit
 		if _, err := os.Stat("/etc/kubernetes/manifests"); err == nil {
@@ -108,13 +113,12 @@ func onHost(setup *etcdflags.Setup, dir string) string {
 
 // othersIn returns the client URLs of the members that an etcd with these flags was started to join, in the form of its own.
 func othersIn(flags []string) (urls []string) {
-	cluster, _ := etcdflags.Value(flags, "initial-cluster")
 	own, _ := etcdflags.Value(flags, "advertise-client-urls")
 	like, err := url.Parse(strings.Split(own, ",")[0])
 	if err != nil || own == "" {
 		return nil
 	}
-	for _, member := range stringsOf(cluster) {
+	for _, member := range etcdflags.Values(flags, "initial-cluster") {
 		_, peer, _ := strings.Cut(member, "=")
 		if u, err := url.Parse(peer); err == nil && !isHere(peer) {
 			urls = append(urls, like.Scheme+"://"+net.JoinHostPort(u.Hostname(), like.Port()))

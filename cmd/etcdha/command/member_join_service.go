@@ -26,11 +26,13 @@ var errStartsLater = errors.New("etcd starts after this command")
 
 // etcdService is how this host runs etcd.
 type etcdService struct {
-	*call
 	setup           *etcdflags.Setup // has no path if the flags of the command say it
 	unit            bool             // systemd runs it
 	dataDir, walDir string
 	wait            time.Duration // for etcd to end
+
+	say func(format string, args ...any) // reports a change to the user
+	now func() time.Time
 }
 
 func (s *etcdService) files() datadir.Files {
@@ -49,7 +51,7 @@ func (s *etcdService) startNew(ctx context.Context, cluster string) error {
 	if !s.unit {
 		return nil // kubelet starts it, or what reads the file of --out
 	}
-	if err := systemctl(ctx, "daemon-reload"); err != nil {
+	if err := reloadUnits(ctx); err != nil {
 		return err
 	}
 	if isBeforeStart(ctx) {
@@ -73,28 +75,28 @@ func (s *etcdService) join(ctx context.Context, cluster string) error {
 	if !s.unit {
 		name = etcdflags.Manifest // it may have been moved aside
 	}
-	printText(s.stderr, "   %s now lets etcd join the cluster, and never found one\n", name)
+	s.say("   %s now lets etcd join the cluster, and never found one\n", name)
 	if err := writeOut(name, text); err != nil || !s.unit {
 		return err
 	}
-	return systemctl(ctx, "daemon-reload")
+	return reloadUnits(ctx)
 }
 
 // startWithData starts the etcd of a member that has its data, and says why. kubelet does so by itself.
 func (s *etcdService) startWithData(ctx context.Context, why string) error {
 	switch {
 	case s.unit:
-		printText(s.stderr, "%s\nsystemctl enable --now etcd\n", why)
+		s.say("%s\nsystemctl enable --now etcd\n", why)
 		return systemctl(ctx, "enable", "--now", "--no-block", "etcd")
 	case s.setup.Path != "" && s.setup.Path != etcdflags.Manifest:
 		text, err := os.ReadFile(s.setup.Path)
 		if err != nil {
 			return err
 		}
-		printText(s.stderr, "%s\n%s is %s again\n", why, s.setup.Path, etcdflags.Manifest)
+		s.say("%s\n%s is %s again\n", why, s.setup.Path, etcdflags.Manifest)
 		return writeOut(etcdflags.Manifest, string(text))
 	}
-	printText(s.stderr, "%s\n", why)
+	s.say("%s\n", why)
 	return nil
 }
 
@@ -103,7 +105,7 @@ func (s *etcdService) stop(ctx context.Context) error {
 	switch {
 	case s.setup.Path == etcdflags.Manifest:
 		if _, err := os.Stat(stoppedManifest); err == nil {
-			if err := os.Rename(stoppedManifest, fmt.Sprintf("%s.%d", stoppedManifest, now().Unix())); err != nil {
+			if err := os.Rename(stoppedManifest, fmt.Sprintf("%s.%d", stoppedManifest, s.now().Unix())); err != nil {
 				return err
 			}
 		}
@@ -111,14 +113,14 @@ func (s *etcdService) stop(ctx context.Context) error {
 			return err
 		}
 		s.setup.Path = stoppedManifest
-		printText(s.stderr, "etcd is stopped until it can join: its manifest is now %s\n", stoppedManifest)
-	case s.unit && !isBeforeStart(ctx) && unitState(ctx, "LoadState") != "not-found":
+		s.say("etcd is stopped until it can join: its manifest is now %s\n", stoppedManifest)
+	case s.unit && !isBeforeStart(ctx) && unitState(ctx, "etcd", "LoadState") != "not-found":
 		if err := systemctl(ctx, "stop", "etcd"); err != nil {
 			return err
 		}
 	}
-	for began := now(); datadir.InUse(s.files().DB); {
-		if now().Sub(began) >= s.wait {
+	for began := s.now(); datadir.InUse(s.files().DB); {
+		if s.now().Sub(began) >= s.wait {
 			return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", s.dataDir), "stop that etcd, and repeat the command")
 		}
 		if err := timer.Sleep(ctx, time.Second); err != nil {
@@ -129,16 +131,21 @@ func (s *etcdService) stop(ctx context.Context) error {
 }
 
 // isBeforeStart reports whether systemd runs the ExecStartPre= of etcd's unit: it starts etcd when those commands have ended.
-func isBeforeStart(ctx context.Context) bool { return unitState(ctx, "SubState") == "start-pre" }
+func isBeforeStart(ctx context.Context) bool {
+	return unitState(ctx, "etcd", "SubState") == "start-pre"
+}
 
-// unitState returns a property of etcd's unit, or "" if it is not known.
-func unitState(ctx context.Context, property string) string {
-	state, err := exec.CommandContext(ctx, "systemctl", "show", "-p", property, "--value", "etcd").Output()
+// unitState returns a property of a unit, or "" if it is not known.
+func unitState(ctx context.Context, unit, property string) string {
+	state, err := exec.CommandContext(ctx, "systemctl", "show", "-p", property, "--value", unit).Output()
 	if err != nil {
 		return ""
 	}
 	return strings.TrimSpace(string(state))
 }
+
+// reloadUnits lets systemd read changed units.
+func reloadUnits(ctx context.Context) error { return systemctl(ctx, "daemon-reload") }
 
 func systemctl(ctx context.Context, args ...string) error {
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {

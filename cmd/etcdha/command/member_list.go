@@ -49,7 +49,7 @@ func listMembers(ctx context.Context, c *call, o *memberListOptions) error {
 		return err
 	}
 	defer m.client.Close()
-	list, endpoint, err := m.list(ctx, o.consistency == "l", o.cluster.etcd.client.CommandTimeout)
+	list, endpoint, err := listFromAny(ctx, m, o.consistency == "l", o.cluster.etcd.client.CommandTimeout)
 	if err == nil {
 		return o.print(ctx, c, m, list, endpoint)
 	}
@@ -59,8 +59,8 @@ func listMembers(ctx context.Context, c *call, o *memberListOptions) error {
 	return o.printSurvivors(ctx, c, m, err)
 }
 
-// list returns the member list of the first endpoint that has one, and that endpoint.
-func (m *members) list(ctx context.Context, linearizable bool, timeout time.Duration) (membership.List, string, error) {
+// listFromAny returns the member list of the first endpoint that has one, and that endpoint.
+func listFromAny(ctx context.Context, m *members, linearizable bool, timeout time.Duration) (membership.List, string, error) {
 	var (
 		list  membership.List
 		first string

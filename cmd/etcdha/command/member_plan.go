@@ -28,7 +28,7 @@ func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan 
 
 func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		printText(w, "     %s  %s\n", paint(w, yellow, "warn"), ch.toType(warning))
+		printText(w, "     %s  %s\n", paint(w, yellow, "warn"), toType(ch.call, warning))
 	}
 }
 

@@ -150,7 +150,7 @@ func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	printText(r.stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
 		if !r.toDo[line] {
-			printText(r.stderr, "     %s\n", r.toType(strings.TrimSuffix(line, "\n")))
+			printText(r.stderr, "     %s\n", toType(r.call, strings.TrimSuffix(line, "\n")))
 		}
 		r.toDo[line] = true
 	}
@@ -210,7 +210,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	w := r.stderr
 	if r.plan == nil {
-		printNothingToDo(w, r.withFlags(membership.Findings(o)))
+		printNothingToDo(w, withFlags(r.call, membership.Findings(o)))
 		for _, note := range membership.Notes(r.goal, o) {
 			fmt.Fprintln(w, paint(w, yellow, "  note  "+note))
 		}
@@ -220,7 +220,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	r.printCount(o)
 	first, command := r.next(o)
-	printThen(w, first, r.toType(command))
+	printThen(w, first, toType(r.call, command))
 	return nil
 }
 

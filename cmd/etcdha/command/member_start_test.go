@@ -124,7 +124,7 @@ func TestJoinEndsWhileAnotherEtcdRuns(t *testing.T) {
 	dir := t.TempDir()
 	tell.writeData(dir, "m1")
 	tell.openData(dir)
-	s := etcdService{setup: new(etcdflags.Setup), dataDir: dir}
+	s := etcdService{setup: new(etcdflags.Setup), dataDir: dir, now: now}
 	if err := s.stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err), "stop that etcd") {
 		t.Errorf("%v: %s", err, fail.Hint(err))
 	}

@@ -67,8 +67,8 @@ func memberStatus(ctx context.Context, c *call, o *memberStatusOptions) error {
 	}
 	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, m.client.Registry(m.endpoints), seen), differing, findLost(seen, before))
 	membership.SortFindings(findings)
-	next := c.toType(nextAfter(findings))
-	findings = c.withFlags(findings)
+	next := toType(c, nextAfter(findings))
+	findings = withFlags(c, findings)
 	if done, err := o.format.print(c.stdout, statusOf(seen, findings)); !done {
 		printMemberStatus(c.stdout, seen, findings, next)
 	} else if err != nil {

@@ -24,9 +24,9 @@ var (
 
 // toType adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
 // command, because a text does not show where the arguments end.
-func (l *commandLine) toType(text string) string {
+func toType(c *call, text string) string {
 	for flag, placeholder := range map[string]string{"identity": " --identity FILE", "store": " --store=URL"} {
-		if l.isSet(flag) {
+		if c.isSet(flag) {
 			text = strings.ReplaceAll(text, placeholder, "")
 		}
 	}
@@ -41,10 +41,10 @@ func (l *commandLine) toType(text string) string {
 		has := func(flag string) bool { return strings.Contains(rest, " --"+flag) }
 		flags := ""
 		if connecting.MatchString(command) {
-			flags = l.repeatRows(func(f connectionFlag) bool { return !has(f.name) })
+			flags = repeatRows(c, func(f connectionFlag) bool { return !has(f.name) })
 		}
 		if storing.MatchString(command) && !strings.Contains(rest, "FILE") { // a file needs no store
-			flags += l.repeatStore(has)
+			flags += repeatStore(c, has)
 		}
 		parts[i] = strings.TrimPrefix(name, "etcdha ") + flags + command[len(name):]
 	}
@@ -52,13 +52,13 @@ func (l *commandLine) toType(text string) string {
 }
 
 // repeatStore returns the typed store flags that the next command lacks.
-func (l *commandLine) repeatStore(has func(flag string) bool) (flags string) {
-	if len(l.typed["store"]) > 1 || !slices.Contains(l.flags, "store") {
+func repeatStore(c *call, has func(flag string) bool) (flags string) {
+	if len(c.typed["store"]) > 1 || !slices.Contains(c.flags, "store") {
 		return ""
 	}
 	for _, flag := range new(storeOptions).flags() {
 		if name := flag.Names()[0]; !has(name) {
-			flags += l.repeat(name)
+			flags += c.repeat(name)
 		}
 	}
 	return flags
@@ -68,9 +68,8 @@ func (l *commandLine) repeatStore(has func(flag string) bool) (flags string) {
 func retyped(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
-		line := newCommandLine(c)
 		hint := fail.Hint(err)
-		if typed := line.toType(hint); typed != hint {
+		if typed := toType(newCall(c), hint); typed != hint {
 			return fail.WithHint(rehinted{err}, "%s", typed)
 		}
 		return err
@@ -87,10 +86,10 @@ func (r rehinted) Error() string { return strings.ReplaceAll(r.err.Error(), "\n"
 func (r rehinted) Is(target error) bool { return errors.Is(r.err, target) }
 
 // withFlags adds the flags to the commands in remedies.
-func (l *commandLine) withFlags(findings []membership.Finding) []membership.Finding {
+func withFlags(c *call, findings []membership.Finding) []membership.Finding {
 	all := make([]membership.Finding, 0, len(findings))
 	for _, f := range findings {
-		f.Remedy = l.toType(f.Remedy)
+		f.Remedy = toType(c, f.Remedy)
 		all = append(all, f)
 	}
 	return all

@@ -82,33 +82,10 @@ func lookAtHost(ctx context.Context, c *call, o *lookAtHostOptions) error {
 			h.BackupErr = err.Error()
 		}
 	}
-	if h.Name, err = os.Hostname(); err != nil {
+	if err := observeHost(ctx, h); err != nil {
 		return err
 	}
-	own, err := ownAddresses()
-	if err != nil {
-		return err
-	}
-	h.Addresses = slices.DeleteFunc(own, func(address string) bool {
-		ip := net.ParseIP(address)
-		return ip == nil || ip.IsLoopback() || ip.IsLinkLocalUnicast()
-	})
-	setup := etcdflags.OfHost("/")
-	h.Etcd = lookAtEtcd(ctx, setup)
-	h.Free = freeAt(h.Etcd.DataDir)
-	h.APIServer = lookAtAPIServer(ctx)
-	h.Kubeadm = lookForKubeadm()
-	h.Expired = expired(setup)
-	for _, dir := range []string{h.Etcd.DataDir, filepath.Join(h.Etcd.DataDir, runbook.Aside)} {
-		_ = withDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
-			h.Others = append(h.Others, neighboursIn(ctx, db)...)
-			return nil
-		})
-	}
-	h.Others = append(h.Others, neighboursOf(setup.Flags, h.APIServer.Servers)...)
-	if b := h.Backup; b != nil && b.Opens && slices.ContainsFunc(b.Members, func(name string) bool {
-		return !slices.ContainsFunc(h.Others, func(n recovery.Neighbour) bool { return n.Member == name })
-	}) {
+	if lacksMembers(h) {
 		if in, err := new(lookOptions).openHistory(ctx, c, source.FromBackup(catalog, backups[0], now)); err == nil {
 			h.Others = append(h.Others, neighboursIn(ctx, in.DB)...)
 			_ = in.close()
@@ -131,7 +108,7 @@ func findBackups(ctx context.Context, c *call, o *storeOptions) (*snapshot.Catal
 	return catalog, since, err
 }
 
-// describeBackup describes the trusted backup of [findBackups].
+// describeBackup describes the newest trusted backup. backups has it first, and then all later ones.
 func describeBackup(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) (*recovery.Backup, error) {
 	b := backups[0]
 	cluster, err := strconv.ParseUint(b.Cluster.ID, 16, 64)
@@ -152,7 +129,7 @@ func describeBackup(ctx context.Context, catalog *snapshot.Catalog, backups []*s
 	return found, err
 }
 
-// logAfter returns how far the log leads from the trusted backup of [findBackups].
+// logAfter returns how far the log leads from the first of the backups.
 func logAfter(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) recovery.Log {
 	b := backups[0]
 	log := recovery.Log{Revision: b.Revision, Until: b.Started}
@@ -184,10 +161,11 @@ func freeAt(dir string) int64 {
 	return free
 }
 
+// lookAtEtcd returns how this host runs etcd, which data it has, and whether it serves.
 func lookAtEtcd(ctx context.Context, setup *etcdflags.Setup) recovery.Etcd {
 	value := func(name string) string { value, _ := etcdflags.Value(setup.Flags, name); return value }
 	e := recovery.Etcd{
-		Name: value("name"), PeerURLs: stringsOf(value("initial-advertise-peer-urls")), ClientURLs: stringsOf(value("advertise-client-urls")),
+		Name: value("name"), PeerURLs: etcdflags.Values(setup.Flags, "initial-advertise-peer-urls"), ClientURLs: etcdflags.Values(setup.Flags, "advertise-client-urls"),
 		DataDir: cmp.Or(onHost(setup, value("data-dir")), datadir.Default), WALDir: onHost(setup, value("wal-dir")),
 	}
 	if setup.Path != "" { // as etcd has them by default
@@ -224,8 +202,7 @@ func orDefault(values []string, other string) []string {
 
 // isStopped reports whether systemd neither runs a unit nor starts it again.
 func isStopped(ctx context.Context, unit string) bool {
-	state, err := exec.CommandContext(ctx, "systemctl", "show", "-p", "ActiveState", "--value", unit).Output()
-	return err == nil && slices.Contains([]string{"inactive", "failed", "deactivating"}, strings.TrimSpace(string(state)))
+	return slices.Contains([]string{"inactive", "failed", "deactivating"}, unitState(ctx, unit, "ActiveState"))
 }
 
 // dataIn returns what the files of a member have, or nil if there are none.
@@ -253,7 +230,8 @@ func dataIn(ctx context.Context, files datadir.Files, used bool) *recovery.Data 
 			return err
 		})
 	}
-	if d.Busy = err != nil && used; err != nil && !used {
+	d.Busy = err != nil && used
+	if err != nil && !used {
 		d.Damage = err.Error()
 	}
 	if !lived.IsZero() { // without a quorum, a member still writes to its log that it wants to lead
@@ -265,13 +243,16 @@ func dataIn(ctx context.Context, files datadir.Files, used bool) *recovery.Data 
 // busyTimeout is how long an etcd or a kube-apiserver may take to answer on a host under load.
 const busyTimeout = 5 * time.Second
 
+// electionTimeout is how long a member may take to answer at all, and to get a leader if it has none.
+const electionTimeout = 2 * time.Second
+
 // serving adds the state of the cluster by its member on this host, if that has a quorum.
 func serving(ctx context.Context, flags []string, e *recovery.Etcd) {
 	config, source := etcdOfHost(nil, flags, kubeadmPKI)
 	if source == "" {
 		config.Endpoints = []string{"http://" + defaultEndpoint}
 	}
-	config.CommandTimeout = liveTimeout
+	config.CommandTimeout = electionTimeout
 	if config.Answers(ctx, config.Endpoints[0]) != nil {
 		return
 	}
@@ -287,7 +268,7 @@ func serving(ctx context.Context, flags []string, e *recovery.Etcd) {
 		return
 	}
 	if status.Leader == 0 { // wait only for one election
-		ctx, cancel = context.WithTimeout(ctx, liveTimeout)
+		ctx, cancel = context.WithTimeout(ctx, electionTimeout)
 		defer cancel()
 	}
 	list, err := client.MemberList(ctx) // linearizable, so that it needs a quorum
@@ -402,8 +383,7 @@ func neighboursIn(ctx context.Context, db *dbfile.File) (all []recovery.Neighbou
 
 // neighboursOf returns the hosts that settings name. They can be those of long ago.
 func neighboursOf(flags, servers []string) (all []recovery.Neighbour) {
-	cluster, _ := etcdflags.Value(flags, "initial-cluster")
-	for _, member := range stringsOf(cluster) {
+	for _, member := range etcdflags.Values(flags, "initial-cluster") {
 		name, url, _ := strings.Cut(member, "=")
 		for _, host := range etcdclient.Hosts(url) {
 			all = append(all, recovery.Neighbour{Address: host, Member: name, Setting: true})
@@ -468,4 +448,40 @@ func expired(setup *etcdflags.Setup) (all []string) {
 		}
 	}
 	return all
+}
+
+// observeHost fills in what the host of this process shows. It changes nothing on the host.
+func observeHost(ctx context.Context, h *recovery.Host) (err error) {
+	if h.Name, err = os.Hostname(); err != nil {
+		return err
+	}
+	own, err := ownAddresses()
+	if err != nil {
+		return err
+	}
+	h.Addresses = slices.DeleteFunc(own, func(address string) bool {
+		ip := net.ParseIP(address)
+		return ip == nil || ip.IsLoopback() || ip.IsLinkLocalUnicast()
+	})
+	setup := etcdflags.OfHost("/")
+	h.Etcd = lookAtEtcd(ctx, setup)
+	h.Free = freeAt(h.Etcd.DataDir)
+	h.APIServer = lookAtAPIServer(ctx)
+	h.Kubeadm = lookForKubeadm()
+	h.Expired = expired(setup)
+	for _, dir := range []string{h.Etcd.DataDir, filepath.Join(h.Etcd.DataDir, runbook.Aside)} {
+		_ = withDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
+			h.Others = append(h.Others, neighboursIn(ctx, db)...)
+			return nil
+		})
+	}
+	h.Others = append(h.Others, neighboursOf(setup.Flags, h.APIServer.Servers)...)
+	return nil
+}
+
+// lacksMembers reports whether the backup has a member whose address only its db can tell.
+func lacksMembers(h *recovery.Host) bool {
+	return h.Backup != nil && h.Backup.Opens && slices.ContainsFunc(h.Backup.Members, func(name string) bool {
+		return !slices.ContainsFunc(h.Others, func(n recovery.Neighbour) bool { return n.Member == name })
+	})
 }

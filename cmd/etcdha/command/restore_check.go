@@ -49,7 +49,7 @@ func checkRestored(ctx context.Context, c *call, o *restoreCheckOptions) error {
 	if err != nil {
 		return err
 	}
-	was, err := o.restoredFrom(ctx, src)
+	was, err := readRestoredFrom(ctx, src, o.spoolDir)
 	if err != nil {
 		return err
 	}
@@ -98,9 +98,10 @@ type restoredFrom struct {
 	kubernetes bool
 }
 
-func (o *restoreCheckOptions) restoredFrom(ctx context.Context, src *source.Source) (*restoredFrom, error) {
+// readRestoredFrom reads what a snapshot had. Unless it is a backup with a manifest, it is verified in spoolDir.
+func readRestoredFrom(ctx context.Context, src *source.Source, spoolDir string) (*restoredFrom, error) {
 	if !src.IsBackup() {
-		opened, err := src.Verify(ctx, o.spoolDir)
+		opened, err := src.Verify(ctx, spoolDir)
 		if err != nil {
 			return nil, err
 		}
@@ -155,6 +156,11 @@ func seeRestored(ctx context.Context, config etcdclient.Config) (*restoredCluste
 	if err != nil {
 		return nil, withOrder(err)
 	}
+	return readRestored(ctx, config, seen)
+}
+
+// readRestored reads the revision, the keys, the leases and the nodes of a cluster from a member that has caught up.
+func readRestored(ctx context.Context, config etcdclient.Config, seen *membership.Observation) (*restoredCluster, error) {
 	is := &restoredCluster{members: seen}
 	i := slices.IndexFunc(seen.Members, func(m membership.Member) bool { return m.CaughtUp })
 	if i < 0 {
@@ -267,11 +273,11 @@ func checkAlarms(o *membership.Observation) snapshot.Check {
 	if len(o.Alarms) == 0 {
 		return check
 	}
-	var types []membership.AlarmType
+	var types []string
 	for _, a := range o.Alarms {
-		types = append(types, a.Type)
+		types = append(types, string(a.Type))
 	}
 	check.Verdict = snapshot.Mismatch
-	check.Detail = joinAlarms(slices.Compact(types)) + ", which the snapshot can have had: etcdha member status says what to do"
+	check.Detail = strings.Join(slices.Compact(types), ",") + ", which the snapshot can have had: etcdha member status says what to do"
 	return check
 }

@@ -84,7 +84,7 @@ func printRemaining(ctx context.Context, c *call, src *source.Source, is *restor
 	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: they can remember what the snapshot does not have\n")
 	if is.nodesErr != nil {
 		printText(w, "- delete nodes that have not come back; they cannot be read here: %v\n", is.nodesErr)
-	} else if lost := missing(is.nodes, now(), c.retype(src.Name)); lost != "" {
+	} else if lost := missing(is.nodes, now(), retype(c, src.Name)); lost != "" {
 		fmt.Fprintf(w, "- %s\n", lost) // of several lines; what is not ours in them is quoted
 	}
 }

@@ -120,7 +120,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *call, book *runbook.Cl
 	if err != nil {
 		return err
 	}
-	if book.Store, err = o.source.store.settings(catalog); err != nil {
+	if book.Store, err = storeSettings(&o.source.store, catalog); err != nil {
 		return err
 	}
 	book.Name = catalog.Cluster
@@ -135,8 +135,8 @@ func (o *runbookOptions) addStore(ctx context.Context, c *call, book *runbook.Cl
 	return book.AddBackup(ctx, catalog, newest)
 }
 
-// settings returns the variables with which other hosts open the same backups. They have no secrets.
-func (o *storeOptions) settings(catalog *snapshot.Catalog) ([]string, error) {
+// storeSettings returns the variables with which other hosts open the same backups. They have no secrets.
+func storeSettings(o *storeOptions, catalog *snapshot.Catalog) ([]string, error) {
 	return runbook.StoreSettings(o.withParams(o.urls.Value()[0]), catalog.Cluster, o.identities.Value(), o.verifyKeys.Value())
 }
 
@@ -171,7 +171,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *call, book *runbook.Cl
 	if err := cmp.Or(checks.ContentErr(), checks.Err()); err != nil {
 		return err
 	}
-	printNext(c.stdout, "etcdha restore runbook%s > new && mv new runbook.md", c.repeatConnection()+o.source.store.repeat(c))
+	printNext(c.stdout, "etcdha restore runbook%s > new && mv new runbook.md", repeatConnection(c)+o.source.store.repeat(c))
 	return nil
 }
 

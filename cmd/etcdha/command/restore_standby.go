@@ -52,7 +52,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 	default:
 		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "give --store for another moment or cluster")
 	}
-	if err := store.answers(ctx, c); errors.Is(err, storage.ErrUnavailable) && fits {
+	if err := pingStore(ctx, c, store); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.log.Warn("the store does not answer: using the standby, at "+at, "error", err)
 		return alone, nil
 	}
@@ -75,8 +75,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 // standbyPatience is how long a failover waits for a store, which may have been lost with the first site.
 const standbyPatience = 10 * time.Second
 
-// answers returns an error unless the store can be listed soon.
-func (o *storeOptions) answers(ctx context.Context, c *call) error {
+// pingStore returns an error unless the store can be listed soon.
+func pingStore(ctx context.Context, c *call, o *storeOptions) error {
 	limited, cancel := context.WithTimeout(ctx, standbyPatience)
 	defer cancel()
 	_, err := timer.Within(limited, c.log, 0, func() (bool, error) {

@@ -94,7 +94,7 @@ func verify(ctx context.Context, c *call, o *verifyOptions) error {
 		return err
 	}
 	if in.Report == nil {
-		printThen(c.stdout, "Only the stored bytes were verified. To verify the rest:", c.retype(src.Name)+" --identity FILE")
+		printThen(c.stdout, "Only the stored bytes were verified. To verify the rest:", retype(c, src.Name)+" --identity FILE")
 	} else {
 		printNext(c.stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.repeat(c, src)+o.source.store.repeat(c))
 	}

@@ -90,9 +90,9 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 	if several, ok := errors.AsType[*snapshot.LineagesError](err); ok && len(c.args) == 1 && c.args[0] == arg {
 		var lines []string
 		for _, b := range slices.Backward(several.Newest) {
-			line := c.retype(b.ID)
+			line := retype(c, b.ID)
 			if arg != snapshot.Latest { // only latest means the newest backup
-				line = c.retype(arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
+				line = retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
 			}
 			lines = append(lines, "  "+line)
 		}
