@@ -5,6 +5,7 @@ package fail
 import (
 	"errors"
 	"fmt"
+	"strings"
 )
 
 // Kinds of failure. All other errors are ordinary failures.
@@ -51,6 +52,14 @@ func WithHint(err error, format string, args ...any) error {
 	return &hinted{err: err, hint: fmt.Sprintf(format, args...)}
 }
 
+// ReplaceHint gives err another hint. The result keeps the message and the kind of err, but does not unwrap to it.
+func ReplaceHint(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
+	}
+	return WithHint(opaque{err}, format, args...)
+}
+
 // Hint returns the hint of err, or "".
 func Hint(err error) string {
 	if h, ok := errors.AsType[*hinted](err); ok {
@@ -66,6 +75,14 @@ func (m *marked) Error() string { return m.err.Error() }
 func (m *marked) Unwrap() error { return m.err }
 
 func (m *marked) Is(target error) bool { return target == m.kind }
+
+// opaque hides the hint of an error.
+type opaque struct{ err error }
+
+// Error indents the other errors of a joined one: nobody can unwrap them.
+func (o opaque) Error() string { return strings.ReplaceAll(o.err.Error(), "\n", "\n  ") }
+
+func (o opaque) Is(target error) bool { return errors.Is(o.err, target) }
 
 type hinted struct {
 	err  error

@@ -13,7 +13,7 @@ import (
 
 // An agent without a kubeconfig warns once that it cannot update kubeadm's configuration.
 func TestAgentWithoutKubeconfig(t *testing.T) {
-	swap[fs.FS](t, &hostRoot, fstest.MapFS{})
+	useRoot(t, fstest.MapFS{})
 	for form, want := range map[etcdservers.Form]int{etcdservers.StaticPod: 1, etcdservers.SystemdUnit: 0} {
 		var log bytes.Buffer
 		update := new(siteOptions).configUpdate(&call{console: console{stderr: &log, log: slog.New(slog.NewTextHandler(&log, nil))}}, form)
@@ -26,4 +26,11 @@ func TestAgentWithoutKubeconfig(t *testing.T) {
 			t.Errorf("%s: warned %d times\n%s", form, got, log.String())
 		}
 	}
+}
+
+// useRoot replaces the files of this host until the test ends.
+func useRoot(t *testing.T, root fs.FS) {
+	before := hostRoot
+	t.Cleanup(func() { hostRoot = before })
+	hostRoot = root
 }

@@ -2,7 +2,6 @@ package command
 
 import (
 	"bytes"
-	"io/fs"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -19,7 +18,7 @@ func TestDiffHidesTheRestOfTheLine(t *testing.T) {
 			"-ETCD_SERVERS=https://10.0.0.1:2379\n+ETCD_SERVERS=https://10.0.0.2:2379\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			swap[fs.FS](t, &hostRoot, fstest.MapFS{"etc/apiserver.env": {Data: []byte(c.data)}})
+			useRoot(t, fstest.MapFS{"etc/apiserver.env": {Data: []byte(c.data)}})
 			f, err := readServers("/etc/apiserver.env")
 			if err != nil {
 				t.Fatal(err)

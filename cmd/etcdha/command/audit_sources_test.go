@@ -46,8 +46,8 @@ spec:
 		swap[fs.FS](t, &hostRoot, c.host)
 		var got etcdclient.Config
 		var remedy string
-		o := new(auditSources)
-		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(ctx context.Context, c *call, o *auditSources) (err error) {
+		o := new(sourceOptions)
+		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(ctx context.Context, c *call, o *sourceOptions) (err error) {
 			got, err = o.etcd.connection(ctx, c)
 			remedy = toType(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 			return err

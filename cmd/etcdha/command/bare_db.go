@@ -52,7 +52,7 @@ func withWAL(ctx context.Context, src *source.Source, err error) error {
 		return used
 	}
 	if whole := salvageLine(ctx, src); whole != "" {
-		return fail.WithHint(rehinted{err}, "%s", whole)
+		return fail.ReplaceHint(err, "%s", whole)
 	}
 	return err
 }

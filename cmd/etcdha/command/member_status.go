@@ -93,7 +93,7 @@ func withOrder(err error) error {
 	if !etcdclient.Down(err) {
 		return err
 	}
-	return fail.WithHint(rehinted{err}, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+orderOfRecovery, "\n"))
+	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+orderOfRecovery, "\n"))
 }
 
 // JSON of the member commands. Ids are hexadecimal strings, as in all text: many readers round JSON numbers of

@@ -123,7 +123,7 @@ func (o *momentOptions) find(ctx context.Context, c *call, from *sourceOptions) 
 		b, err = catalog.ResolveRevision(ctx, o.revision, from.live(c))
 	}
 	if errors.Is(err, fail.ErrUsage) && h != nil {
-		err = cmp.Or(h.Lost(o.revision), fail.WithHint(rehinted{err}, "the log does not have it either. now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.store.repeat(c)))
+		err = cmp.Or(h.Lost(o.revision), fail.ReplaceHint(err, "the log does not have it either. now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.store.repeat(c)))
 	}
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -70,20 +69,11 @@ func retyped(action cli.ActionFunc) cli.ActionFunc {
 		err := action(c)
 		hint := fail.Hint(err)
 		if typed := toType(newCall(c), hint); typed != hint {
-			return fail.WithHint(rehinted{err}, "%s", typed)
+			return fail.ReplaceHint(err, "%s", typed)
 		}
 		return err
 	}
 }
-
-// rehinted is an error that gets another hint. It does not unwrap, because the hint of the innermost error
-// has priority. Only its kind is needed from here on.
-type rehinted struct{ err error }
-
-// Error indents the other errors of a joined one: nobody can unwrap them.
-func (r rehinted) Error() string { return strings.ReplaceAll(r.err.Error(), "\n", "\n  ") }
-
-func (r rehinted) Is(target error) bool { return errors.Is(r.err, target) }
 
 // withFlags adds the flags to the commands in remedies.
 func withFlags(c *call, findings []membership.Finding) []membership.Finding {

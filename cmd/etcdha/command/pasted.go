@@ -24,7 +24,7 @@ func explainPasted(err error, args []string) error {
 		return err
 	}
 	if hint := fail.Hint(err); hint != "" {
-		return fail.WithHint(rehinted{err}, "%s\n%s", found, hint)
+		return fail.ReplaceHint(err, "%s\n%s", found, hint)
 	}
 	return fail.WithHint(err, "%s", found)
 }

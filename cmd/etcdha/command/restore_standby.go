@@ -60,7 +60,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 	src, err := o.moment.openOnly(ctx, c, &o.source)
 	switch {
 	case err != nil:
-		return nil, fail.WithHint(rehinted{err}, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+withoutStore))
+		return nil, fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+withoutStore))
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage

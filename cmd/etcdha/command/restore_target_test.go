@@ -8,12 +8,14 @@ import (
 
 // The member of a host is found by the addresses in its peer URLs, or by those of their host names.
 func TestIsAt(t *testing.T) {
-	swap(t, &lookupHost, func(_ context.Context, host string) ([]string, error) {
+	before := lookupHost
+	t.Cleanup(func() { lookupHost = before })
+	lookupHost = func(_ context.Context, host string) ([]string, error) {
 		if host == "m1.example" {
 			return []string{"203.0.113.9", "10.0.0.1"}, nil
 		}
 		return nil, errors.New("no such host")
-	})
+	}
 	own := []string{"127.0.0.1", "10.0.0.1", "fd00::1"}
 	for url, want := range map[string]bool{
 		"https://10.0.0.1:2380": true, "https://[fd00:0::1]:2380": true, "https://m1.example:2380": true,

@@ -96,7 +96,7 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 			}
 			lines = append(lines, "  "+line)
 		}
-		return nil, fail.WithHint(rehinted{err}, "the live cluster did not choose one. Type the line of the one that is meant; the newest is first:\n%s", strings.Join(lines, "\n"))
+		return nil, fail.ReplaceHint(err, "the live cluster did not choose one. Type the line of the one that is meant; the newest is first:\n%s", strings.Join(lines, "\n"))
 	}
 	return src, err
 }
@@ -169,7 +169,7 @@ func withoutKey(err error) error {
 	if !errors.Is(err, seal.ErrNoIdentity) {
 		return err
 	}
-	return fail.WithHint(rehinted{err}, "%s\n%s", fail.Hint(err), "without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
+	return fail.ReplaceHint(err, "%s\n%s", fail.Hint(err), "without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
 		"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
 }
 
