@@ -52,6 +52,7 @@ linters:
           files: ["${base-path}/cmd/etcdha/*.go", "!$test"]
           allow:
             - github.com/etcdha/etcdha/cmd/etcdha/command$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
             - github.com/etcdha/etcdha/internal/fail$
             - github.com/etcdha/etcdha/internal/text$
             - github.com/etcdha/etcdha/storage$
@@ -71,6 +72,61 @@ linters:
               desc: no test code in the binary
             - pkg: testing
               desc: no test code in the binary
+
+        command-groups:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/*cmd/**", "!${base-path}/cmd/etcdha/command/restorecmd/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/console$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/option$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap$
+          deny:
+            - pkg: github.com/etcdha/etcdha/cmd
+              desc: a group of commands imports no other group
+
+        # It asks apiservercmd what remains to be done after a restore.
+        command-restorecmd:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/restorecmd/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/cmd/etcdha/command/apiservercmd$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/console$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/option$
+          deny:
+            - pkg: github.com/etcdha/etcdha/cmd
+              desc: a group of commands imports no other group
+
+        command-option:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/option/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/console$
+          deny:
+            - pkg: github.com/etcdha/etcdha/cmd
+              desc: shared flags do not know the commands
+
+        command-cmdline:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/cmdline/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/cmd/etcdha/command/console$
+            - github.com/etcdha/etcdha/internal/
+          deny:
+            - pkg: github.com/etcdha/etcdha
+              desc: what was typed does not depend on a command or a domain
+
+        command-console:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/console/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/internal/
+            - github.com/etcdha/etcdha/snapshot$
+          deny:
+            - pkg: github.com/etcdha/etcdha
+              desc: the console prints text, and the checks of a snapshot
 
         snapshot:
           list-mode: lax
@@ -211,6 +267,7 @@ linters:
           list-mode: lax
           files:
             - "${base-path}/restore/**"
+            - "!${base-path}/restore/check/**"
             - "!${base-path}/restore/drill/**"
             - "!${base-path}/restore/preview/**"
             - "!${base-path}/restore/recovery/**"
@@ -225,6 +282,21 @@ linters:
           deny:
             - pkg: github.com/etcdha/etcdha
               desc: no such arrow from restore; see docs/architecture.md
+
+        restore-check:
+          list-mode: lax
+          files: ["${base-path}/restore/check/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/internal/
+            - github.com/etcdha/etcdha/membership$
+            - github.com/etcdha/etcdha/membership/apiserver$
+            - github.com/etcdha/etcdha/restore$
+            - github.com/etcdha/etcdha/restore/source$
+            - github.com/etcdha/etcdha/snapshot$
+            - github.com/etcdha/etcdha/snapshot/dbfile$
+          deny:
+            - pkg: github.com/etcdha/etcdha
+              desc: no such arrow from restore/check; see docs/architecture.md
 
         restore-preview:
           list-mode: lax
@@ -256,9 +328,14 @@ linters:
           allow:
             - github.com/etcdha/etcdha/internal/
             - github.com/etcdha/etcdha/membership$
+            - github.com/etcdha/etcdha/membership/apiserver$
+            - github.com/etcdha/etcdha/membership/host$
+            - github.com/etcdha/etcdha/restore$
             - github.com/etcdha/etcdha/restore/recovery/remote$
+            - github.com/etcdha/etcdha/restore/replay$
             - github.com/etcdha/etcdha/restore/runbook$
             - github.com/etcdha/etcdha/restore/salvage$
+            - github.com/etcdha/etcdha/snapshot$
             - github.com/etcdha/etcdha/snapshot/dbfile$
           deny:
             - pkg: github.com/etcdha/etcdha
@@ -310,6 +387,7 @@ linters:
           allow:
             - github.com/etcdha/etcdha/internal/
             - github.com/etcdha/etcdha/restore$
+            - github.com/etcdha/etcdha/restore/rehearsal$
             - github.com/etcdha/etcdha/restore/replay$
             - github.com/etcdha/etcdha/snapshot
             - github.com/etcdha/etcdha/storage/seal$
@@ -340,7 +418,10 @@ linters:
           allow:
             - github.com/etcdha/etcdha/internal/
             - github.com/etcdha/etcdha/membership$
+            - github.com/etcdha/etcdha/membership/apiserver$
+            - github.com/etcdha/etcdha/membership/apiserver/etcdservers$
             - github.com/etcdha/etcdha/membership/quorum$
+            - github.com/etcdha/etcdha/snapshot/dbfile$
           deny:
             - pkg: github.com/etcdha/etcdha
               desc: no such arrow from membership/host; see docs/architecture.md

@@ -76,12 +76,12 @@ func (o *followOptions) newAgent(c *call) (*apiserver.Follower, error) {
 	if _, err := o.site.restart(c, f); err != nil {
 		return nil, err
 	}
-	host, err := os.Hostname()
+	hostname, err := os.Hostname()
 	if err != nil {
 		return nil, err
 	}
 	return apiserver.NewFollower(apiserver.FollowOptions{
-		FS: hostRoot, File: name, Host: host,
+		FS: hostRoot, File: name, Host: hostname,
 		Open: func(ctx context.Context, f *etcdservers.File) (*apiserver.Local, error) {
 			return o.site.openLocal(ctx, c, f)
 		},

@@ -155,8 +155,8 @@ func HideSecrets(args []string) []string {
 	}
 	for i, arg := range kept {
 		name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		option := slices.IndexFunc(connectionTable, func(f connectionFlag) bool { return f.name == name && f.secret != nil })
-		if !strings.HasPrefix(arg, "-") || option < 0 {
+		row := slices.IndexFunc(connectionTable, func(f connectionFlag) bool { return f.name == name && f.secret != nil })
+		if !strings.HasPrefix(arg, "-") || row < 0 {
 			continue
 		}
 		at := i
@@ -166,7 +166,7 @@ func HideSecrets(args []string) []string {
 			}
 			value = kept[at]
 		}
-		blank(args[at], len(args[at])-len(connectionTable[option].secret(value)))
+		blank(args[at], len(args[at])-len(connectionTable[row].secret(value)))
 	}
 	return kept
 }

@@ -28,7 +28,7 @@ spec:
     - --etcd-keyfile=/etc/etcd/client.key
     - --etcd-servers=https://192.0.2.21:2379,https://192.0.2.22:2379
 `
-	host := fstest.MapFS{"etc/kubernetes/manifests/kube-apiserver.yaml": {Data: []byte(manifest)}}
+	ofAPIServer := fstest.MapFS{"etc/kubernetes/manifests/kube-apiserver.yaml": {Data: []byte(manifest)}}
 	external := []string{"https://192.0.2.21:2379", "https://192.0.2.22:2379"}
 	for _, c := range []struct {
 		name      string
@@ -38,8 +38,8 @@ spec:
 		cert      string
 		remedy    string
 	}{
-		{"the host of an apiserver", host, nil, external, "/etc/etcd/client.crt", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
-		{"with flags", host, []string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"}, []string{"http://127.0.0.1:1"}, "",
+		{"the host of an apiserver", ofAPIServer, nil, external, "/etc/etcd/client.crt", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
+		{"with flags", ofAPIServer, []string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"}, []string{"http://127.0.0.1:1"}, "",
 			"etcdha member defrag --endpoints http://127.0.0.1:1 m2; etcdha restore rehearse --store /var/b --cluster prod --identity key.txt latest; etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt"},
 		{"another host", fstest.MapFS{}, nil, []string{defaultEndpoint}, "", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 	} {

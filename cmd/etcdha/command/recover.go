@@ -182,8 +182,8 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 		Program:  remote.Program{File: self, Argument: hostCommand, Version: "etcdha " + c.version},
 		LookLine: "etcdha recover look", Settings: settings, Revision: o.revision, Gone: stringsOf(o.gone.Value()...),
 		IsHere: func(destination string) bool {
-			host := destination[strings.LastIndexByte(destination, '@')+1:]
-			return host == hostname || isAt(ctx, "ssh://"+host, own)
+			name := destination[strings.LastIndexByte(destination, '@')+1:]
+			return name == hostname || isAt(ctx, "ssh://"+name, own)
 		},
 	}
 	s.Encrypts = len(settings.Files["ETCDHA_RECIPIENTS_FILE"]) > 0

@@ -389,9 +389,9 @@ func neighboursOf(flags, servers []string) (all []recovery.Neighbour) {
 			all = append(all, recovery.Neighbour{Address: host, Member: name, Setting: true})
 		}
 	}
-	for _, host := range etcdclient.Hosts(servers...) {
-		if !isHere("https://" + net.JoinHostPort(host, "2379")) {
-			all = append(all, recovery.Neighbour{Address: host, Setting: true})
+	for _, address := range etcdclient.Hosts(servers...) {
+		if !isHere("https://" + net.JoinHostPort(address, "2379")) {
+			all = append(all, recovery.Neighbour{Address: address, Setting: true})
 		}
 	}
 	return all
