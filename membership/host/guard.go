@@ -1,4 +1,5 @@
-// Package host keeps the etcd of this host a member of its cluster. Its decisions are pure functions; the commands carry them out.
+// Package host knows how this host runs etcd and kube-apiserver, and keeps its etcd a member of its cluster. [Decide] and
+// [Guarded] are pure functions, and a [Service] starts and stops etcd.
 //
 // It is not offered to other programs: see docs/testing.md.
 package host

@@ -2,10 +2,7 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 func apiserverCommand() *cli.Command {
@@ -31,9 +29,6 @@ func apiserverCommand() *cli.Command {
 		},
 	}
 }
-
-// hostRoot is the root of this host.
-var hostRoot fs.FS = os.DirFS("/")
 
 func fileFlag(file *string) cli.Flag {
 	return &cli.StringFlag{Name: "file", Destination: file, Usage: "manifest, unit, environment file or kubeadm configuration `FILE` (default: found on this host)"}
@@ -50,7 +45,7 @@ func findFile(c *call, file string) (string, error) {
 	if file != "" {
 		return filepath.Abs(file)
 	}
-	names, err := etcdservers.Find(hostRoot)
+	names, err := etcdservers.Find(host.Root)
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("find the file of the apiserver: %w", err)
@@ -62,36 +57,17 @@ func findFile(c *call, file string) (string, error) {
 	return filepath.Abs(names[0])
 }
 
-// readServers reads a file by its absolute path. An error of a refusal gets a hint.
-func readServers(name string) (*etcdservers.File, error) {
-	f, err := etcdservers.Read(hostRoot, name)
-	if missing, ok := err.(*fs.PathError); ok { //nolint:errorlint // a wrapped one has a message of its own
-		err = &fs.PathError{Op: missing.Op, Path: name, Err: missing.Err} // a path of fs.FS has no slash
-	}
-	return f, withWay(err)
-}
-
 // findStarted finds and reads the file of an apiserver for an agent. It refuses a file without the command line of the
 // apiserver, which identifies the process.
 func findStarted(c *call, file string) (name string, f *etcdservers.File, err error) {
 	if name, err = findFile(c, file); err != nil {
 		return "", nil, err
 	}
-	f, err = readServers(name)
+	f, err = host.ReadServers(name)
 	if err == nil && len(f.Args) == 0 {
 		err = fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", name), "give its manifest or unit as --file")
 	}
 	return name, f, err
-}
-
-func withWay(err error) error {
-	if refusal, ok := errors.AsType[*etcdservers.Refusal](err); ok {
-		return fail.WithHint(err, "%s", refusal.Instead)
-	}
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, etcdservers.ErrNotFound) {
-		return fail.As(fail.ErrUsage, err)
-	}
-	return err
 }
 
 // connectionOf returns the connection to the etcd behind servers. It uses the apiserver's own
@@ -125,7 +101,7 @@ func (o *connectionOptions) connectionOf(ctx context.Context, c *call, f *etcdse
 // openEtcd returns the etcd of an apiserver. The caller closes it.
 func openEtcd(config etcdclient.Config, f *etcdservers.File) *controlplane.Etcd {
 	prefix, _ := f.Value("--etcd-prefix") // "" for the default
-	return controlplane.Open(config, prefix, membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: lookupHost})
+	return controlplane.Open(config, prefix, membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: host.LookupHost})
 }
 
 // siteOptions are for a command that changes the file of an apiserver.

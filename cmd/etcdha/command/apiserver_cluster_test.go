@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -39,7 +40,7 @@ func realEtcd(t *testing.T, members int) (*throwaway.Cluster, *controlplane.Etcd
 }
 
 func openReal(c *throwaway.Cluster) *controlplane.Etcd {
-	return controlplane.Open(c.Config(), "", membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: lookupHost})
+	return controlplane.Open(c.Config(), "", membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: host.LookupHost})
 }
 
 // The host of an apiserver sees the members, their marks and health, and the lock.

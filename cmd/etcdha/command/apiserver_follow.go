@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // followOptions are the flags of apiserver follow.
@@ -81,7 +82,7 @@ func (o *followOptions) newAgent(c *call) (*apiserver.Follower, error) {
 		return nil, err
 	}
 	return apiserver.NewFollower(apiserver.FollowOptions{
-		FS: hostRoot, File: name, Host: hostname,
+		FS: host.Root, File: name, Host: hostname,
 		Open: func(ctx context.Context, f *etcdservers.File) (*apiserver.Local, error) {
 			return o.site.openLocal(ctx, c, f)
 		},
@@ -189,7 +190,7 @@ func (o *installOptions) agent(c *call) (*apiserver.Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &apiserver.Agent{FS: hostRoot, File: f, Follow: name, Image: o.image, Listen: o.follow.listen}
+	a := &apiserver.Agent{FS: host.Root, File: f, Follow: name, Image: o.image, Listen: o.follow.listen}
 	if a.Copies, err = filepath.Abs(site.copies); err != nil {
 		return nil, err
 	}

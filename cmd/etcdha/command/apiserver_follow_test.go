@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // controlPlane makes this host a control-plane node with one apiserver, whose etcd does not answer.
@@ -25,7 +26,7 @@ func controlPlane(t *testing.T) {
 	}
 	closed := l.Addr().String()
 	l.Close()
-	swap[fs.FS](t, &hostRoot, fstest.MapFS{
+	swap[fs.FS](t, &host.Root, fstest.MapFS{
 		"etc/kubernetes/manifests/kube-apiserver.yaml": {Data: []byte(`apiVersion: v1
 kind: Pod
 metadata:

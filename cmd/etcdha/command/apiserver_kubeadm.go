@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // kubeadmDir holds the kubeconfigs of kubeadm.
@@ -36,7 +37,7 @@ func (o kubeconfigOption) find() string {
 	}
 	for _, name := range []string{"super-admin.conf", "admin.conf"} {
 		name = path.Join(kubeadmDir, name)
-		if _, err := fs.Stat(hostRoot, strings.TrimPrefix(name, "/")); err == nil {
+		if _, err := fs.Stat(host.Root, strings.TrimPrefix(name, "/")); err == nil {
 			return name
 		}
 	}

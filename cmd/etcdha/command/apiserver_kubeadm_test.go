@@ -9,6 +9,7 @@ import (
 	"testing/fstest"
 
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // An agent without a kubeconfig warns once that it cannot update kubeadm's configuration.
@@ -30,7 +31,7 @@ func TestAgentWithoutKubeconfig(t *testing.T) {
 
 // useRoot replaces the files of this host until the test ends.
 func useRoot(t *testing.T, root fs.FS) {
-	before := hostRoot
-	t.Cleanup(func() { hostRoot = before })
-	hostRoot = root
+	before := host.Root
+	t.Cleanup(func() { host.Root = before })
+	host.Root = root
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // A long line may be a whole command with secrets. The diff shows only the list.
@@ -19,7 +21,7 @@ func TestDiffHidesTheRestOfTheLine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			useRoot(t, fstest.MapFS{"etc/apiserver.env": {Data: []byte(c.data)}})
-			f, err := readServers("/etc/apiserver.env")
+			f, err := host.ReadServers("/etc/apiserver.env")
 			if err != nil {
 				t.Fatal(err)
 			}

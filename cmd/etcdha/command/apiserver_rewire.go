@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // rewireOptions are the flags of apiserver rewire and apiserver rollback.
@@ -131,7 +132,7 @@ func newRewiring(c *call, o *rewireOptions) (*rewiring, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := readServers(name)
+	f, err := host.ReadServers(name)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +153,7 @@ func (r *rewiring) changeOffline() error {
 		return r.printWouldChange()
 	}
 	if err := (&apiserver.Site{}).Write(r.File, r.Choice.Servers); err != nil {
-		return withWay(err)
+		return host.WithRemedy(err)
 	}
 	_, err := r.format.print(r.stdout, r.output(true))
 	return err
@@ -205,7 +206,7 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 	site.Reporter = r.newStages()
 	if err := site.Rewire(ctx, r.File, r.Choice.Servers); err != nil {
 		r.printAfter(err)
-		return withWay(err)
+		return host.WithRemedy(err)
 	}
 	if err := r.report(ctx, site, same); err != nil {
 		return err
@@ -243,7 +244,7 @@ func (r *rewiring) try(ctx context.Context, site *apiserver.Site) error {
 		return err
 	}
 	if err := site.Try(ctx, r.File, r.Choice.Servers); err != nil {
-		return withWay(err)
+		return host.WithRemedy(err)
 	}
 	return r.printWouldChange()
 }
@@ -255,7 +256,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	if r.File.Form == etcdservers.KubeadmConfig {
 		return nil
 	}
-	f, err := readServers(r.name)
+	f, err := host.ReadServers(r.name)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // rewired is the JSON output of rewire and rollback.
@@ -79,7 +80,7 @@ func (r *rewiring) printAfter(err error) {
 func (r *rewiring) printChange() error {
 	after, err := r.File.With(r.Choice.Servers)
 	if err != nil {
-		return withWay(err)
+		return host.WithRemedy(err)
 	}
 	if r.format.forPeople() {
 		printText(r.stdout, "%s, %s\n", r.File.Path, r.File.Where)

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // wired is a control plane with a real etcd and a manifest that names all of its members. No apiserver runs.
@@ -75,7 +76,7 @@ func (w *wired) run(args ...string) (stdout, stderr string, err error) {
 // reported writes a report of this host's agent, dated at.
 func (w *wired) reported(at time.Time) {
 	w.t.Helper()
-	f, err := readServers(w.file)
+	f, err := host.ReadServers(w.file)
 	if err != nil {
 		w.t.Fatal(err)
 	}

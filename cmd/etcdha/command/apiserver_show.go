@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -70,7 +71,7 @@ func showApiserver(ctx context.Context, c *call, o *showOptions) error {
 	if err != nil {
 		return err
 	}
-	f, err := readServers(name)
+	f, err := host.ReadServers(name)
 	if err != nil {
 		return err
 	}

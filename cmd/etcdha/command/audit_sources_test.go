@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // On the host of an apiserver with external etcd, no command needs flags for the connection, and so do the remedies of the audit.
@@ -41,9 +42,9 @@ spec:
 		{"the host of an apiserver", ofAPIServer, nil, external, "/etc/etcd/client.crt", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 		{"with flags", ofAPIServer, []string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"}, []string{"http://127.0.0.1:1"}, "",
 			"etcdha member defrag --endpoints http://127.0.0.1:1 m2; etcdha restore rehearse --store /var/b --cluster prod --identity key.txt latest; etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt"},
-		{"another host", fstest.MapFS{}, nil, []string{defaultEndpoint}, "", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
+		{"another host", fstest.MapFS{}, nil, []string{host.DefaultEndpoint}, "", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 	} {
-		swap[fs.FS](t, &hostRoot, c.host)
+		swap[fs.FS](t, &host.Root, c.host)
 		var got etcdclient.Config
 		var remedy string
 		o := new(sourceOptions)

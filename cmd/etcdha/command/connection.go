@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 const categoryConnection = "connection" // a topic of the help
@@ -151,7 +152,7 @@ func repeatRows(c *call, repeats func(connectionFlag) bool) string {
 }
 
 // connection returns how to connect. Without flags and variables that select members, a user or a CA, it is the connection of
-// this host; see [etcdOfHost]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
+// this host; see [host.FindEtcd]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
 func (o *connectionOptions) connection(ctx context.Context, c *call) (etcdclient.Config, error) {
 	config := o.client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
@@ -163,23 +164,21 @@ func (o *connectionOptions) connection(ctx context.Context, c *call) (etcdclient
 		if err := checkVariables(); err != nil {
 			return config, err
 		}
-		config.Endpoints = []string{defaultEndpoint}
+		config.Endpoints = []string{host.DefaultEndpoint}
 		if !identified {
-			useHost(ctx, c.log, &config)
+			host.Connection(ctx, c.log, &config)
 		}
-	case !identified && !slices.ContainsFunc(config.Endpoints, isNotHTTPS):
-		if found, ok := etcdclient.Kubeadm(kubeadmPKI); ok {
+	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
+		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {
 			c.log.Info("using kubeadm's certificate", "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
-		} else if found, source := etcdOfHost(apiserverOfHost(), etcdflags.OfHost("/").Flags, kubeadmPKI); found.Cert != "" {
+		} else if found, source := host.FindEtcd(host.FindAPIServer(), etcdflags.OfHost("/").Flags, host.KubeadmPKI); found.Cert != "" {
 			c.log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
 	return config, o.readPassword(ctx, c, &config)
 }
-
-func isNotHTTPS(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") }
 
 // findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
 // etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.

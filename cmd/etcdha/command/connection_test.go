@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
-	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // Flags and variables select the endpoints. DNS has two https:// servers and one http:// server for the
@@ -36,7 +34,7 @@ func TestEndpoints(t *testing.T) {
 		want                   []string
 		wrong                  string
 	}{
-		{name: "nothing", want: []string{defaultEndpoint}},
+		{name: "nothing", want: []string{host.DefaultEndpoint}},
 		{name: "endpoints", flags: "--endpoints=http://127.0.0.1:1", want: here},
 		{name: "a domain", flags: "--discovery-srv=etcd.example", want: all},
 		{name: "a domain, in short", flags: "-d etcd.example", want: all},
@@ -52,7 +50,7 @@ func TestEndpoints(t *testing.T) {
 		{name: "a password in a broken URL", flags: "--endpoints=https://root:hunter%2@127.0.0.1:2", wrong: "--endpoints: a URL must not hold a password"},
 		{name: "a variable of version 2", variables: "ETCDCTL_ENDPOINT=https://10.0.0.1:2379", wrong: "ETCDCTL_ENDPOINT is not a variable of etcdctl 3"},
 		{name: "the same beside ours", variables: "ETCDCTL_PEERS=10.0.0.1:2379 ETCDCTL_ENDPOINTS=http://127.0.0.1:1", want: here},
-		{name: "other variables", variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example", want: []string{defaultEndpoint}},
+		{name: "other variables", variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example", want: []string{host.DefaultEndpoint}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for _, variable := range strings.Fields(c.variables) {
@@ -73,45 +71,6 @@ func TestEndpoints(t *testing.T) {
 				t.Errorf("%q, %v; want %q", config.Endpoints, err, c.want)
 			}
 		})
-	}
-}
-
-// The programs of a host say where etcd is. Another etcd on the host of an apiserver is not taken for that of the cluster.
-func TestEtcdOfHost(t *testing.T) {
-	pki := t.TempDir()
-	for _, name := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
-		file := filepath.Join(pki, "etcd", name)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	const own = "https://127.0.0.1:2379"
-	kubeadm := pki + "/etcd/healthcheck-client.crt"
-	uses := func(servers ...string) *etcdservers.File {
-		return &etcdservers.File{Path: "/etc/kubernetes/manifests/kube-apiserver.yaml", Servers: servers, Args: []string{"kube-apiserver", "--etcd-certfile=/etc/etcd/client.crt"}}
-	}
-	stacked := []string{"etcd", "--listen-client-urls=" + own + ",https://192.0.2.1:2379", "--cert-file=/etc/etcd/server.crt"}
-	for _, c := range []struct {
-		name      string
-		apiserver *etcdservers.File
-		flags     []string
-		pki       string
-		want      []string
-		cert      string
-	}{
-		{"a stacked control plane of kubeadm", uses(own), stacked, pki, []string{own}, kubeadm},
-		{"its apiserver uses all members", uses("https://192.0.2.9:2379", own), stacked, pki, []string{"https://192.0.2.9:2379", own}, kubeadm},
-		{"external etcd", uses("https://192.0.2.8:2379", "https://192.0.2.9:2379"), nil, pki, []string{"https://192.0.2.8:2379", "https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
-		{"external etcd, and another one here", uses("https://192.0.2.9:2379"), stacked, "", []string{"https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
-		{"etcd without an apiserver", nil, stacked, "", []string{own}, "/etc/etcd/server.crt"},
-		{"it listens at each address", nil, []string{"etcd", "--listen-client-urls", "http://0.0.0.0:4001"}, "", []string{"http://127.0.0.1:4001"}, ""},
-		{"only the certificates of kubeadm", nil, nil, pki, []string{own}, kubeadm},
-		{"a laptop", nil, nil, "", nil, ""},
-	} {
-		got, source := etcdOfHost(c.apiserver, c.flags, c.pki)
-		if !slices.Equal(got.Endpoints, c.want) || got.Cert != c.cert || (source == "") != (c.want == nil) {
-			t.Errorf("%s: %+v from %q, expected %q with %q", c.name, got, source, c.want, c.cert)
-		}
 	}
 }
 

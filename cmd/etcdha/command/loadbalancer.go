@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // loadbalancerOptions are the flags of loadbalancer.
@@ -124,8 +125,8 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *call) ([]loadb
 
 // serversInEtcd returns the apiservers that the etcd of this host knows.
 func serversInEtcd(ctx context.Context, c *call) (found []audit.APIServer) {
-	config := etcdclient.Config{Endpoints: []string{defaultEndpoint}}
-	useHost(ctx, c.log, &config)
+	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
+	host.Connection(ctx, c.log, &config)
 	client := connectMembers(config)
 	defer client.Close()
 	endpoints, err := client.Registry(config.Endpoints).Endpoints(ctx)

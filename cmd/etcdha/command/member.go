@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"os"
 	"os/user"
 	"slices"
@@ -17,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 func membersCommand() *cli.Command {
@@ -34,9 +34,6 @@ func membersCommand() *cli.Command {
 
 // connectMembers connects to a cluster. Tests replace it by a cluster in memory.
 var connectMembers = func(config etcdclient.Config) memberClient { return etcdMembers{membership.Connect(config, now)} }
-
-// lookupHost resolves a host name. Tests replace it.
-var lookupHost = net.DefaultResolver.LookupHost
 
 // memberClient is a connection to a cluster.
 type memberClient interface {
@@ -97,8 +94,8 @@ func (o *memberOptions) open(ctx context.Context, c *call) (*members, error) {
 	}
 	config.Endpoints = slices.Concat(o.others, config.Endpoints)
 	if o.joins {
-		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !isHere(url) })
-		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, isHere), here...)
+		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
+		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), here...)
 	}
 	return &members{client: connectMembers(config), endpoints: config.Endpoints, zones: zones}, nil
 }
@@ -171,5 +168,5 @@ func (m *members) observeLeader(ctx context.Context) (*membership.Observation, *
 }
 
 func (m *members) options() membership.ObserveOptions {
-	return membership.ObserveOptions{Endpoints: m.endpoints, ClusterID: m.cluster, Zones: m.zones, Now: now, Sleep: sleep, LookupHost: lookupHost, TryPeers: true}
+	return membership.ObserveOptions{Endpoints: m.endpoints, ClusterID: m.cluster, Zones: m.zones, Now: now, Sleep: sleep, LookupHost: host.LookupHost, TryPeers: true}
 }

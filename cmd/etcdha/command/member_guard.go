@@ -74,7 +74,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 	}
 	if g.path == "" && g.kubeadm == nil {
 		if setup.Image == "" && !o.dryRun { // an earlier call may have ended before it did so
-			if err := reloadUnits(ctx); err != nil {
+			if err := host.ReloadUnits(ctx); err != nil {
 				return err
 			}
 		}
@@ -195,7 +195,7 @@ func (g *guard) change(ctx context.Context) error {
 	case g.path != "":
 		report.Doing("write " + g.path)
 		if err = g.write(g.old, g.new); err == nil {
-			err = reloadUnits(ctx)
+			err = host.ReloadUnits(ctx)
 		}
 	}
 	if err == nil {

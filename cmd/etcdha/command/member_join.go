@@ -55,7 +55,7 @@ is started on an empty disk: the command waits. It may be repeated at any time.`
 type joiner struct {
 	*call
 	*joinOptions
-	service etcdService
+	service host.Service
 	name    string
 	urls    []string // peer URLs
 	members *members // nil: not connected yet
@@ -120,7 +120,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	d := host.Decide(seen)
 	if !seen.Data && d.Action != host.Mistaken && !j.stopped && !j.step.dryRun {
 		j.stopped = true
-		return true, j.service.stop(ctx) // it would found a cluster, or vote under its old id as if it had its data
+		return true, j.service.Stop(ctx) // it would found a cluster, or vote under its old id as if it had its data
 	}
 	switch d.Action {
 	case host.Nothing:
@@ -135,7 +135,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Refuse:
 		return true, j.putAside(ctx, seen.Owner, d.Why)
 	case host.Mistaken:
-		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.dataDir), "give its --data-dir")
+		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "give its --data-dir")
 	case host.Remove:
 		printText(j.stderr, "%s\n", d.Why)
 		return true, j.change(ctx, membership.Remove(d.Member.String()), quorum.Remove)
@@ -157,20 +157,20 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 // startWithData starts the etcd, and waits for it if the others serve: it cannot start with data of a cluster that it has founded itself.
 func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decision) (again bool, err error) {
 	if !j.started {
-		if j.service.setup.Path == "" && j.start.out != "" && !isWritten(j.start.out) {
+		if j.service.Setup.Path == "" && j.start.out != "" && !host.HasContent(j.start.out) {
 			err = j.setUp(ctx, seen, d)
 		} else {
-			err = j.service.startWithData(ctx, d.Why)
+			err = j.service.StartWithData(ctx, d.Why)
 		}
 		if err != nil {
 			return false, err
 		}
 		j.started = true
 	}
-	if !d.Serves || j.service.unit && isBeforeStart(ctx) {
+	if !d.Serves || j.service.IsUnit && host.IsBeforeStart(ctx) {
 		return false, nil
 	}
-	if datadir.InUse(j.service.files().DB) { // it may have much to read
+	if datadir.InUse(j.service.Files().DB) { // it may have much to read
 		j.runs++
 	} else {
 		j.ended++
@@ -189,11 +189,11 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 			"write %s as on another host; if the others have a quorum, this command writes it", j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
-	report := newStepReporter(&memberChange{call: j.call, stepOptions: &j.step, start: j.start, dataDir: j.service.dataDir, walDir: j.service.walDir})
+	report := newStepReporter(&memberChange{call: j.call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
 	if err := report.install(seen.Cluster, m.ID, m.Label()); err != nil {
 		return err
 	}
-	return j.service.startNew(ctx, "")
+	return j.service.StartNew(ctx, "")
 }
 
 // see looks at the cluster, and then at the data on this host: a member that runs has some.
@@ -225,18 +225,18 @@ func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 }
 
 func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
-	owner, err := j.service.files().Owner()
-	db := readDB(ctx, j.log, j.service.files().DB)
+	owner, err := j.service.Files().Owner()
+	db := host.ReadDB(ctx, j.log, j.service.Files().DB)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
 	case !errors.Is(err, fs.ErrNotExist):
-		seen.Data, seen.Owner, seen.Revision = true, owner, db.revision
+		seen.Data, seen.Owner, seen.Revision = true, owner, db.Revision
 		for _, m := range db.Members {
 			seen.Members = append(seen.Members, quorum.ID(m.ID))
 		}
-	case db.revision > 0 && j.service.walDir == "": // otherwise etcd begins anew without a WAL
-		return fail.WithHint(fail.Usagef("%s has data of etcd, and no WAL", j.service.dataDir), "if that is elsewhere: --wal-dir; if it is lost, move %s/member away", j.service.dataDir)
+	case db.Revision > 0 && j.service.WALDir == "": // otherwise etcd begins anew without a WAL
+		return fail.WithHint(fail.Usagef("%s has data of etcd, and no WAL", j.service.DataDir), "if that is elsewhere: --wal-dir; if it is lost, move %s/member away", j.service.DataDir)
 	}
 	return nil
 }
@@ -244,7 +244,7 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 // observe looks at the cluster to which the data belong. If that has no quorum, or one member, an etcd may have founded it on an empty disk:
 // then another cluster with a quorum counts.
 func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
-	owner, _ := j.service.files().Owner() // zero without data
+	owner, _ := j.service.Files().Owner() // zero without data
 	j.members.cluster = owner.Cluster
 	o, err := j.members.observe(ctx)
 	if owner.Cluster == 0 || err == nil && o.HasQuorum && len(o.Listed()) > 1 {
@@ -261,11 +261,11 @@ func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quorum.Kind) error {
 	err := (&memberChange{
 		call: j.call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows,
-		name: j.name, dataDir: j.service.dataDir, walDir: j.service.walDir, service: &j.service,
+		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service,
 	}).run(ctx)
 	_, locked := errors.AsType[*membership.LockedError](err)
 	switch {
-	case errors.Is(err, errStartsLater):
+	case errors.Is(err, host.ErrStartsLater):
 		printText(j.stderr, "systemd starts etcd when this command has ended\n")
 		return nil
 	case locked, errors.Is(err, fail.ErrUnsafe):
@@ -276,7 +276,7 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quor
 
 // putAside renames data that are not those of the member, if the user wants that.
 func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
-	dir := j.service.dataDir
+	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
 			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.commandLine.name}, j.args...), " ")+j.repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.call))
@@ -285,15 +285,15 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 		printText(j.stderr, "it would set aside the data in %s, which %s\n", dir, why)
 		return nil
 	}
-	if err := j.service.stop(ctx); err != nil {
+	if err := j.service.Stop(ctx); err != nil {
 		return err
 	}
 	suffix := fmt.Sprintf("%x.%d", owner.Member, now().Unix())
 	if err := membership.MoveAside(dir, suffix); err != nil {
 		return err
 	}
-	if j.service.walDir != "" {
-		if err := membership.MoveWALAside(j.service.walDir, suffix); err != nil {
+	if j.service.WALDir != "" {
+		if err := membership.MoveWALAside(j.service.WALDir, suffix); err != nil {
 			return err
 		}
 	}

@@ -1,18 +1,12 @@
 package command
 
 import (
-	"errors"
-	"fmt"
-	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
 func outFlag(out *string) *cli.StringFlag {
@@ -25,28 +19,4 @@ func outFlag(out *string) *cli.StringFlag {
 		}
 		return nil
 	}}
-}
-
-// writeOut writes a file whole or not at all. Owner, mode and attributes of an existing one stay.
-func writeOut(name, text string) error {
-	err := apiserver.ReplaceFile(name, []byte(text))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = writeNew(name, text)
-	}
-	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return nil
-}
-
-func writeNew(name, text string) error {
-	f, err := atomicfile.Create(name)
-	if err != nil {
-		return err
-	}
-	defer f.Abort()
-	if _, err := io.WriteString(f, text); err != nil {
-		return err
-	}
-	return f.CommitNew()
 }

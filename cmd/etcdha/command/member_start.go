@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -85,7 +86,7 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	if r.start.render == membership.RenderStaticPod {
 		between = "---\n" // a document of its own
 	}
-	if err := writeOut(r.start.out, strings.Join(texts, between)); err != nil {
+	if err := host.WriteFile(r.start.out, strings.Join(texts, between)); err != nil {
 		return err
 	}
 	printText(r.stderr, "   %s has how %s is started\n", r.start.out, name)
@@ -110,7 +111,7 @@ func (r *stepReporter) startedMember(o *membership.Observation, m *membership.Me
 
 // render renders a member with the image that this host uses for the same version, which can be in a registry of its own.
 func (r *stepReporter) render(n membership.StartedMember) (string, error) {
-	if image := etcdflags.OfHost("/").Image; versionOf(image) == n.Version {
+	if image := etcdflags.OfHost("/").Image; host.ImageVersion(image) == n.Version {
 		n.Image = image
 	}
 	return n.Render(r.start.render)

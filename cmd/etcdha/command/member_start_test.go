@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
 
@@ -108,15 +109,6 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 	}
 }
 
-// A directory that only systemd can find seems to be empty, as if the member had lost its data.
-func TestJoinRefusesPlacesItCannotFind(t *testing.T) {
-	for dir, refused := range map[string]bool{"": false, "/var/lib/etcd": false, "m1.etcd": true, "${ETCD_DATA_DIR}": true, "/var/lib/%p": true, "/data/$(NAME)": true} {
-		if err := checkPlace("data-dir", dir); errors.Is(err, fail.ErrUsage) != refused {
-			t.Errorf("%q: %v", dir, err)
-		}
-	}
-}
-
 // An etcd that something else runs is not waited for without end.
 func TestJoinEndsWhileAnotherEtcdRuns(t *testing.T) {
 	tell := newTeller(t)
@@ -124,8 +116,8 @@ func TestJoinEndsWhileAnotherEtcdRuns(t *testing.T) {
 	dir := t.TempDir()
 	tell.writeData(dir, "m1")
 	tell.openData(dir)
-	s := etcdService{setup: new(etcdflags.Setup), dataDir: dir, now: now}
-	if err := s.stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err), "stop that etcd") {
+	s := host.Service{Setup: new(etcdflags.Setup), DataDir: dir, Now: now}
+	if err := s.Stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err), "stop that etcd") {
 		t.Errorf("%v: %s", err, fail.Hint(err))
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -105,7 +106,7 @@ type memberChange struct {
 	walDir  string           // of the old member, if its WAL is not in dataDir
 	learner bool             // etcdctl's flag asks for a learner
 	comes   *membership.Step // the new member that the user has to start and promote after the command
-	service *etcdService     // starts the new member on this host; nil: the user does
+	service *host.Service    // starts the new member on this host; nil: the user does
 	target  bool             // the goal says who votes: a learner that is left has to stay one
 
 	replaced   quorum.ID                // the old member with the peer URLs of the new one, once it is known
@@ -199,7 +200,7 @@ func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) e
 			return err
 		}
 		if r.service != nil {
-			if err := r.service.startNew(ctx, event.Start.InitialCluster); err != nil {
+			if err := r.service.StartNew(ctx, event.Start.InitialCluster); err != nil {
 				return err
 			}
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
@@ -170,7 +171,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 	if err != nil {
 		return nil, err
 	}
-	own, err := ownAddresses()
+	own, err := host.Addresses()
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +184,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 		LookLine: "etcdha recover look", Settings: settings, Revision: o.revision, Gone: stringsOf(o.gone.Value()...),
 		IsHere: func(destination string) bool {
 			name := destination[strings.LastIndexByte(destination, '@')+1:]
-			return name == hostname || isAt(ctx, "ssh://"+name, own)
+			return name == hostname || host.IsAt(ctx, "ssh://"+name, own)
 		},
 	}
 	s.Encrypts = len(settings.Files["ETCDHA_RECIPIENTS_FILE"]) > 0

@@ -29,6 +29,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -166,18 +167,18 @@ func lookAtEtcd(ctx context.Context, setup *etcdflags.Setup) recovery.Etcd {
 	value := func(name string) string { value, _ := etcdflags.Value(setup.Flags, name); return value }
 	e := recovery.Etcd{
 		Name: value("name"), PeerURLs: etcdflags.Values(setup.Flags, "initial-advertise-peer-urls"), ClientURLs: etcdflags.Values(setup.Flags, "advertise-client-urls"),
-		DataDir: cmp.Or(onHost(setup, value("data-dir")), datadir.Default), WALDir: onHost(setup, value("wal-dir")),
+		DataDir: cmp.Or(host.PathOnHost(setup, value("data-dir")), datadir.Default), WALDir: host.PathOnHost(setup, value("wal-dir")),
 	}
 	if setup.Path != "" { // as etcd has them by default
-		e.Name = cmp.Or(e.Name, defaultName)
-		e.PeerURLs, e.ClientURLs = orDefault(e.PeerURLs, defaultPeerURL), orDefault(e.ClientURLs, "http://localhost:2379")
+		e.Name = cmp.Or(e.Name, host.DefaultName)
+		e.PeerURLs, e.ClientURLs = orDefault(e.PeerURLs, host.DefaultPeerURL), orDefault(e.ClientURLs, "http://localhost:2379")
 	}
 	switch {
 	case setup.Path == "":
 	case setup.Image != "":
-		e.Service, e.Enabled = membership.RenderStaticPod, setup.Path == etcdflags.Manifest && !isStopped(ctx, "kubelet")
+		e.Service, e.Enabled = membership.RenderStaticPod, setup.Path == etcdflags.Manifest && !host.IsStopped(ctx, "kubelet")
 	default:
-		e.Service, e.Enabled = membership.RenderSystemd, !isStopped(ctx, "etcd")
+		e.Service, e.Enabled = membership.RenderSystemd, !host.IsStopped(ctx, "etcd")
 	}
 	files := datadir.In(e.DataDir)
 	if _, err := os.Stat(e.WALDir); err == nil {
@@ -200,11 +201,6 @@ func orDefault(values []string, other string) []string {
 	return values
 }
 
-// isStopped reports whether systemd neither runs a unit nor starts it again.
-func isStopped(ctx context.Context, unit string) bool {
-	return slices.Contains([]string{"inactive", "failed", "deactivating"}, unitState(ctx, unit, "ActiveState"))
-}
-
 // dataIn returns what the files of a member have, or nil if there are none.
 func dataIn(ctx context.Context, files datadir.Files, used bool) *recovery.Data {
 	owner, err := files.Owner()
@@ -214,7 +210,7 @@ func dataIn(ctx context.Context, files datadir.Files, used bool) *recovery.Data 
 	d := &recovery.Data{State: recovery.State{Cluster: owner.Cluster, Member: owner.Member}}
 	lived := time.Time{}
 	if err == nil {
-		err = withDB(files.DB, func(db *dbfile.File) error {
+		err = host.WithDB(files.DB, func(db *dbfile.File) error {
 			content, err := db.Content(ctx)
 			if err != nil {
 				return err
@@ -248,9 +244,9 @@ const electionTimeout = 2 * time.Second
 
 // serving adds the state of the cluster by its member on this host, if that has a quorum.
 func serving(ctx context.Context, flags []string, e *recovery.Etcd) {
-	config, source := etcdOfHost(nil, flags, kubeadmPKI)
+	config, source := host.FindEtcd(nil, flags, host.KubeadmPKI)
 	if source == "" {
-		config.Endpoints = []string{"http://" + defaultEndpoint}
+		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}
 	config.CommandTimeout = electionTimeout
 	if config.Answers(ctx, config.Endpoints[0]) != nil {
@@ -332,24 +328,6 @@ func livedIn(ctx context.Context, db *dbfile.File, revision int64) (newest time.
 	return newest
 }
 
-// withDB calls fn with an open db.
-func withDB(name string, fn func(*dbfile.File) error) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	db, err := dbfile.Open(f, info.Size())
-	if err != nil {
-		return err
-	}
-	return fn(db)
-}
-
 // neighboursIn returns the hosts of the control plane by a db: those of members, and those of kube-apiservers, which renew a key every 10 seconds.
 func neighboursIn(ctx context.Context, db *dbfile.File) (all []recovery.Neighbour) {
 	content, err := db.Content(ctx)
@@ -390,7 +368,7 @@ func neighboursOf(flags, servers []string) (all []recovery.Neighbour) {
 		}
 	}
 	for _, address := range etcdclient.Hosts(servers...) {
-		if !isHere("https://" + net.JoinHostPort(address, "2379")) {
+		if !host.IsLocal("https://" + net.JoinHostPort(address, "2379")) {
 			all = append(all, recovery.Neighbour{Address: address, Setting: true})
 		}
 	}
@@ -398,13 +376,13 @@ func neighboursOf(flags, servers []string) (all []recovery.Neighbour) {
 }
 
 func lookAtAPIServer(ctx context.Context) (a recovery.APIServer) {
-	f := apiserverOfHost()
+	f := host.FindAPIServer()
 	if f == nil {
 		return a
 	}
 	a.File, a.Servers = f.Path, f.Servers
-	a.Stacked = !slices.ContainsFunc(f.Servers, func(url string) bool { return !isHere(url) })
-	a.Enabled = f.Form == "static-pod" && f.Path != stoppedAPIServer || restore.CheckNoAPIServer(ctx, "") != nil
+	a.Stacked = !slices.ContainsFunc(f.Servers, func(url string) bool { return !host.IsLocal(url) })
+	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || restore.CheckNoAPIServer(ctx, "") != nil
 	if a.Enabled {
 		ctx, cancel := context.WithTimeout(ctx, busyTimeout)
 		defer cancel()
@@ -415,7 +393,7 @@ func lookAtAPIServer(ctx context.Context) (a recovery.APIServer) {
 
 func lookForKubeadm() (k recovery.Kubeadm) {
 	_, err := exec.LookPath("kubeadm")
-	exists := func(name string) bool { _, err := os.Stat(filepath.Join(kubeadmPKI, name)); return err == nil }
+	exists := func(name string) bool { _, err := os.Stat(filepath.Join(host.KubeadmPKI, name)); return err == nil }
 	k.Program = err == nil
 	k.Authorities = exists("ca.key") && exists("etcd/ca.key")
 	k.Certificates = exists("apiserver.crt") && exists("apiserver-etcd-client.crt")
@@ -424,7 +402,7 @@ func lookForKubeadm() (k recovery.Kubeadm) {
 
 // expired returns the certificates of this host that are not valid now.
 func expired(setup *etcdflags.Setup) (all []string) {
-	names := []string{"/var/lib/kubelet/pki/kubelet-client-current.pem", kubeadmPKI + "/apiserver.crt", kubeadmPKI + "/apiserver-etcd-client.crt"}
+	names := []string{"/var/lib/kubelet/pki/kubelet-client-current.pem", host.KubeadmPKI + "/apiserver.crt", host.KubeadmPKI + "/apiserver-etcd-client.crt"}
 	for _, flag := range []string{"cert-file", "peer-cert-file"} {
 		if name, set := etcdflags.Value(setup.Flags, flag); set {
 			names = append(names, name)
@@ -455,7 +433,7 @@ func observeHost(ctx context.Context, h *recovery.Host) (err error) {
 	if h.Name, err = os.Hostname(); err != nil {
 		return err
 	}
-	own, err := ownAddresses()
+	own, err := host.Addresses()
 	if err != nil {
 		return err
 	}
@@ -470,7 +448,7 @@ func observeHost(ctx context.Context, h *recovery.Host) (err error) {
 	h.Kubeadm = lookForKubeadm()
 	h.Expired = expired(setup)
 	for _, dir := range []string{h.Etcd.DataDir, filepath.Join(h.Etcd.DataDir, runbook.Aside)} {
-		_ = withDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
+		_ = host.WithDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
 			h.Others = append(h.Others, neighboursIn(ctx, db)...)
 			return nil
 		})

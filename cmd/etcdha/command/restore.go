@@ -9,14 +9,10 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
-)
-
-const (
-	defaultName    = "default"
-	defaultPeerURL = "http://localhost:2380"
 )
 
 // restoreOptions are the flags of restore.
@@ -43,11 +39,11 @@ func (o *restoreOptions) flags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Name: "data-dir", Destination: &m.DataDir, Usage: "`DIR` of the new member: new, empty, or holding only lost+found (default: NAME.etcd)"},
 		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of its WAL (default: in --data-dir)"},
-		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: defaultName, Usage: "`NAME` of the new member"},
-		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: defaultName + "=" + defaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
+		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
+		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
 		&cli.StringFlag{Name: "target", Destination: &o.target, Action: notEmpty("target"), Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; --name is needed only if no address is of this host"},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token, Usage: "`TOKEN` of the new cluster (default: made from the snapshot, the members and the bump)"},
-		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: defaultPeerURL, Usage: "peer `URL`s of the new member"},
+		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes this restore from others of the same snapshot"},
 		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "accept a db without digest, as copied from a data directory, and changes that differ from a HashKV"},
 		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision, Usage: "`N` to add to the revision, so that it does not go back"},

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/source"
 )
 
@@ -96,7 +97,7 @@ func apiserverHere(ctx context.Context, c *call, etcd connectionOptions) string 
 	if err != nil {
 		return others
 	}
-	f, err := readServers(name)
+	f, err := host.ReadServers(name)
 	if err != nil {
 		return others
 	}

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/url"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -145,7 +145,7 @@ func (o *restoreOptions) printRendered(c *call, src *source.Source, r *restore.R
 	for _, m := range r.Report.Members {
 		clientURLs = append(clientURLs, m.ClientURLs...)
 	}
-	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs, o.member.InitialCluster, cmp.Or(versionOf(o.image), r.Report.ClusterVersion))
+	m := membership.RestoredMember(o.member.Name, o.member.PeerURLs, clientURLs, o.member.InitialCluster, cmp.Or(host.ImageVersion(o.image), r.Report.ClusterVersion))
 	m.Image, m.Flags = o.image, o.settings(c, r)
 	dir, err := filepath.Abs(dataDirOf(o.member))
 	if err != nil {
@@ -162,7 +162,7 @@ func (o *restoreOptions) printRendered(c *call, src *source.Source, r *restore.R
 		return err
 	}
 	if o.out != "" {
-		return writeOut(o.out, rendered)
+		return host.WriteFile(o.out, rendered)
 	}
 	_, err = io.WriteString(dataWriter(c.stdout), rendered)
 	return err
@@ -180,7 +180,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	} else if src.LogRevision() > 0 {
 		version = o.source.standby.Version
 	}
-	if image := etcdflags.OfHost("/").Image; o.image == "" && !older(versionOf(image), version) {
+	if image := etcdflags.OfHost("/").Image; o.image == "" && !older(host.ImageVersion(image), version) {
 		o.image = image
 	}
 	if o.image == "" && version != "" {
@@ -189,20 +189,10 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	switch {
 	case o.image == "":
 		return fail.WithHint(fail.Usagef("--render static-pod: neither this host nor %s has the version of etcd", src.Name), "give the image of the old members: --image=%s", membership.Image("VERSION"))
-	case versionOf(o.image) == "":
+	case host.ImageVersion(o.image) == "":
 		return fail.Usagef("--image %s: its tag has no version of etcd, such as 3.6.16", o.image)
 	}
 	return nil
-}
-
-var imageVersion = regexp.MustCompile(`:v?(\d+\.\d+\.\d+)[^/]*$`)
-
-// versionOf returns the version of etcd in the tag of an image, or "".
-func versionOf(image string) string {
-	if found := imageVersion.FindStringSubmatch(image); found != nil {
-		return found[1]
-	}
-	return ""
 }
 
 // older reports whether a minor version of etcd is older than another one, whose data it may not read. "" is older than any.

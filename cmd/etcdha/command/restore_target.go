@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"net"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -50,7 +49,7 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *call, voters []membe
 	var own []string
 	if !byName {
 		var err error
-		if own, err = ownAddresses(); err != nil {
+		if own, err = host.Addresses(); err != nil {
 			return membership.TargetMember{}, fail.WithHint(err, "give --name")
 		}
 	}
@@ -58,7 +57,7 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *call, voters []membe
 	var found []membership.TargetMember
 	for _, m := range voters {
 		names = append(names, m.Name)
-		if byName && m.Name == o.member.Name || !byName && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return isAt(ctx, u, own) }) {
+		if byName && m.Name == o.member.Name || !byName && slices.ContainsFunc(m.PeerURLs, func(u string) bool { return host.IsAt(ctx, u, own) }) {
 			found = append(found, m)
 		}
 	}
@@ -72,30 +71,6 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *call, voters []membe
 			"give the one that belongs here: --name %s", strings.Join(names, "|"))
 	}
 	return membership.TargetMember{}, fail.WithHint(fail.Usagef("several members of --target have an address of this host"), "give the one to restore: --name %s", strings.Join(names, "|"))
-}
-
-func ownAddresses() (own []string, err error) {
-	addresses, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, fmt.Errorf("list addresses of this host: %w", err)
-	}
-	for _, a := range addresses {
-		own = append(own, strings.Split(a.String(), "/")[0])
-	}
-	return own, nil
-}
-
-// isAt reports whether the host of a URL is one of some addresses.
-func isAt(ctx context.Context, rawURL string, addresses []string) bool {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return false
-	}
-	if ip := net.ParseIP(u.Hostname()); ip != nil {
-		return slices.Contains(addresses, ip.String())
-	}
-	resolved, _ := lookupHost(ctx, u.Hostname())
-	return slices.ContainsFunc(resolved, func(address string) bool { return slices.Contains(addresses, address) })
 }
 
 func initialCluster(members []membership.TargetMember) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -93,7 +94,7 @@ func newTeller(t *testing.T) *teller {
 	swap(t, &connectMembers, func(etcdclient.Config) memberClient { return &world{tell.cluster, tell.foreign, tell.kubernetes} })
 	swap(t, &now, func() time.Time { return tell.cluster.Now() })
 	swap(t, &sleep, func(ctx context.Context, d time.Duration) error { return tell.cluster.Sleep(ctx, d) })
-	swap(t, &lookupHost, lookUp)
+	swap(t, &host.LookupHost, lookUp)
 	swap(t, &operator, func() string { return "ops@cp-1 (pid 4711)" })
 	swap(t, &canAsk, func() bool { return len(tell.answers) > 0 })
 	swap(t, &ask, tell.answer)

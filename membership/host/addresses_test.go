@@ -1,4 +1,4 @@
-package command
+package host
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 
 // The member of a host is found by the addresses in its peer URLs, or by those of their host names.
 func TestIsAt(t *testing.T) {
-	before := lookupHost
-	t.Cleanup(func() { lookupHost = before })
-	lookupHost = func(_ context.Context, host string) ([]string, error) {
+	before := LookupHost
+	t.Cleanup(func() { LookupHost = before })
+	LookupHost = func(_ context.Context, host string) ([]string, error) {
 		if host == "m1.example" {
 			return []string{"203.0.113.9", "10.0.0.1"}, nil
 		}
@@ -21,7 +21,7 @@ func TestIsAt(t *testing.T) {
 		"https://10.0.0.1:2380": true, "https://[fd00:0::1]:2380": true, "https://m1.example:2380": true,
 		"https://10.0.0.11:2380": false, "https://m2.example:2380": false,
 	} {
-		if got := isAt(t.Context(), url, own); got != want {
+		if got := IsAt(t.Context(), url, own); got != want {
 			t.Errorf("%s: %t", url, got)
 		}
 	}

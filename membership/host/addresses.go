@@ -1,0 +1,61 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// LookupHost resolves a host name. Tests replace it.
+var LookupHost = net.DefaultResolver.LookupHost
+
+func Addresses() (own []string, err error) {
+	addresses, err := net.InterfaceAddrs()
+	if err != nil {
+		return nil, fmt.Errorf("list addresses of this host: %w", err)
+	}
+	for _, a := range addresses {
+		own = append(own, strings.Split(a.String(), "/")[0])
+	}
+	return own, nil
+}
+
+// IsLocal reports whether an endpoint is on this host. It does not resolve names.
+func IsLocal(endpoint string) bool {
+	own, _ := Addresses()
+	return etcdclient.IsLocal(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), func(host string) bool { return slices.Contains(own, host) })
+}
+
+// IsAt reports whether the host of a URL is one of some addresses.
+func IsAt(ctx context.Context, rawURL string, addresses []string) bool {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return false
+	}
+	if ip := net.ParseIP(u.Hostname()); ip != nil {
+		return slices.Contains(addresses, ip.String())
+	}
+	resolved, _ := LookupHost(ctx, u.Hostname())
+	return slices.ContainsFunc(resolved, func(address string) bool { return slices.Contains(addresses, address) })
+}
+
+// PeerURLLike returns the peer URL for this host in a cluster with another one. Its address is the one with which this host reaches that.
+func PeerURLLike(other string) ([]string, error) {
+	u, err := url.Parse(other)
+	if err != nil {
+		return nil, err
+	}
+	route, err := net.Dial("udp", u.Host) // sends nothing
+	if err != nil {
+		return nil, fail.WithHint(fmt.Errorf("find the address of this host: %w", err), "give --peer-urls")
+	}
+	defer route.Close()
+	address, _, err := net.SplitHostPort(route.LocalAddr().String())
+	return []string{u.Scheme + "://" + net.JoinHostPort(address, u.Port())}, err
+}

@@ -1,0 +1,89 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+)
+
+const (
+	// KubeadmPKI is the directory of kubeadm's certificates.
+	KubeadmPKI = "/etc/kubernetes/pki"
+	// DefaultEndpoint is that of etcdctl.
+	DefaultEndpoint = "127.0.0.1:2379"
+)
+
+// Connection connects as the programs of this host do; see [FindEtcd]. Where they use a member on this host, that is the only endpoint. If it
+// does not answer, the other members come first.
+func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config) {
+	flags := etcdflags.OfHost("/").Flags
+	found, source := FindEtcd(FindAPIServer(), flags, KubeadmPKI)
+	if source == "" {
+		return
+	}
+	log.Info("using the connection of this host", "from", source, "endpoints", strings.Join(found.Endpoints, ","), "cert", found.Cert)
+	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
+	own := slices.IndexFunc(found.Endpoints, IsLocal)
+	if own < 0 {
+		return
+	}
+	config.Endpoints = found.Endpoints[own : own+1]
+	err := config.Answers(ctx, found.Endpoints[own])
+	if err == nil {
+		return
+	}
+	others := slices.DeleteFunc(slices.Concat(found.Endpoints, membersIn(ctx, log, flags)), IsLocal)
+	slices.Sort(others)
+	if others = slices.Compact(others); len(others) > 0 {
+		log.Warn("the etcd on this host does not answer: using the other members", "error", err, "endpoints", strings.Join(others, ","))
+		config.Endpoints = append(others, config.Endpoints...)
+	}
+}
+
+// FindEtcd returns how the programs of a host reach etcd, and what says so, or "" if nothing does. The apiserver comes first: the host may
+// run another etcd, too. Next is the etcd that kubelet or systemd runs, given its flags, and then what kubeadm writes.
+func FindEtcd(f *etcdservers.File, flags []string, pki string) (found etcdclient.Config, source string) {
+	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
+	if f != nil {
+		found.Endpoints, source = f.Servers, f.Path
+		found.CACert, found.Cert, found.Key = apiserver.Certificates(f)
+	} else if urls, ok := etcdflags.Value(flags, "listen-client-urls"); ok {
+		found.Endpoints, source = []string{ownURL(strings.Split(urls, ","))}, "the flags of etcd"
+		found.CACert, _ = etcdflags.Value(flags, "trusted-ca-file")
+		found.Cert, _ = etcdflags.Value(flags, "cert-file")
+		found.Key, _ = etcdflags.Value(flags, "key-file")
+	} else if isKubeadm {
+		return kubeadm, pki
+	}
+	if isKubeadm && slices.ContainsFunc(found.Endpoints, IsLocal) && !slices.ContainsFunc(found.Endpoints, IsNotHTTPS) {
+		found.CACert, found.Cert, found.Key = kubeadm.CACert, kubeadm.Cert, kubeadm.Key // made for clients with all permissions
+	}
+	return found, source
+}
+
+// ownURL returns the URL at which a client on the same host reaches an etcd, among those at which that listens.
+func ownURL(listening []string) string {
+	own := listening[max(0, slices.IndexFunc(listening, etcdclient.IsLocal))]
+	return strings.NewReplacer("//0.0.0.0:", "//127.0.0.1:", "//[::]:", "//[::1]:").Replace(own)
+}
+
+// membersIn returns the client URLs of the members that the etcd on this host knew, from its data directory.
+func membersIn(ctx context.Context, log *slog.Logger, flags []string) (urls []string) {
+	dir, ok := etcdflags.Value(flags, "data-dir")
+	if !ok {
+		dir = datadir.Default
+	}
+	for _, m := range ReadDB(ctx, log, datadir.In(dir).DB).Members { // if there are none, the list of the apiserver is left
+		urls = append(urls, m.ClientURLs...)
+	}
+	return urls
+}
+
+func IsNotHTTPS(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") }

@@ -1,0 +1,50 @@
+package host
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+)
+
+// The programs of a host say where etcd is. Another etcd on the host of an apiserver is not taken for that of the cluster.
+func TestEtcdOfHost(t *testing.T) {
+	pki := t.TempDir()
+	for _, name := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
+		file := filepath.Join(pki, "etcd", name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const own = "https://127.0.0.1:2379"
+	kubeadm := pki + "/etcd/healthcheck-client.crt"
+	uses := func(servers ...string) *etcdservers.File {
+		return &etcdservers.File{Path: "/etc/kubernetes/manifests/kube-apiserver.yaml", Servers: servers, Args: []string{"kube-apiserver", "--etcd-certfile=/etc/etcd/client.crt"}}
+	}
+	stacked := []string{"etcd", "--listen-client-urls=" + own + ",https://192.0.2.1:2379", "--cert-file=/etc/etcd/server.crt"}
+	for _, c := range []struct {
+		name      string
+		apiserver *etcdservers.File
+		flags     []string
+		pki       string
+		want      []string
+		cert      string
+	}{
+		{"a stacked control plane of kubeadm", uses(own), stacked, pki, []string{own}, kubeadm},
+		{"its apiserver uses all members", uses("https://192.0.2.9:2379", own), stacked, pki, []string{"https://192.0.2.9:2379", own}, kubeadm},
+		{"external etcd", uses("https://192.0.2.8:2379", "https://192.0.2.9:2379"), nil, pki, []string{"https://192.0.2.8:2379", "https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
+		{"external etcd, and another one here", uses("https://192.0.2.9:2379"), stacked, "", []string{"https://192.0.2.9:2379"}, "/etc/etcd/client.crt"},
+		{"etcd without an apiserver", nil, stacked, "", []string{own}, "/etc/etcd/server.crt"},
+		{"it listens at each address", nil, []string{"etcd", "--listen-client-urls", "http://0.0.0.0:4001"}, "", []string{"http://127.0.0.1:4001"}, ""},
+		{"only the certificates of kubeadm", nil, nil, pki, []string{own}, kubeadm},
+		{"a laptop", nil, nil, "", nil, ""},
+	} {
+		got, source := FindEtcd(c.apiserver, c.flags, c.pki)
+		if !slices.Equal(got.Endpoints, c.want) || got.Cert != c.cert || (source == "") != (c.want == nil) {
+			t.Errorf("%s: %+v from %q, expected %q with %q", c.name, got, source, c.want, c.cert)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package host
+
+import (
+	"context"
+	"log/slog"
+	"os"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// diskTimeout limits the time to read the members in a data directory, which takes milliseconds. The disk may be what stops etcd.
+const diskTimeout = 2 * time.Second
+
+// DB is what the db of an etcd on this host has. It is empty if the db cannot be read.
+type DB struct {
+	dbfile.Content
+	Revision int64
+}
+
+// ReadDB reads the db of an etcd that may run. It gives up after diskTimeout, and only logs errors.
+func ReadDB(ctx context.Context, log *slog.Logger, name string) DB {
+	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
+	defer cancel()
+	read, err := timer.Within(ctx, log, 0, func() (found DB, err error) {
+		err = WithDB(name, func(db *dbfile.File) error {
+			content, err := db.Content(ctx)
+			if err != nil {
+				return err
+			}
+			last, err := db.LastRevision(ctx)
+			found = DB{*content, max(last, content.CompactRevision)}
+			return err
+		})
+		return found, err
+	})
+	if err != nil {
+		log.Debug("the db of the etcd on this host cannot be read", "file", name, "error", err)
+		return DB{}
+	}
+	return read
+}
+
+// WithDB calls fn with an open db.
+func WithDB(name string, fn func(*dbfile.File) error) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	db, err := dbfile.Open(f, info.Size())
+	if err != nil {
+		return err
+	}
+	return fn(db)
+}
