@@ -1,0 +1,105 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/runbook"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// observeEtcd returns how this host runs etcd, which data it has, and whether it serves.
+func observeEtcd(ctx context.Context, setup *etcdflags.Setup) Etcd {
+	value := func(name string) string { value, _ := etcdflags.Value(setup.Flags, name); return value }
+	e := Etcd{
+		Name: value("name"), PeerURLs: etcdflags.Values(setup.Flags, "initial-advertise-peer-urls"), ClientURLs: etcdflags.Values(setup.Flags, "advertise-client-urls"),
+		DataDir: cmp.Or(host.PathOnHost(setup, value("data-dir")), datadir.Default), WALDir: host.PathOnHost(setup, value("wal-dir")),
+	}
+	if setup.Path != "" { // as etcd has them by default
+		e.Name = cmp.Or(e.Name, host.DefaultName)
+		e.PeerURLs, e.ClientURLs = orDefault(e.PeerURLs, host.DefaultPeerURL), orDefault(e.ClientURLs, "http://localhost:2379")
+	}
+	switch {
+	case setup.Path == "":
+	case setup.Image != "":
+		e.Service, e.Enabled = membership.RenderStaticPod, setup.Path == etcdflags.Manifest && !host.IsStopped(ctx, "kubelet")
+	default:
+		e.Service, e.Enabled = membership.RenderSystemd, !host.IsStopped(ctx, "etcd")
+	}
+	files := datadir.In(e.DataDir)
+	if _, err := os.Stat(e.WALDir); err == nil {
+		files.WAL = e.WALDir
+	}
+	used := datadir.InUse(files.DB)
+	e.Enabled = e.Enabled || used
+	e.Data = readData(ctx, files, used)
+	e.Kept = readData(ctx, datadir.In(filepath.Join(e.DataDir, runbook.Aside)), false)
+	if e.Enabled {
+		observeServing(ctx, setup.Flags, &e)
+	}
+	return e
+}
+
+func orDefault(values []string, other string) []string {
+	if len(values) == 0 {
+		return []string{other}
+	}
+	return values
+}
+
+// busyTimeout is how long an etcd or a kube-apiserver may take to answer on a host under load.
+const busyTimeout = 5 * time.Second
+
+// electionTimeout is how long a member may take to answer at all, and to get a leader if it has none.
+const electionTimeout = 2 * time.Second
+
+// observeServing adds the state of the cluster by its member on this host, if that has a quorum.
+func observeServing(ctx context.Context, flags []string, e *Etcd) {
+	config, source := host.FindEtcd(nil, flags, host.KubeadmPKI)
+	if source == "" {
+		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
+	}
+	config.CommandTimeout = electionTimeout
+	if config.Answers(ctx, config.Endpoints[0]) != nil {
+		return
+	}
+	client, err := config.Dial(config.Endpoints[0])
+	if err != nil {
+		return
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, busyTimeout)
+	defer cancel()
+	status, err := client.Status(ctx, config.Endpoints[0])
+	if err != nil {
+		return
+	}
+	if status.Leader == 0 { // wait only for one election
+		ctx, cancel = context.WithTimeout(ctx, electionTimeout)
+		defer cancel()
+	}
+	list, err := client.MemberList(ctx) // linearizable, so that it needs a quorum
+	if err != nil {
+		return
+	}
+	e.Learner = status.IsLearner
+	e.Serves = &State{Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision}
+	for _, m := range list.Members {
+		e.Serves.Members = append(e.Serves.Members, dbfile.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
+	}
+	if found, err := client.Get(ctx, systemNamespace, clientv3.WithSerializable()); err == nil && len(found.Kvs) > 0 {
+		e.Serves.Born = createdAt(found.Kvs[0].Value)
+	}
+	if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
+		e.Alarm = alarms.Alarms[0].Alarm.String()
+	}
+}
