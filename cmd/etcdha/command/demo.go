@@ -173,7 +173,7 @@ func (d *demo) verify(ctx context.Context) error {
 }
 
 func (d *demo) rehearse(ctx context.Context) error {
-	checks, _, err := rehearseSource(ctx, source.FromBackup(d.catalog, d.backup, now), rehearsal.Options{
+	checks, _, err := source.FromBackup(d.catalog, d.backup, now).Rehearse(ctx, rehearsal.Options{
 		Members: 3, Command: d.command, Dir: d.dir, Now: now, Random: random, Log: d.log,
 		OnCheck: func(check snapshot.Check) { printCheck(d.stdout, check) },
 		Keep:    d.disaster,

@@ -12,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/source"
-	"github.com/etcdha/etcdha/snapshot"
 )
 
 // restoreOptions are the flags of restore.
@@ -145,7 +144,7 @@ func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, e
 		c.log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
-	highest, err := highestRevision(ctx, src)
+	highest, err := src.HighestRevision(ctx)
 	if err != nil {
 		return 0, err
 	}
@@ -153,17 +152,6 @@ func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, e
 	c.log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
 		"hint", fmt.Sprintf("--bump-revision %d, and %d more for each further restore", bump+restore.KubernetesBump, restore.KubernetesBump))
 	return bump, nil
-}
-
-// highestRevision returns the highest revision of all backups of the cluster, whatever their lineage.
-func highestRevision(ctx context.Context, src *source.Source) (int64, error) {
-	all := *src.Catalog
-	all.Lineage = ""
-	listed, err := all.Index(ctx)
-	if err != nil {
-		return 0, fmt.Errorf("find the highest revision of the cluster: %w", err)
-	}
-	return snapshot.HighestRevision(listed), nil
 }
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.

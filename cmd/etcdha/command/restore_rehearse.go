@@ -88,7 +88,7 @@ func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
 	if o.keep {
 		r.Keep = func(ctx context.Context, cluster *throwaway.Cluster) error { return keep(ctx, c.stdout, cluster) }
 	}
-	checks, logs, err := rehearseSource(ctx, src, r)
+	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -140,16 +140,6 @@ func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recove
 			*recovered = now().Sub(start)
 		}
 	}
-}
-
-// rehearseSource verifies the snapshot and then rehearses its restore.
-func rehearseSource(ctx context.Context, src *source.Source, r rehearsal.Options) (snapshot.Checks, []string, error) {
-	in, err := src.Verify(ctx, r.Dir)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer in.Close()
-	return rehearsal.RunVerified(ctx, in.Verification, in.Plain, in.Size, r)
 }
 
 // keep prints how to connect to the cluster, and waits for the interrupt.

@@ -161,7 +161,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *call, book *runbook.Cl
 	book.AddCheck(&r, self)
 	printText(c.stdout, "Typing the runbook for %s with %d members\n", src.Name, r.Members)
 	r.OnCheck = func(check snapshot.Check) { printCheck(c.stdout, check) }
-	checks, logs, err := rehearseSource(ctx, src, r)
+	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return err
 	}

@@ -65,8 +65,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
 		return nil, fail.WithHint(fail.Usagef("now is of %s in the store, whose newest backup is older than the standby", other), "--cluster %s chooses the store; %s", other, withoutStore)
-	case src.Backup.Cluster.Lineage == standby.Lineage && lastRevision(src) < standby.Revision:
-		c.log.Warn("the store has less than the standby: using the standby, at "+at, "store", lastRevision(src))
+	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
+		c.log.Warn("the store has less than the standby: using the standby, at "+at, "store", src.LastRevision())
 		return alone, nil
 	}
 	return src, nil

@@ -106,7 +106,7 @@ func (o *logOptions) print(ctx context.Context, c *call, from string, l kubernet
 			return err
 		}
 		if src.Backup != nil {
-			l.Since, l.After = time.Time{}, lastRevision(src)
+			l.Since, l.After = time.Time{}, src.LastRevision()
 		}
 	}
 	return nil
@@ -162,21 +162,18 @@ func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapsho
 			all = append(all, source.FromBackup(&own, b, now))
 		}
 	}
-	slices.SortStableFunc(all, func(a, b *source.Source) int { return cmp.Compare(lastRevision(a), lastRevision(b)) })
+	slices.SortStableFunc(all, func(a, b *source.Source) int { return cmp.Compare(a.LastRevision(), b.LastRevision()) })
 	for i := 1; i < len(all); i++ {
 		switch before, p := all[i-1], all[i].Backup.Period(); {
-		case p.First <= lastRevision(before):
+		case p.First <= before.LastRevision():
 		case before.IsBackup():
 			c.log.Warn("no backup has the changes in between", "from", inUTC(before.Backup.Period().Until), "to", inUTC(p.Since))
 		default:
-			c.log.Warn("no backup has the changes in between", "revision", lastRevision(before), "to", inUTC(p.Since))
+			c.log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", inUTC(p.Since))
 		}
 	}
 	return all
 }
-
-// lastRevision returns where a backup ends, with the changes that are applied to it.
-func lastRevision(src *source.Source) int64 { return max(src.Backup.Period().Last, src.LogRevision()) }
 
 // printChanges prints the changes in one snapshot, and closes it.
 func printChanges(ctx context.Context, c *call, in *looked, l kubernetes.LogOptions, out *changeList) error {

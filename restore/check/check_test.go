@@ -1,4 +1,4 @@
-package command
+package check
 
 import (
 	"strings"
@@ -24,25 +24,25 @@ func observed(t *testing.T, cluster string) *membership.Observation {
 // A snapshot at revision 1000 with 500 keys was restored as three members. The store has backups up to revision 1900.
 func TestCompareRestored(t *testing.T) {
 	const bump = restore.KubernetesBump
-	was := restoredFrom{revision: 1000, highest: 1900, keys: 500, leases: new(7), voters: []string{"m1", "m2", "m3"}, kubernetes: true}
+	was := Snapshot{revision: 1000, highest: 1900, keys: 500, leases: new(7), voters: []string{"m1", "m2", "m3"}, Kubernetes: true}
 	three := observed(t, "m1 leader\nm2\nm3")
 	for name, test := range map[string]struct {
-		is   restoredCluster
+		is   Cluster
 		want []string // verdict, name and a part of the detail of every check that does not match
 	}{
-		"untouched":          {restoredCluster{members: three, revision: bump + 1000, keys: 500, leases: 7}, nil},
-		"in use":             {restoredCluster{members: three, revision: bump + 1040, keys: 461}, nil},
-		"keys are missing":   {restoredCluster{members: three, revision: bump + 1040, keys: 400, leases: 7}, []string{"mismatch keys 100 are missing"}},
-		"leases have ended":  {restoredCluster{members: three, revision: bump + 1040, keys: 400, leases: 6}, []string{"not-comparable keys 100 are missing, as leases have ended"}},
-		"not raised":         {restoredCluster{members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again with --kubernetes"}},
-		"another cluster":    {restoredCluster{members: three, revision: 12, keys: 500}, []string{"mismatch revision was not restored from it"}},
-		"a member is down":   {restoredCluster{members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500}, []string{"mismatch voters 2 of 3 healthy"}},
-		"only one member":    {restoredCluster{members: observed(t, "m1 leader"), revision: bump + 1000, keys: 500}, []string{"not-comparable voters there were 3: m1, m2, m3"}},
-		"an inherited alarm": {restoredCluster{members: observed(t, "m1 leader nospace\nm2\nm3"), revision: bump + 1000, keys: 500}, []string{"mismatch alarms NOSPACE"}},
+		"untouched":          {Cluster{Members: three, revision: bump + 1000, keys: 500, leases: 7}, nil},
+		"in use":             {Cluster{Members: three, revision: bump + 1040, keys: 461}, nil},
+		"keys are missing":   {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 7}, []string{"mismatch keys 100 are missing"}},
+		"leases have ended":  {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 6}, []string{"not-comparable keys 100 are missing, as leases have ended"}},
+		"not raised":         {Cluster{Members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again with --kubernetes"}},
+		"another cluster":    {Cluster{Members: three, revision: 12, keys: 500}, []string{"mismatch revision was not restored from it"}},
+		"a member is down":   {Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500}, []string{"mismatch voters 2 of 3 healthy"}},
+		"only one member":    {Cluster{Members: observed(t, "m1 leader"), revision: bump + 1000, keys: 500}, []string{"not-comparable voters there were 3: m1, m2, m3"}},
+		"an inherited alarm": {Cluster{Members: observed(t, "m1 leader nospace\nm2\nm3"), revision: bump + 1000, keys: 500}, []string{"mismatch alarms NOSPACE"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var got []string
-			for _, check := range was.compare(&test.is) {
+			for _, check := range was.Compare(&test.is) {
 				if check.Verdict != "match" {
 					got = append(got, string(check.Verdict)+" "+check.Name+" "+check.Detail)
 				}
@@ -62,17 +62,17 @@ func TestCompareRestored(t *testing.T) {
 
 func TestMissingNodes(t *testing.T) {
 	now := time.Date(2026, 11, 21, 6, 0, 0, 0, time.UTC)
-	nodes := []restoredNode{{"never", time.Time{}}, {"old", now.Add(-6 * time.Hour)}, {"back", now.Add(-9 * time.Second)}}
+	nodes := []Node{{"never", time.Time{}}, {"old", now.Add(-6 * time.Hour)}, {"back", now.Add(-9 * time.Second)}}
 	for n, want := range map[int]string{
 		0: "",
 		2: "no node has come back yet. When the kube-apiservers have served for 5 minutes, see which are gone:\n    etcdha restore check ID",
 		3: "2 of 3 nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node never old",
 	} {
-		if got := missing(nodes[:n], now, "etcdha restore check ID"); got != want {
+		if got := MissingNodes(nodes[:n], now, "etcdha restore check ID"); got != want {
 			t.Errorf("of %d nodes: %q", n, got)
 		}
 	}
-	if got := missing(nodes[2:], now, ""); got != "" {
+	if got := MissingNodes(nodes[2:], now, ""); got != "" {
 		t.Errorf("all have come back: %q", got)
 	}
 }

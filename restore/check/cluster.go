@@ -1,0 +1,56 @@
+package check
+
+import (
+	"context"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/membership"
+)
+
+// Cluster is a cluster after a restore.
+type Cluster struct {
+	Members  *membership.Observation
+	Status   *pb.StatusResponse // nil: no member has caught up
+	revision int64
+	keys     int64
+	leases   int
+	Nodes    []Node
+	NodesErr error
+}
+
+// ReadCluster reads the revision, the keys, the leases and the nodes of a cluster from a member that has caught up.
+func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership.Observation) (*Cluster, error) {
+	is := &Cluster{Members: seen}
+	i := slices.IndexFunc(seen.Members, func(m membership.Member) bool { return m.CaughtUp })
+	if i < 0 {
+		return is, nil // the check of the voters says so
+	}
+	endpoint := seen.Members[i].Endpoint
+	client, err := config.Dial(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, config.CommandTimeout)
+	defer cancel()
+	all, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
+	if err != nil {
+		return nil, etcdclient.Explain(endpoint, err)
+	}
+	leases, err := client.Leases(ctx)
+	if err != nil {
+		return nil, etcdclient.Explain(endpoint, err)
+	}
+	status, err := client.Status(ctx, endpoint)
+	if err != nil {
+		return nil, etcdclient.Explain(endpoint, err)
+	}
+	is.Status = (*pb.StatusResponse)(status)
+	is.revision, is.keys, is.leases = all.Header.Revision, all.Count, len(leases.Leases)
+	is.Nodes, is.NodesErr = readNodes(ctx, client)
+	return is, nil
+}

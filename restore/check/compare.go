@@ -1,0 +1,105 @@
+// Package check compares a restored cluster with the snapshot that it was restored from. It only reads, and allows for
+// what was written since the restore.
+//
+// It is not offered to other programs: see docs/testing.md.
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// Compare compares a snapshot with the cluster that was restored from it, and may have been written to since.
+func (was *Snapshot) Compare(is *Cluster) snapshot.Checks {
+	checks := snapshot.Checks{was.compareVoters(is.Members)}
+	if is.revision == 0 {
+		return checks
+	}
+	return append(checks, was.compareRevision(is.revision), was.compareKeys(is), was.compareLeases(is.leases), checkAlarms(is.Members))
+}
+
+func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
+	check := snapshot.Check{Name: "voters", Verdict: snapshot.Match}
+	var names []string
+	for _, m := range o.Listed() {
+		if !m.Learner {
+			names = append(names, m.Label())
+		}
+	}
+	n := o.State().Count()
+	check.Detail = fmt.Sprintf("%s: %d of %d healthy", strings.Join(names, ", "), n.Able, n.Voters)
+	if n.Able < n.Voters {
+		check.Verdict = snapshot.Mismatch
+		check.Detail += "; etcdha member status shows why"
+	}
+	if before := len(was.voters); before > n.Voters {
+		check.Detail += fmt.Sprintf("; there were %d: %s", before, strings.Join(was.voters, ", "))
+		if n.Able == n.Voters {
+			check.Verdict = snapshot.NotComparable
+		}
+	}
+	return check
+}
+
+// raised is more than a cluster writes between its restore and the check, and less than any bump.
+const raised = 1_000_000
+
+// compareRevision fails if the revision went back. Watchers of Kubernetes miss changes then.
+func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
+	check := snapshot.Check{Name: "revision", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d, and %d in the snapshot", revision, was.revision)}
+	switch {
+	case revision < was.revision:
+		check.Verdict = snapshot.Mismatch
+		check.Detail += ": this cluster was not restored from it"
+	case was.Kubernetes && revision < max(was.highest, was.revision+raised):
+		check.Verdict = snapshot.Mismatch
+		check.Detail += ": it was not raised, and controllers and kubelets miss changes; restore again with --kubernetes"
+	}
+	return check
+}
+
+// compareKeys compares the number of keys. Since the restore, each write can have added or removed one.
+func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
+	writes := max(0, is.revision-was.revision) % restore.KubernetesBump
+	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d, and %d in the snapshot; %d writes since", is.keys, was.keys, writes)}
+	const marker = 1 // a raised revision has a record without a key, which counts in a snapshot
+	if missing := was.keys - is.keys; missing > writes+marker {
+		check.Verdict = snapshot.NotComparable // one request can delete many
+		check.Detail += fmt.Sprintf(": %d are missing", missing)
+		switch {
+		case was.leases != nil && is.leases < *was.leases:
+			check.Detail += ", as leases have ended, and their keys with them"
+		case was.Kubernetes:
+			check.Verdict = snapshot.Mismatch
+		}
+	}
+	return check
+}
+
+// compareLeases only shows both numbers, because leases end by themselves.
+func (was *Snapshot) compareLeases(leases int) snapshot.Check {
+	check := snapshot.Check{Name: "leases", Verdict: snapshot.Match, Detail: fmt.Sprint(leases)}
+	if was.leases != nil {
+		check.Detail += fmt.Sprintf(", and %d in the snapshot", *was.leases)
+	}
+	return check
+}
+
+func checkAlarms(o *membership.Observation) snapshot.Check {
+	check := snapshot.Check{Name: "alarms", Verdict: snapshot.Match, Detail: "none"}
+	if len(o.Alarms) == 0 {
+		return check
+	}
+	var types []string
+	for _, a := range o.Alarms {
+		types = append(types, string(a.Type))
+	}
+	check.Verdict = snapshot.Mismatch
+	check.Detail = strings.Join(slices.Compact(types), ",") + ", which the snapshot can have had: etcdha member status says what to do"
+	return check
+}

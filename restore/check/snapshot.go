@@ -1,0 +1,59 @@
+package check
+
+import (
+	"context"
+
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Snapshot is what a snapshot had.
+type Snapshot struct {
+	revision int64
+	highest  int64 // revision that the cluster is known to have had; 0: not known
+	keys     int64
+	leases   *int // nil: not known
+	voters   []string
+
+	Kubernetes bool
+}
+
+// ReadSnapshot reads what a snapshot had. Unless it is a backup with a manifest, it is verified in spoolDir.
+func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Snapshot, error) {
+	if !src.IsBackup() {
+		opened, err := src.Verify(ctx, spoolDir)
+		if err != nil {
+			return nil, err
+		}
+		defer opened.Close()
+		if err := opened.Readable(); err != nil {
+			return nil, err
+		}
+		r := opened.Report
+		var highest int64
+		if src.Backup != nil {
+			if highest, err = src.HighestRevision(ctx); err != nil {
+				return nil, err
+			}
+		}
+		return &Snapshot{revision: r.CurrentRevision(), highest: highest, keys: r.TotalKeys, leases: &r.Leases, voters: votersOf(r), Kubernetes: r.Values.HasKubernetes()}, nil
+	}
+	b := src.Backup
+	highest, err := src.HighestRevision(ctx)
+	was := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
+	for _, m := range b.Members {
+		if !m.Learner {
+			was.voters = append(was.voters, m.Name)
+		}
+	}
+	return was, err
+}
+
+func votersOf(r *dbfile.Report) (names []string) {
+	for _, m := range r.Members {
+		if !m.IsLearner {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,18 @@
+package source
+
+import (
+	"context"
+
+	"github.com/etcdha/etcdha/restore/rehearsal"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// Rehearse verifies the snapshot and then rehearses its restore.
+func (s *Source) Rehearse(ctx context.Context, r rehearsal.Options) (snapshot.Checks, []string, error) {
+	in, err := s.Verify(ctx, r.Dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer in.Close()
+	return rehearsal.RunVerified(ctx, in.Verification, in.Plain, in.Size, r)
+}
