@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -61,12 +62,12 @@ func listAlarms(ctx context.Context, c *call, o *alarmOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := o.print(c.stdout, seen, seen.Alarms); err != nil {
+	if err := o.print(c.Stdout, seen, seen.Alarms); err != nil {
 		return err
 	}
 	for _, a := range seen.Alarms { // what it means, and what ends it
 		f := seen.AlarmFinding(a)
-		fmt.Fprintf(c.stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(toType(c, f.Remedy), "\n", "\n  "))
+		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(toType(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
 }
@@ -131,7 +132,7 @@ func disarmAlarms(ctx context.Context, c *call, o *alarmOptions) error {
 	if slices.ContainsFunc(ended, func(a membership.Alarm) bool { return a.Type == membership.NoSpace }) {
 		warnFull(c, seen)
 	}
-	return errors.Join(o.print(c.stdout, seen, ended), refused)
+	return errors.Join(o.print(c.Stdout, seen, ended), refused)
 }
 
 // checkDisarm refuses to end a CORRUPT alarm while members have different data, which would
@@ -146,14 +147,14 @@ func (o *alarmOptions) checkDisarm(seen *membership.Observation, a membership.Al
 
 func (o *alarmOptions) warnForced(c *call, seen *membership.Observation, a membership.Alarm) {
 	if a.Type == membership.Corrupt && !seen.Outlived(a) {
-		printText(unheld(c.stderr), "%s  ending a CORRUPT alarm (%s): %s\n", paint(c.stderr, red, "UNSAFE"), o.forceUnsafe, seen.AlarmFinding(a).Text)
+		console.Printf(console.Unheld(c.Stderr), "%s  ending a CORRUPT alarm (%s): %s\n", console.Paint(c.Stderr, console.Red, "UNSAFE"), o.forceUnsafe, seen.AlarmFinding(a).Text)
 	}
 }
 
 // warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
 func warnFull(c *call, seen *membership.Observation) {
 	warn := func(format string, args ...any) {
-		printText(unheld(c.stderr), "%s  %s\n", paint(c.stderr, yellow, "warn"), toType(c, fmt.Sprintf(format, args...)))
+		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), toType(c, fmt.Sprintf(format, args...)))
 	}
 	for _, m := range seen.Members {
 		switch {
@@ -162,10 +163,10 @@ func warnFull(c *call, seen *membership.Observation) {
 			warn("%s is down: if its db is full, the alarm comes back with it; then type etcdha member defrag and etcdha alarm disarm again", m.Label())
 		case m.Status.Full() && m.Learner:
 			warn("the db of %s is still %s of %s, and etcd does not defragment learners: the alarm will come back; etcdha member remove %s first, and add it again",
-				m.Label(), size(m.Status.DBSize), size(m.Status.DBSizeQuota), text.Quote(m.Label()))
+				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), text.Quote(m.Label()))
 		case m.Status.Full():
 			warn("the db of %s is still %s of %s: the alarm will come back; etcdha compact, then etcdha member defrag, first",
-				m.Label(), size(m.Status.DBSize), size(m.Status.DBSizeQuota))
+				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota))
 		}
 	}
 }

@@ -166,7 +166,7 @@ func (o *siteOptions) restart(c *call, f *etcdservers.File) (func(context.Contex
 			"%s", o.orOffline("give the unit that uses it as --file, or --restart-command"))
 	}
 	return func(ctx context.Context) error {
-		if err := runShell(ctx, command, nil, c.stderr); err != nil {
+		if err := runShell(ctx, command, nil, c.Stderr); err != nil {
 			return fmt.Errorf("restart by %q: %w", command, err)
 		}
 		return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -88,7 +89,7 @@ func (o *followOptions) newAgent(c *call) (*apiserver.Follower, error) {
 		},
 		UpdateConfig: o.site.configUpdate(c, f.Form),
 		Period:       o.period, Settle: o.settle,
-		Now: now, Sleep: sleep, Log: c.log,
+		Now: now, Sleep: sleep, Log: c.Log,
 	}), nil
 }
 
@@ -125,9 +126,9 @@ func (o *siteOptions) configUpdate(c *call, form etcdservers.Form) func(context.
 	told := make(map[string]bool)
 	tell := func(what, hint string) {
 		if hint == "" {
-			c.log.Info(what)
+			c.Log.Info(what)
 		} else if !told[what] {
-			c.log.Warn(what, "hint", hint)
+			c.Log.Warn(what, "hint", hint)
 		}
 		told[what] = true
 	}
@@ -178,7 +179,7 @@ func install(_ context.Context, c *call, o *installOptions) error {
 	}
 	rendered, err := render()
 	if err == nil {
-		_, err = dataWriter(c.stdout).Write(rendered)
+		_, err = console.DataWriter(c.Stdout).Write(rendered)
 	}
 	return err
 }

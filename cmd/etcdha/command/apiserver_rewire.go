@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -155,7 +156,7 @@ func (r *rewiring) changeOffline() error {
 	if err := (&apiserver.Site{}).Write(r.File, r.Choice.Servers); err != nil {
 		return host.WithRemedy(err)
 	}
-	_, err := r.format.print(r.stdout, r.output(true))
+	_, err := r.format.print(r.Stdout, r.output(true))
 	return err
 }
 
@@ -203,7 +204,7 @@ func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
 			return err
 		}
 	}
-	site.Reporter = r.newStages()
+	site.Reporter = r.NewStages()
 	if err := site.Rewire(ctx, r.File, r.Choice.Servers); err != nil {
 		r.printAfter(err)
 		return host.WithRemedy(err)
@@ -232,7 +233,7 @@ func (r *rewiring) propose(ctx context.Context, site *apiserver.Site) error {
 	case site.Restart == nil:
 		question = "Change it, so that kubelet restarts the apiserver?"
 	}
-	return approve(ctx, r.yes, question)
+	return console.Approve(ctx, r.yes, question)
 }
 
 // try shows the change, and fails if it would be refused.
@@ -263,11 +264,11 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	if err := r.Report(ctx, site, f); errors.Is(err, controlplane.ErrAwaited) && same {
 		return err
 	} else if err != nil {
-		printText(r.stderr, "cannot write the report to etcd, which the removal of a member waits for: %v\n", err)
+		console.Printf(r.Stderr, "cannot write the report to etcd, which the removal of a member waits for: %v\n", err)
 	}
 	switch err := r.updateConfig(ctx, f); {
 	case err != nil && same:
-		printText(r.stderr, "cannot check kubeadm's configuration in the cluster: %v\n", err)
+		console.Printf(r.Stderr, "cannot check kubeadm's configuration in the cluster: %v\n", err)
 	case err != nil:
 		return fmt.Errorf("the apiserver has the new list, but kubeadm's configuration was not updated: %w", err)
 	}
@@ -277,9 +278,9 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 // updateConfig updates kubeadm's configuration, or warns that kubeadm upgrade would undo the change.
 func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error {
 	tell := func(what, hint string) {
-		printText(r.stderr, "   %s\n", what)
+		console.Printf(r.Stderr, "   %s\n", what)
 		if hint != "" {
-			printText(r.stderr, "   %s\n", hint)
+			console.Printf(r.Stderr, "   %s\n", hint)
 		}
 	}
 	switch {

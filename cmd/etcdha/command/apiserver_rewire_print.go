@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
-	"github.com/rogpeppe/go-internal/diff"
-
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
@@ -36,10 +34,10 @@ func (r *rewiring) output(changed bool) rewired {
 
 // printNothing reports that the list is already correct.
 func (r *rewiring) printNothing() error {
-	if done, err := r.format.print(r.stdout, r.output(false)); done {
+	if done, err := r.format.print(r.Stdout, r.output(false)); done {
 		return err
 	}
-	printText(r.stdout, "nothing to do: %s has these servers\n", r.File.Path)
+	console.Printf(r.Stdout, "nothing to do: %s has these servers\n", r.File.Path)
 	return nil
 }
 
@@ -47,21 +45,21 @@ func (r *rewiring) printNothing() error {
 func (r *rewiring) printWouldChange() error {
 	out := r.output(false)
 	out.WouldChange = true
-	_, err := r.format.print(r.stdout, out)
+	_, err := r.format.print(r.Stdout, out)
 	return err
 }
 
 func (r *rewiring) printChanged() error {
-	if done, err := r.format.print(r.stdout, r.output(true)); done {
+	if done, err := r.format.print(r.Stdout, r.output(true)); done {
 		return err
 	}
-	printNext(r.stdout, "etcdha apiserver show%s", repeatApiserver(r.call))
+	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.call))
 	return nil
 }
 
 func (r *rewiring) printLeftOut() {
 	for _, l := range r.Choice.LeftOut {
-		printText(r.stderr, "%s is omitted: it %s\n", l.What, l.Reason)
+		console.Printf(r.Stderr, "%s is omitted: it %s\n", l.What, l.Reason)
 	}
 }
 
@@ -71,9 +69,9 @@ func (r *rewiring) printAfter(err error) {
 		return
 	}
 	if r.File.Log != "" {
-		printText(r.stderr, "the apiserver's log: %s\n", r.File.Log)
+		console.Printf(r.Stderr, "the apiserver's log: %s\n", r.File.Log)
 	}
-	printNext(r.stderr, "etcdha apiserver show%s", repeatApiserver(r.call))
+	console.PrintNext(r.Stderr, "etcdha apiserver show%s", repeatApiserver(r.call))
 }
 
 // printChange prints the change, for people.
@@ -83,8 +81,8 @@ func (r *rewiring) printChange() error {
 		return host.WithRemedy(err)
 	}
 	if r.format.forPeople() {
-		printText(r.stdout, "%s, %s\n", r.File.Path, r.File.Where)
-		printDiff(r.stdout, r.File, r.Choice.Servers, after)
+		console.Printf(r.Stdout, "%s, %s\n", r.File.Path, r.File.Where)
+		printDiff(r.Stdout, r.File, r.Choice.Servers, after)
 	}
 	return nil
 }
@@ -92,36 +90,13 @@ func (r *rewiring) printChange() error {
 // printDiff prints the lines that change. It prints no context lines, because they may contain
 // secrets.
 func printDiff(w io.Writer, f *etcdservers.File, servers []string, after []byte) {
-	eachChange(f.Path, f.Data(), after, func(removed bool, line string) {
-		color, list := green, servers
+	console.EachChange(f.Path, f.Data(), after, func(removed bool, line string) {
+		color, list := console.Green, servers
 		if removed {
-			color, list = red, f.Servers
+			color, list = console.Red, f.Servers
 		}
-		fmt.Fprintln(w, paint(w, color, line[:1]+cutAround(line[1:], list)))
+		fmt.Fprintln(w, console.Paint(w, color, line[:1]+cutAround(line[1:], list)))
 	})
-}
-
-// printChanged prints the name of a file, and its lines that change.
-func printChanged(w io.Writer, name string, before, after []byte) {
-	printText(w, "%s\n", name)
-	eachChange(name, before, after, func(removed bool, line string) {
-		color := green
-		if removed {
-			color = red
-		}
-		fmt.Fprintln(w, paint(w, color, line))
-	})
-}
-
-// eachChange calls show with each line that is removed or added. The line begins with - or +.
-func eachChange(name string, before, after []byte, show func(removed bool, line string)) {
-	for line := range strings.Lines(string(diff.Diff(name, before, name, after))) {
-		switch {
-		case strings.HasPrefix(line, "diff "), strings.HasPrefix(line, "--- "), strings.HasPrefix(line, "+++ "):
-		case line[0] == '-', line[0] == '+':
-			show(line[0] == '-', strings.TrimRight(line, "\r\n"))
-		}
-	}
 }
 
 // longLine is longer than a flag with a list. A longer line is a whole command, and may contain
@@ -141,33 +116,3 @@ func cutAround(line string, servers []string) string {
 	}
 	return " ..."
 }
-
-// siteReporter prints the stages of a long change to stderr.
-type siteReporter struct {
-	stderr io.Writer
-	now    func() time.Time
-	why    string    // last reason for waiting
-	at     time.Time // when it was printed
-}
-
-// newStages returns a reporter for one change.
-func (c *console) newStages() *siteReporter { return &siteReporter{stderr: c.stderr, now: c.now} }
-
-// Doing prints the stage that begins.
-func (r *siteReporter) Doing(stage string) {
-	r.why = ""
-	printText(r.stderr, "-> %s\n", stage)
-}
-
-// Waiting prints a reason once, and repeats it from time to time.
-func (r *siteReporter) Waiting(why string) {
-	t := r.now()
-	if why == r.why && t.Sub(r.at) < repeatAfter {
-		return
-	}
-	r.why, r.at = why, t
-	printText(r.stderr, "   %s\n", paint(r.stderr, faint, "waiting: "+why))
-}
-
-// Done prints the result of a stage.
-func (r *siteReporter) Done(result string) { printText(r.stderr, "   %s\n", result) }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -125,9 +126,9 @@ func TestEtcdComesFromTheFile(t *testing.T) {
 		t.Errorf("the change was not shown:\n%s", stdout)
 	}
 
-	swap(t, &canAsk, func() bool { return true })
+	swap(t, &console.CanAsk, func() bool { return true })
 	question := ""
-	swap(t, &ask, func(_ context.Context, q string) (string, error) { question = q; return "no", nil })
+	swap(t, &console.Ask, func(_ context.Context, q string) (string, error) { question = q; return "no", nil })
 	_, _, err = w.run("rewire", "--etcd-servers", two)
 	w.wantError(err, nil, "the answer was not yes")
 	if !strings.HasPrefix(question, "Change it, so that kubelet restarts the apiserver?") {

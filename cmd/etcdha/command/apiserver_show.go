@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -79,7 +80,7 @@ func showApiserver(ctx context.Context, c *call, o *showOptions) error {
 	if err != nil {
 		return err
 	}
-	if done, err := o.format.print(c.stdout, shown); done {
+	if done, err := o.format.print(c.Stdout, shown); done {
 		return err
 	}
 	printShown(c, shown)
@@ -182,9 +183,9 @@ func askServers(ctx context.Context, dialer apiserver.Dialer, servers []string) 
 }
 
 func printShown(c *call, s *shownFile) {
-	w := c.stdout
+	w := c.Stdout
 	row := func(name, format string, args ...any) {
-		printText(w, "%-9s %s\n", name, fmt.Sprintf(format, args...))
+		console.Printf(w, "%-9s %s\n", name, fmt.Sprintf(format, args...))
 	}
 	row("file", "%s", s.File)
 	row("flag", "%s, %s", s.Flag, s.Where)
@@ -200,10 +201,10 @@ func printShown(c *call, s *shownFile) {
 		width = max(width, len(server))
 	}
 	for _, h := range s.Health {
-		mark := paint(w, green, "ok  ")
+		mark := console.Paint(w, console.Green, "ok  ")
 		detail := h.Member
 		if !h.Healthy {
-			mark, detail = paint(w, red, "FAIL"), strings.TrimPrefix(h.Error, h.Server+": ")
+			mark, detail = console.Paint(w, console.Red, "FAIL"), strings.TrimPrefix(h.Error, h.Server+": ")
 		}
 		row(name, "%-*s  %s  %s", width, h.Server, mark, detail)
 		name = ""
@@ -213,24 +214,24 @@ func printShown(c *call, s *shownFile) {
 
 // printAgreement prints whether the list is up to date, and if not, the next command.
 func printAgreement(c *call, s *shownFile, row func(name, format string, args ...any)) {
-	w := c.stdout
+	w := c.Stdout
 	switch m := s.Members; {
 	case m == nil:
-		row("members", "%s  %s", paint(w, yellow, "unknown"), s.Trouble)
+		row("members", "%s  %s", console.Paint(w, console.Yellow, "unknown"), s.Trouble)
 	case m.Trouble != "":
-		row("members", "%s  %s", paint(w, red, "FAIL"), m.Trouble)
+		row("members", "%s  %s", console.Paint(w, console.Red, "FAIL"), m.Trouble)
 	case m.InStep:
-		row("members", "%s  the list is up to date", paint(w, green, "ok"))
+		row("members", "%s  the list is up to date", console.Paint(w, console.Green, "ok"))
 	default:
-		row("members", "%s  the list should be %s", paint(w, red, "FAIL"), strings.Join(m.Servers, ","))
+		row("members", "%s  the list should be %s", console.Paint(w, console.Red, "FAIL"), strings.Join(m.Servers, ","))
 	}
 	if s.Members == nil {
 		return
 	}
 	for _, l := range s.Members.LeftOut {
-		row("", "%s", paint(w, faint, l.What+" is omitted: it "+l.Reason))
+		row("", "%s", console.Paint(w, console.Faint, l.What+" is omitted: it "+l.Reason))
 	}
 	if s.Members.Trouble == "" && !s.Members.InStep {
-		printNext(w, "etcdha apiserver rewire --from-members%s --dry-run", repeatApiserver(c))
+		console.PrintNext(w, "etcdha apiserver rewire --from-members%s --dry-run", repeatApiserver(c))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -129,9 +130,9 @@ etcdha audit explain backup-rehearsed`,
 func explain(_ context.Context, c *call, _ struct{}) error {
 	checks := audit.Checks()
 	if len(c.args) == 0 {
-		tab := tabwriter.NewWriter(c.stdout, 0, 0, 2, ' ', 0)
+		tab := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
 		for _, check := range checks {
-			printRow(tab, check.ID, check.Title)
+			console.PrintRow(tab, check.ID, check.Title)
 		}
 		return tab.Flush()
 	}
@@ -143,6 +144,6 @@ func explain(_ context.Context, c *call, _ struct{}) error {
 	if i < 0 {
 		return fail.WithHint(fail.Usagef("unknown check %q", id), "etcdha audit explain")
 	}
-	fmt.Fprintf(c.stdout, "%s (%s)\n\nPasses if %s.\n\n%s\n", id, checks[i].Topic, checks[i].Title, checks[i].Why)
+	fmt.Fprintf(c.Stdout, "%s (%s)\n\nPasses if %s.\n\n%s\n", id, checks[i].Topic, checks[i].Title, checks[i].Why)
 	return nil
 }

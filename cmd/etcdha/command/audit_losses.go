@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -28,8 +29,8 @@ func printFailures(w io.Writer, losses []audit.Loss) {
 	}
 	for _, cost := range costs {
 		sentence := text.Line(fmt.Sprintf("If %s fails: %s", english.WordSeries(of[cost], "or"), cost))
-		lines := strings.Join(wrap(sentence, screenWidth-len(continued)), "\n"+continued)
-		fmt.Fprintln(w, strings.ReplaceAll(lines, down, paint(w, red, down)))
+		lines := strings.Join(wrap(sentence, console.ScreenWidth-len(continued)), "\n"+continued)
+		fmt.Fprintln(w, strings.ReplaceAll(lines, down, console.Paint(w, console.Red, down)))
 	}
 }
 

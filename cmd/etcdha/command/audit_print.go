@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -21,24 +22,24 @@ const (
 func printAudit(c *call, o *auditOptions, report *audit.Report) error {
 	switch o.form {
 	case formMarkdown:
-		return writeMarkdown(dataWriter(c.stdout), report)
+		return writeMarkdown(console.DataWriter(c.Stdout), report)
 	case formJUnit:
-		return writeJUnit(dataWriter(c.stdout), report)
+		return writeJUnit(console.DataWriter(c.Stdout), report)
 	}
-	if done, err := o.form.print(c.stdout, report); done {
+	if done, err := o.form.print(c.Stdout, report); done {
 		return err
 	}
-	printReport(c.stdout, report, o.all)
+	printReport(c.Stdout, report, o.all)
 	return nil
 }
 
 // auditMarks are what people see of a verdict, all with the same width.
 var auditMarks = map[audit.Verdict]struct{ text, colour string }{
-	audit.Failed:     {"FAIL", red},
-	audit.Warning:    {"warn", yellow},
-	audit.NotChecked: {"?   ", faint},
-	audit.Skipped:    {"skip", faint},
-	audit.Passed:     {"ok  ", green},
+	audit.Failed:     {"FAIL", console.Red},
+	audit.Warning:    {"warn", console.Yellow},
+	audit.NotChecked: {"?   ", console.Faint},
+	audit.Skipped:    {"skip", console.Faint},
+	audit.Passed:     {"ok  ", console.Green},
 }
 
 func printReport(w io.Writer, report *audit.Report, all bool) {
@@ -51,7 +52,7 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 	}
 	row := func(v audit.Verdict, name, line string) {
 		mark := auditMarks[v]
-		fmt.Fprintf(w, "  %s  %-*s  %s\n", paint(w, mark.colour, mark.text), width, name, text.Line(line))
+		fmt.Fprintf(w, "  %s  %-*s  %s\n", console.Paint(w, mark.colour, mark.text), width, name, text.Line(line))
 	}
 	for _, r := range report.Results { // the causes are first
 		name := r.ID
@@ -69,7 +70,7 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 			}
 		}
 		for _, c := range consequences(report, r.ID) {
-			fmt.Fprintf(w, "  %s  %-*s  %s\n", paint(w, faint, "so  "), width, c.ID, text.Line(c.Findings[0].Text))
+			fmt.Fprintf(w, "  %s  %-*s  %s\n", console.Paint(w, console.Faint, "so  "), width, c.ID, text.Line(c.Findings[0].Text))
 		}
 	}
 	passed := 0

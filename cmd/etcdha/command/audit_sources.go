@@ -29,7 +29,7 @@ func (o *auditSources) flags() []cli.Flag {
 
 // open returns the options of an observation. The caller has to call done after it.
 func (o *auditSources) open(ctx context.Context, c *call) (options audit.Options, done func(), err error) {
-	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: now, Log: c.log}
+	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: now, Log: c.Log}
 	if len(o.store.urls.Value()) > 0 {
 		store, err := o.openStore(ctx, c)
 		if err != nil {

@@ -18,7 +18,7 @@ func checkBare(ctx context.Context, c *call, src *source.Source) error {
 		return err
 	}
 	if whole := salvageLine(ctx, src); whole != "" {
-		c.log.Warn("the db can lack the newest writes", "hint", whole)
+		c.Log.Warn("the db can lack the newest writes", "hint", whole)
 	}
 	return nil
 }

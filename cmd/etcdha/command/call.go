@@ -2,12 +2,14 @@ package command
 
 import (
 	"context"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -15,7 +17,7 @@ import (
 // A call is what a command gets besides its options: how the user typed it, and where it prints, logs and asks.
 type call struct {
 	commandLine
-	console
+	console.Console
 	version string // of etcdha
 }
 
@@ -81,14 +83,6 @@ func (l *commandLine) repeat(flags ...string) string {
 		}
 	}
 	return s
-}
-
-// retype returns the command line with another argument, without passwords.
-func retype(c *call, arg string) string {
-	others := slices.DeleteFunc(slices.Clone(c.flags), func(flag string) bool {
-		return slices.ContainsFunc(connectionTable, func(row connectionFlag) bool { return row.name == flag })
-	})
-	return c.name + " " + text.Quote(arg) + c.repeat(others...) + repeatConnection(c)
 }
 
 // oneArg returns the only argument.
@@ -170,4 +164,8 @@ func stringsOf(lists ...string) []string {
 		}
 	}
 	return all
+}
+
+func newConsole(c *cli.Context) console.Console {
+	return console.Console{Stdin: c.App.Reader, Stdout: c.App.Writer, Stderr: c.App.ErrWriter, Log: newLog(c), Now: now, Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
 }

@@ -40,16 +40,16 @@ func (o *sourceOptions) openNow(ctx context.Context, c *call, catalog *snapshot.
 	}
 	src, err := o.openBackup(ctx, c, catalog, snapshot.Latest)
 	if err == nil {
-		c.log.Warn("the store has no changes after the newest backup: now is the same as latest", "id", src.Name)
+		c.Log.Warn("the store has no changes after the newest backup: now is the same as latest", "id", src.Name)
 	}
 	return src, err
 }
 
 func (o *sourceOptions) fromMoment(c *call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
 	if !m.Uncaptured.IsZero() {
-		c.log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", inUTC(m.Uncaptured))
+		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", inUTC(m.Uncaptured))
 	}
-	m.Standby, m.Lenient, m.Progress = o.standby, o.lenient, c.progress("changes")
+	m.Standby, m.Lenient, m.Progress = o.standby, o.lenient, c.Progress("changes")
 	return source.FromMoment(catalog, m, now)
 }
 
@@ -95,7 +95,7 @@ func sayLater(ctx context.Context, c *call, src *source.Source) {
 	}
 	for _, p := range h.Periods() {
 		if p.Last > p.First {
-			c.log.Warn("the store has changes after this backup, which are not restored", "revisions", p.Last-p.First, "until", p.Until.UTC().Format(time.RFC3339),
+			c.Log.Warn("the store has changes after this backup, which are not restored", "revisions", p.Last-p.First, "until", p.Until.UTC().Format(time.RFC3339),
 				"hint", fmt.Sprintf("to restore them too, type now in place of the backup, or add --rev %d", p.Last))
 		}
 	}

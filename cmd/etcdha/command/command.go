@@ -36,6 +36,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
@@ -75,7 +76,7 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if err != nil {
 		return err
 	}
-	app.Writer, app.ErrWriter = newScreen(app.Writer), newScreen(app.ErrWriter)
+	app.Writer, app.ErrWriter = console.NewScreen(app.Writer), console.NewScreen(app.ErrWriter)
 	if line.help != nil {
 		printHelp(app.Writer, line.help)
 		return nil
@@ -238,7 +239,7 @@ func versionCommand() *cli.Command {
 }
 
 func printVersion(app *cli.App) error {
-	_, err := fmt.Fprintln(unheld(app.Writer), "etcdha", app.Version)
+	_, err := fmt.Fprintln(console.Unheld(app.Writer), "etcdha", app.Version)
 	return err
 }
 

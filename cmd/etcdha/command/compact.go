@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -70,8 +71,8 @@ func compact(ctx context.Context, c *call, o *compactOptions) error {
 			return fail.WithHint(err, "the newest revision is %d", newest)
 		}
 	}
-	fmt.Fprintln(c.stdout, "compacted revision", cmp.Or(revision, newest))
-	printNext(c.stderr, "%s", toType(c, "etcdha member defrag"))
+	fmt.Fprintln(c.Stdout, "compacted revision", cmp.Or(revision, newest))
+	console.PrintNext(c.Stderr, "%s", toType(c, "etcdha member defrag"))
 	return nil
 }
 

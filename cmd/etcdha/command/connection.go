@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -166,14 +167,14 @@ func (o *connectionOptions) connection(ctx context.Context, c *call) (etcdclient
 		}
 		config.Endpoints = []string{host.DefaultEndpoint}
 		if !identified {
-			host.Connection(ctx, c.log, &config)
+			host.Connection(ctx, c.Log, &config)
 		}
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
 		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {
-			c.log.Info("using kubeadm's certificate", "cert", found.Cert)
+			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		} else if found, source := host.FindEtcd(host.FindAPIServer(), etcdflags.OfHost("/").Flags, host.KubeadmPKI); found.Cert != "" {
-			c.log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
+			c.Log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
@@ -236,7 +237,7 @@ func (o *connectionOptions) readPassword(ctx context.Context, c *call, config *e
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
 		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "give --password-file, or ETCDHA_PASSWORD in the environment")
 	}
-	password, err := askSecret(ctx, "Password: ")
+	password, err := console.AskSecret(ctx, "Password: ")
 	config.Password = string(password)
 	return fail.WithHint(err, "give --password-file, or ETCDHA_PASSWORD in the environment")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
@@ -116,7 +117,7 @@ func (o *serviceOptions) complete(c *call) (daemon.Options, error) {
 	}
 	return daemon.Options{
 		Config: o.config, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
-		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.version, Random: random, Now: now, Log: c.log},
+		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.version, Random: random, Now: now, Log: c.Log},
 	}, nil
 }
 
@@ -154,10 +155,10 @@ func runOnce(ctx context.Context, c *call, s *daemon.Service) error {
 	}
 	return s.Once(ctx, func(r daemon.Outcome) {
 		if r.Err != nil {
-			fmt.Fprintf(c.stdout, "%s  %-*s  %s\n", paint(c.stdout, red, "FAIL"), width, r.Cluster, s.Single.Job)
+			fmt.Fprintf(c.Stdout, "%s  %-*s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), width, r.Cluster, s.Single.Job)
 			return
 		}
-		fmt.Fprintf(c.stdout, "%s  %-*s  %s%s\n", paint(c.stdout, green, "ok  "), width, r.Cluster, text.Line(r.Summary), elapsed(c.stdout, r.Took))
+		fmt.Fprintf(c.Stdout, "%s  %-*s  %s%s\n", console.Paint(c.Stdout, console.Green, "ok  "), width, r.Cluster, text.Line(r.Summary), console.Elapsed(c.Stdout, r.Took))
 	})
 }
 

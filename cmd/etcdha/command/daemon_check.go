@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -69,28 +70,28 @@ func checkDaemon(ctx context.Context, c *call, o *daemonCheckOptions) error {
 	}
 	file := s.File().Path
 	passed := !slices.ContainsFunc(things, func(t daemon.Checked) bool { return t.Checks.Err() != nil })
-	done, err := o.format.print(c.stdout, checkedFile{file, passed, things})
+	done, err := o.format.print(c.Stdout, checkedFile{file, passed, things})
 	if !done {
-		printChecked(c.stdout, s.File(), things)
+		printChecked(c.Stdout, s.File(), things)
 	}
 	if !passed {
 		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "each line that says FAIL has its reason"))
 	}
 	if !done && o.offline {
-		printNext(c.stdout, "etcdha daemon check --config %s", text.Quote(file))
+		console.PrintNext(c.Stdout, "etcdha daemon check --config %s", text.Quote(file))
 	} else if !done {
-		printNext(c.stdout, "etcdha daemon --config %s", text.Quote(file))
+		console.PrintNext(c.Stdout, "etcdha daemon --config %s", text.Quote(file))
 	}
 	return err
 }
 
 func printChecked(w io.Writer, f *config.File, things []daemon.Checked) {
-	printText(w, "%s: %s, %s\n", f.Path, english.Plural(len(f.Clusters), "cluster", ""), english.Plural(len(f.Stores), "store", ""))
+	console.Printf(w, "%s: %s, %s\n", f.Path, english.Plural(len(f.Clusters), "cluster", ""), english.Plural(len(f.Stores), "store", ""))
 	for _, t := range things {
-		printText(w, "\n%s %s\n", t.Kind, t.Name)
-		printChecks(w, t.Checks)
+		console.Printf(w, "\n%s %s\n", t.Kind, t.Name)
+		console.PrintChecks(w, t.Checks)
 		for _, next := range t.Next {
-			fmt.Fprintf(w, "  %s  %-15s %s\n", paint(w, faint, "next"), next.Job, next.Time.Format("2006-01-02 15:04:05Z07:00"))
+			fmt.Fprintf(w, "  %s  %-15s %s\n", console.Paint(w, console.Faint, "next"), next.Job, next.Time.Format("2006-01-02 15:04:05Z07:00"))
 		}
 		printWeek(w, t.Next)
 	}
@@ -102,7 +103,7 @@ func printWeek(w io.Writer, jobs []daemon.NextRun) {
 		return
 	}
 	days := jobs[0].Week
-	fmt.Fprintf(w, "  %s  %-15s", paint(w, faint, "week"), "")
+	fmt.Fprintf(w, "  %s  %-15s", console.Paint(w, console.Faint, "week"), "")
 	for _, day := range days {
 		date, _ := time.Parse(time.DateOnly, day.Date) // it has this form
 		fmt.Fprintf(w, " %-7s", date.Format("Mon 2"))

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/source"
@@ -63,7 +64,7 @@ func runDemo(ctx context.Context, c *call, etcd *string) (err error) {
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
 	d.dir = dir.Path
-	printText(d.stdout, "etcdha demo: a real etcd cluster, a backup, the proof that it restores, and a disaster.\nNothing outside %s is touched, and that is removed at the end.\n", d.dir)
+	console.Printf(d.Stdout, "etcdha demo: a real etcd cluster, a backup, the proof that it restores, and a disaster.\nNothing outside %s is touched, and that is removed at the end.\n", d.dir)
 	defer func() { err = errors.Join(err, d.close()) }()
 	for _, step := range []struct {
 		title string
@@ -75,7 +76,7 @@ func runDemo(ctx context.Context, c *call, etcd *string) (err error) {
 		{"The verification ladder, with every live member", d.verify},
 		{"A rehearsal: restored into a second cluster, then the first one is destroyed", d.rehearse},
 	} {
-		fmt.Fprintf(d.stdout, "\n%s %s\n", paint(d.stdout, faint, fmt.Sprintf("[%5.1fs]", now().Sub(d.started).Seconds())), step.title)
+		fmt.Fprintf(d.Stdout, "\n%s %s\n", console.Paint(d.Stdout, console.Faint, fmt.Sprintf("[%5.1fs]", now().Sub(d.started).Seconds())), step.title)
 		if err := step.run(ctx); err != nil {
 			return err
 		}
@@ -85,7 +86,7 @@ func runDemo(ctx context.Context, c *call, etcd *string) (err error) {
 }
 
 func (d *demo) line(format string, args ...any) {
-	fmt.Fprintf(d.stdout, "  %s  %s\n", paint(d.stdout, green, "ok  "), fmt.Sprintf(format, args...))
+	fmt.Fprintf(d.Stdout, "  %s  %s\n", console.Paint(d.Stdout, console.Green, "ok  "), fmt.Sprintf(format, args...))
 }
 
 func (d *demo) startCluster(ctx context.Context) error {
@@ -99,11 +100,11 @@ func (d *demo) startCluster(ctx context.Context) error {
 	if err := d.live.Start(ctx); err != nil {
 		return err
 	}
-	if d.cluster, err = snapshot.Connect(ctx, d.live.Config(), d.log); err != nil {
+	if d.cluster, err = snapshot.Connect(ctx, d.live.Config(), d.Log); err != nil {
 		return err
 	}
 	for _, m := range d.cluster.Members {
-		d.line("%-4s %x  %s  etcd %s, %s", m.Name, m.ID, m.Endpoint, m.Status.Version, role(m))
+		d.line("%-4s %x  %s  etcd %s, %s", m.Name, m.ID, m.Endpoint, m.Status.Version, console.Role(m))
 	}
 	return nil
 }
@@ -143,18 +144,18 @@ func (d *demo) save(ctx context.Context) error {
 	}
 	stopWrites := d.writer.keepWriting(ctx)
 	saved, err := snapshot.Save(ctx, snapshot.SaveOptions{
-		Member: member, Catalogs: []*snapshot.Catalog{d.catalog}, Now: now, Random: random, Log: d.log, Version: d.version,
+		Member: member, Catalogs: []*snapshot.Catalog{d.catalog}, Now: now, Random: random, Log: d.Log, Version: d.version,
 	})
 	writes, writeErr := stopWrites()
 	if err = errors.Join(err, writeErr); err != nil {
 		return err
 	}
 	d.backup = saved.Stores[0].Backup
-	printCheck(d.stdout, saved.Stores[0].Check)
-	printChecks(d.stdout, saved.Checks)
-	d.line("%s, streamed from %s, a %s", d.backup.ID, member.Name, role(member))
+	console.PrintCheck(d.Stdout, saved.Stores[0].Check)
+	console.PrintChecks(d.Stdout, saved.Checks)
+	d.line("%s, streamed from %s, a %s", d.backup.ID, member.Name, console.Role(member))
 	d.line("revision %d, %d keys, %s stored as %s; %d writes were acknowledged meanwhile",
-		saved.Report.Revision, saved.Report.TotalKeys, size(saved.Size), size(d.backup.Stored.Size), writes)
+		saved.Report.Revision, saved.Report.TotalKeys, console.Size(saved.Size), console.Size(d.backup.Stored.Size), writes)
 	return nil
 }
 
@@ -167,15 +168,15 @@ func (d *demo) verify(ctx context.Context) error {
 		defer spool.Close()
 		v.Checks = append(v.Checks, d.cluster.Live(ctx, v.DB, v.Report, 0, true, now)...)
 	}
-	printChecks(d.stdout, v.Checks)
+	console.PrintChecks(d.Stdout, v.Checks)
 	report := snapshot.Report{Kind: snapshot.ReportVerification, Time: now(), Checks: v.Checks, Etcdha: d.version}
 	return errors.Join(v.Checks.Err(), d.catalog.AddReport(ctx, d.backup, report))
 }
 
 func (d *demo) rehearse(ctx context.Context) error {
 	checks, _, err := source.FromBackup(d.catalog, d.backup, now).Rehearse(ctx, rehearsal.Options{
-		Members: 3, Command: d.command, Dir: d.dir, Now: now, Random: random, Log: d.log,
-		OnCheck: func(check snapshot.Check) { printCheck(d.stdout, check) },
+		Members: 3, Command: d.command, Dir: d.dir, Now: now, Random: random, Log: d.Log,
+		OnCheck: func(check snapshot.Check) { console.PrintCheck(d.Stdout, check) },
 		Keep:    d.disaster,
 	})
 	if err != nil {
@@ -195,7 +196,7 @@ func (d *demo) disaster(ctx context.Context, restored *throwaway.Cluster) error 
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("the first cluster is still there: %w", err)
 	}
-	fmt.Fprintf(d.stdout, "  %s  the first cluster is dead and its data removed\n", paint(d.stdout, red, "gone"))
+	fmt.Fprintf(d.Stdout, "  %s  the first cluster is dead and its data removed\n", console.Paint(d.Stdout, console.Red, "gone"))
 	client, err := d.dial(restored)
 	if err != nil {
 		return err
@@ -233,7 +234,7 @@ func (d *demo) close() error {
 }
 
 func (d *demo) farewell() {
-	fmt.Fprintf(d.stdout, "\n%s in %.1f s. The same on your own cluster:\n\n", paint(d.stdout, green, "Done"), now().Sub(d.started).Seconds())
+	fmt.Fprintf(d.Stdout, "\n%s in %.1f s. The same on your own cluster:\n\n", console.Paint(d.Stdout, console.Green, "Done"), now().Sub(d.started).Seconds())
 	connect := "--endpoints https://127.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key"
 	for _, line := range []string{
 		"export ETCDHA_STORE=/var/backups/etcd",
@@ -242,7 +243,7 @@ func (d *demo) farewell() {
 		"etcdha snapshot verify latest --live=all \\\n    " + connect,
 		"etcdha restore rehearse latest --kubernetes",
 	} {
-		fmt.Fprintf(d.stdout, "  %s\n", line)
+		fmt.Fprintf(d.Stdout, "  %s\n", line)
 	}
-	fmt.Fprintf(d.stdout, "\n%s\n", paint(d.stdout, faint, "On a kubeadm control-plane node the connection flags can be omitted."))
+	fmt.Fprintf(d.Stdout, "\n%s\n", console.Paint(d.Stdout, console.Faint, "On a kubeadm control-plane node the connection flags can be omitted."))
 }

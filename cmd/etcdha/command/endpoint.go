@@ -18,6 +18,7 @@ import (
 	grpccodes "google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -77,7 +78,7 @@ func (o *endpointOptions) connection(ctx context.Context, c *call) (etcdclient.C
 		if list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout); from == "" {
 			return config, fmt.Errorf("fetch endpoints from the member list: %w", err)
 		}
-		fmt.Fprintf(unheld(c.stderr), "no quorum: using the member list of %s\n", from)
+		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list of %s\n", from)
 	}
 	config.Endpoints = nil
 	for _, m := range list.Members {
@@ -136,7 +137,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	missing := 0
 	for _, t := range all {
 		if t.err != nil {
-			printText(stderr, "Failed to get the %s of endpoint %s (%s)\n", what, t.endpoint, t.reason())
+			console.Printf(stderr, "Failed to get the %s of endpoint %s (%s)\n", what, t.endpoint, t.reason())
 			hint = cmp.Or(hint, fail.Hint(t.err))
 			missing++
 		}
@@ -177,7 +178,7 @@ func endpointStatus(ctx context.Context, c *call, o *endpointOptions) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.printStatus(c.stdout, all), unanswered(c.stderr, "status", all))
+	return errors.Join(o.printStatus(c.Stdout, all), unanswered(c.Stderr, "status", all))
 }
 
 func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client) (*pb.StatusResponse, error) {
@@ -213,5 +214,5 @@ func endpointHashKV(ctx context.Context, c *call, o *endpointOptions) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.printHashKV(c.stdout, all), unanswered(c.stderr, "hash", all))
+	return errors.Join(o.printHashKV(c.Stdout, all), unanswered(c.Stderr, "hash", all))
 }

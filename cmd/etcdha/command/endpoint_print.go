@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -74,7 +75,7 @@ func (o *endpointOptions) printHealth(c *call, all []reply[*pb.AlarmResponse]) e
 		printHealthLines(c, out)
 		return unhealthy
 	}
-	return errors.Join(o.print(c.stdout, out, []string{"endpoint", "health", "took", "error"}, rows, fields), unhealthy)
+	return errors.Join(o.print(c.Stdout, out, []string{"endpoint", "health", "took", "error"}, rows, fields), unhealthy)
 }
 
 func healthOf(t reply[*pb.AlarmResponse]) endpointHealthJSON {
@@ -96,9 +97,9 @@ func healthOf(t reply[*pb.AlarmResponse]) endpointHealthJSON {
 func printHealthLines(c *call, all []endpointHealthJSON) {
 	for _, h := range all {
 		if h.Health {
-			printText(c.stdout, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)
+			console.Printf(c.Stdout, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)
 		} else {
-			printText(c.stderr, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
+			console.Printf(c.Stderr, "%s is unhealthy: failed to commit proposal: %s\n", h.Endpoint, h.Error)
 		}
 	}
 }

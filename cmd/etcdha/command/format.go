@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -60,7 +61,7 @@ func (f format) print(stdout io.Writer, v any) (done bool, err error) {
 		data = append(data, '\n')
 	}
 	if err == nil {
-		_, err = dataWriter(stdout).Write(data)
+		_, err = console.DataWriter(stdout).Write(data)
 	}
 	return true, err
 }
@@ -84,7 +85,7 @@ func (l *longList) add(item any) error {
 		data = append([]byte(before), data...)
 	}
 	if err == nil {
-		_, err = dataWriter(l.stdout).Write(data)
+		_, err = console.DataWriter(l.stdout).Write(data)
 	}
 	l.items++
 	return err
@@ -99,7 +100,7 @@ func (l *longList) end() error {
 	case l.form == formYAML:
 		return nil
 	}
-	_, err := io.WriteString(dataWriter(l.stdout), "]\n")
+	_, err := io.WriteString(console.DataWriter(l.stdout), "]\n")
 	return err
 }
 
@@ -111,7 +112,7 @@ func (f format) printRows(w io.Writer, header []string, rows [][]string) {
 		}
 	}
 	if f == formTable {
-		printGrid(w, header, rows)
+		console.PrintGrid(w, header, rows)
 		return
 	}
 	for _, row := range rows {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
@@ -35,10 +36,10 @@ func readKeptFiles(c *call, values []string) (*snapshot.Files, error) {
 		return nil, nil
 	}
 	for _, name := range names {
-		c.log.Info("keeping in the backup", "file", name)
+		c.Log.Info("keeping in the backup", "file", name)
 	}
 	for _, name := range omitted {
-		c.log.Warn("not kept in the backup, but named by a static pod", "file", name)
+		c.Log.Warn("not kept in the backup, but named by a static pod", "file", name)
 	}
 	return snapshot.ReadFiles(names...)
 }
@@ -98,7 +99,7 @@ func restoreFiles(ctx context.Context, c *call, o *restoreFilesOptions) error {
 	if err != nil {
 		return err
 	}
-	tab, differ, missing := newColumns(c.stdout), 0, 0
+	tab, differ, missing := console.NewColumns(c.Stdout), 0, 0
 	for _, f := range files {
 		state, err := place(f, o.apply)
 		if err != nil {
@@ -110,11 +111,11 @@ func restoreFiles(ctx context.Context, c *call, o *restoreFilesOptions) error {
 		case fileMissing:
 			missing++
 		}
-		printRow(tab, state, f.Name)
+		console.PrintRow(tab, state, f.Name)
 	}
 	_ = tab.Flush()
 	if missing > 0 {
-		printNext(c.stdout, "etcdha restore files %s --apply%s", b.ID, o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", b.ID, o.source.store.repeat(c))
 	}
 	if differ > 0 && o.apply {
 		return fail.WithHint(fmt.Errorf("not restored, because this host has other files with these names: %d", differ), "move the existing files to another place if you do not need them, and repeat the command")

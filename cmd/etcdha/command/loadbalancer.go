@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
@@ -78,10 +79,10 @@ func renderLoadbalancer(ctx context.Context, c *call, o *loadbalancerOptions) er
 		return err
 	}
 	if o.render == loadbalancer.HAProxy && front.Anonymous == loadbalancer.Unknown {
-		c.log.Warn("no apiserver answered: if they refuse anonymous clients, haproxy will leave out all of them", "hint", `do what the file says at "TO DO", or run this command on a host that reaches the apiservers`)
+		c.Log.Warn("no apiserver answered: if they refuse anonymous clients, haproxy will leave out all of them", "hint", `do what the file says at "TO DO", or run this command on a host that reaches the apiservers`)
 	}
 	warnOfCollision(c, front)
-	_, err = dataWriter(c.stdout).Write(rendered)
+	_, err = console.DataWriter(c.Stdout).Write(rendered)
 	return err
 }
 
@@ -109,7 +110,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *call) ([]loadb
 	for _, s := range found {
 		address, err := loadbalancer.ParseServer(s.Address)
 		if err != nil {
-			c.log.Warn("the address of an apiserver is not known, and the file is without it", "node", s.Node, "hint", "name each apiserver: --server IP:PORT")
+			c.Log.Warn("the address of an apiserver is not known, and the file is without it", "node", s.Node, "hint", "name each apiserver: --server IP:PORT")
 			continue
 		}
 		servers = append(servers, loadbalancer.Server{Name: s.Node, Address: address})
@@ -119,14 +120,14 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *call) ([]loadb
 		return nil, fail.WithHint(errors.New("the Kubernetes API knows no address of an apiserver"), "name each apiserver: --server IP:PORT")
 	}
 	// The API does not know an apiserver that is down and has no Node.
-	printText(c.stderr, "%s found: %s. If one is missing, name each apiserver: --server IP:PORT\n", english.Plural(len(names), "apiserver", ""), strings.Join(names, ", "))
+	console.Printf(c.Stderr, "%s found: %s. If one is missing, name each apiserver: --server IP:PORT\n", english.Plural(len(names), "apiserver", ""), strings.Join(names, ", "))
 	return servers, nil
 }
 
 // serversInEtcd returns the apiservers that the etcd of this host knows.
 func serversInEtcd(ctx context.Context, c *call) (found []audit.APIServer) {
 	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
-	host.Connection(ctx, c.log, &config)
+	host.Connection(ctx, c.Log, &config)
 	client := connectMembers(config)
 	defer client.Close()
 	endpoints, err := client.Registry(config.Endpoints).Endpoints(ctx)
@@ -149,7 +150,7 @@ func warnOfCollision(c *call, front loadbalancer.Front) {
 	}
 	for _, s := range front.Servers {
 		if s.Address.Port() == front.Listen.Port() && slices.Contains(own, s.Address.Addr().String()) {
-			c.log.Warn("an apiserver on this host has the same port: the load balancer cannot start here", "port", front.Listen.Port(), "hint", "choose another port, such as --listen :8443")
+			c.Log.Warn("an apiserver on this host has the same port: the load balancer cannot start here", "port", front.Listen.Port(), "hint", "choose another port, such as --listen :8443")
 		}
 	}
 }

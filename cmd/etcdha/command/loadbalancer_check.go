@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
@@ -66,7 +67,7 @@ func checkLoadbalancer(ctx context.Context, c *call, form *format) error {
 		return err
 	}
 	checked.Address = address
-	if done, err := form.print(c.stdout, checked); err != nil {
+	if done, err := form.print(c.Stdout, checked); err != nil {
 		return err
 	} else if !done {
 		printFront(c, checked)
@@ -114,7 +115,7 @@ func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy
 }
 
 func printFront(c *call, f checkedFront) {
-	printText(c.stdout, "%s: %s answered\n\n", f.Address, english.Plural(len(f.Servers), "apiserver", ""))
+	console.Printf(c.Stdout, "%s: %s answered\n\n", f.Address, english.Plural(len(f.Servers), "apiserver", ""))
 	width := 0
 	for _, s := range f.Servers {
 		width = max(width, len(strings.Join(s.Names, ", ")))
@@ -125,7 +126,7 @@ func printFront(c *call, f checkedFront) {
 		if detail != "" {
 			line += ": " + detail
 		}
-		fmt.Fprintf(c.stdout, "  %s  %s\n", paint(c.stdout, mark.colour, mark.text), text.Line(line))
+		fmt.Fprintf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, mark.colour, mark.text), text.Line(line))
 	}
 	for _, s := range f.Servers {
 		row(s.Verdict, strings.Join(s.Names, ", "), s.Connections, s.Error)
@@ -134,6 +135,6 @@ func printFront(c *call, f checkedFront) {
 		row(audit.Failed, "nobody", f.Unanswered, f.Error)
 	}
 	if len(f.Servers) == 1 {
-		fmt.Fprintln(c.stdout, "\nAll connections showed the same certificate. Other apiservers with the same one, or behind a load balancer\nthat ends TLS, cannot be told apart.")
+		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate. Other apiservers with the same one, or behind a load balancer\nthat ends TLS, cannot be told apart.")
 	}
 }

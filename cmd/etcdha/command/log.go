@@ -1,15 +1,13 @@
 package command
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
-	"sync"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -52,9 +50,9 @@ func newLog(c *cli.Context) *slog.Logger {
 	}
 	o := &slog.HandlerOptions{Level: level}
 	if logsJSON(c) {
-		return slog.New(slog.NewJSONHandler(dataWriter(c.App.ErrWriter), o))
+		return slog.New(slog.NewJSONHandler(console.DataWriter(c.App.ErrWriter), o))
 	}
-	if isTerminal(os.Stderr) {
+	if console.IsTerminal(os.Stderr) {
 		o.ReplaceAttr = func(groups []string, a slog.Attr) slog.Attr {
 			if len(groups) == 0 && a.Key == slog.TimeKey {
 				return slog.Attr{}
@@ -62,7 +60,7 @@ func newLog(c *cli.Context) *slog.Logger {
 			return a
 		}
 	}
-	return slog.New(slog.NewTextHandler(unheld(c.App.ErrWriter), o))
+	return slog.New(slog.NewTextHandler(console.Unheld(c.App.ErrWriter), o))
 }
 
 func logsJSON(c *cli.Context) bool { return c.String("log-format") == "json" }
@@ -73,16 +71,16 @@ var ErrLogged = errors.New("logged")
 // logged applies --quiet to an action. A log in JSON gets its error, so that no other text is among the lines.
 func logged(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		var held *heldText
-		if asks := canAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks { // a question needs its plan
-			held = holdText(c.App.Writer, c.App.ErrWriter)
+		var held *console.HeldText
+		if asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks { // a question needs its plan
+			held = console.HoldText(c.App.Writer, c.App.ErrWriter)
 		}
 		err := action(c)
 		if err == nil {
 			return nil
 		}
 		if held != nil {
-			held.show()
+			held.Show()
 		}
 		if !logsJSON(c) {
 			return err
@@ -95,45 +93,4 @@ func logged(action cli.ActionFunc) cli.ActionFunc {
 func hasFlag(c *cli.Command, name string) bool {
 	_, ok := flagsBelow(c)[name]
 	return ok
-}
-
-// maxHeld limits the memory for the text of a command that runs for long, in bytes. The oldest text is dropped.
-const maxHeld = 1 << 20
-
-// heldText is what a quiet command has printed for people, in its order.
-type heldText struct {
-	mu     sync.Mutex
-	writes []heldWrite
-	size   int
-}
-
-type heldWrite struct {
-	to   io.Writer
-	text []byte
-}
-
-// holdText makes screens keep their text back.
-func holdText(screens ...io.Writer) *heldText {
-	h := new(heldText)
-	for _, w := range screens {
-		w.(*screen).held = h
-	}
-	return h
-}
-
-func (h *heldText) add(to io.Writer, text []byte) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.writes, h.size = append(h.writes, heldWrite{to, bytes.Clone(text)}), h.size+len(text)
-	for h.size > maxHeld && len(h.writes) > 1 {
-		h.writes, h.size = h.writes[1:], h.size-len(h.writes[0].text)
-	}
-}
-
-func (h *heldText) show() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, w := range h.writes {
-		_, _ = w.to.Write(w.text) // the error of the command matters more
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -115,14 +116,14 @@ func (o *lookOptions) openHistory(ctx context.Context, c *call, src *source.Sour
 	h, err := src.Catalog.OpenHistory(ctx, src.Backup, o.spoolDir)
 	if errors.Is(err, snapshot.ErrWhole) {
 		if err != snapshot.ErrWhole { //nolint:errorlint // a wrapped one has a cause
-			c.log.Info("a part of the backup cannot be read", "error", err)
+			c.Log.Info("a part of the backup cannot be read", "error", err)
 		}
 		return o.verify(ctx, c, src)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.log.Info("read only the parts of the backup that have its latest changes; the others were not verified", "read", size(h.Read), "of", size(src.Backup.Stored.Size))
+	c.Log.Info("read only the parts of the backup that have its latest changes; the others were not verified", "read", console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
 	return &looked{Verification: &snapshot.Verification{DB: h.DB}, name: src.Name, close: h.Close}, nil
 }
 
@@ -133,7 +134,7 @@ func (o *lookOptions) verify(ctx context.Context, c *call, src *source.Source) (
 		return nil, err
 	}
 	if in.Report != nil && !in.DB.HasDigest() { // it was copied from a data directory
-		c.log.Warn("the db has no digest: if it was copied while etcd ran, keys can be missing")
+		c.Log.Warn("the db has no digest: if it was copied while etcd ran, keys can be missing")
 		if err := checkBare(ctx, c, src); err != nil {
 			return nil, errors.Join(err, in.Close())
 		}
@@ -146,7 +147,7 @@ func (o *lookOptions) verify(ctx context.Context, c *call, src *source.Source) (
 		return nil, errors.Join(err, in.Close())
 	}
 	if err := in.Checks.Err(); err != nil {
-		c.log.Warn("the snapshot is good, but something that is stored beside it is damaged", "error", err)
+		c.Log.Warn("the snapshot is good, but something that is stored beside it is damaged", "error", err)
 	}
 	return &looked{Verification: in.Verification, name: src.Name, close: in.Close}, nil
 }
@@ -171,7 +172,7 @@ func (o *lookOptions) take(ctx context.Context, c *call) (*looked, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := snapshot.Connect(ctx, config, c.log)
+	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +188,7 @@ func (o *lookOptions) take(ctx context.Context, c *call) (*looked, error) {
 	var v *snapshot.Verification
 	_, err = snapshot.Save(ctx, snapshot.SaveOptions{
 		Member: member, Out: spool, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveOff,
-		Now: now, Random: random, Log: c.log, Version: c.version, Progress: c.progress("snapshot"),
+		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("snapshot"),
 	})
 	if err == nil {
 		v, err = snapshot.Verify(ctx, spool, spool.Size(), now)

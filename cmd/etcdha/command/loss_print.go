@@ -7,16 +7,17 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
 // lossGrid has a row for each loss, with what happens to each part.
-func lossGrid(losses []audit.Loss, domain string) grid {
-	g := grid{heading(append([]string{"IF THIS FAILS"}, audit.Parts()...)...)}
+func lossGrid(losses []audit.Loss, domain string) console.Grid {
+	g := console.Grid{console.Heading(append([]string{"IF THIS FAILS"}, audit.Parts()...)...)}
 	for _, l := range losses {
-		row := []cell{{text: shortName(l.Of, domain)}}
+		row := []console.Cell{{Text: shortName(l.Of, domain)}}
 		for _, c := range l.Costs {
-			colour := map[audit.Effect]string{audit.Stops: red, audit.Pauses: yellow, audit.EffectUnknown: yellow}[c.Effect]
-			row = append(row, cell{c.String(), colour})
+			colour := map[audit.Effect]string{audit.Stops: console.Red, audit.Pauses: console.Yellow, audit.EffectUnknown: console.Yellow}[c.Effect]
+			row = append(row, console.Cell{Text: c.String(), Colour: colour})
 		}
 		g = append(g, row)
 	}
@@ -24,22 +25,22 @@ func lossGrid(losses []audit.Loss, domain string) grid {
 }
 
 // printLosses prints what the failure of each host costs, and how to read it.
-func printLosses(w io.Writer, losses []audit.Loss, g grid, domain string, widths []int) {
+func printLosses(w io.Writer, losses []audit.Loss, g console.Grid, domain string, widths []int) {
 	if len(losses) == 0 {
 		return
 	}
 	fmt.Fprintln(w)
-	g.print(w, widths)
+	g.Print(w, widths)
 	legend := "26s: works again within 26 seconds. 2/3: so many are left. STOPS: until repaired."
 	assumed := func(c audit.Cost) bool { return c.Assumed }
 	if slices.ContainsFunc(losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {
 		legend += "\n~: with default settings, since the real ones were not seen."
 	}
-	fmt.Fprintf(w, "\n%s\n", paint(w, faint, legend))
+	fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Faint, legend))
 	for _, l := range losses {
 		for _, c := range l.Costs {
 			if c.Note != "" {
-				printText(w, "%s: %s: %s\n", shortName(l.Of, domain), c.Part, c.Note)
+				console.Printf(w, "%s: %s: %s\n", shortName(l.Of, domain), c.Part, c.Note)
 			}
 		}
 	}

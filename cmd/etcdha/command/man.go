@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
 func manCommand() *cli.Command {
@@ -17,7 +19,7 @@ func manCommand() *cli.Command {
 			if err := newCall(c).noArgs(); err != nil {
 				return err
 			}
-			_, err := io.WriteString(dataWriter(c.App.Writer), manPage(newApp(c.App.Version))) // the parser has added its flags to c.App
+			_, err := io.WriteString(console.DataWriter(c.App.Writer), manPage(newApp(c.App.Version))) // the parser has added its flags to c.App
 			return err
 		},
 	}

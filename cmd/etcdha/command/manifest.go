@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
@@ -98,7 +99,7 @@ func printObjects(c *call, o *manifestOptions, render func(*config.File, []byte,
 	if err != nil {
 		return err
 	}
-	daemon.WarnOfSchedules(c.log, file)
+	daemon.WarnOfSchedules(c.Log, file)
 	m, err := render(file, text, o.objects)
 	if err != nil {
 		return err
@@ -111,9 +112,9 @@ func printObjects(c *call, o *manifestOptions, render func(*config.File, []byte,
 		return err
 	}
 	for _, command := range m.Prepare() {
-		fmt.Fprintln(c.stderr, command)
+		fmt.Fprintln(c.Stderr, command)
 	}
-	_, err = dataWriter(c.stdout).Write(data)
+	_, err = console.DataWriter(c.Stdout).Write(data)
 	return err
 }
 

@@ -54,7 +54,7 @@ func applyTarget(ctx context.Context, c *call, o *applyOptions) error {
 	if err := c.noArgs(); err != nil {
 		return err
 	}
-	target, err := readTarget(o.target, c.stdin)
+	target, err := readTarget(o.target, c.Stdin)
 	if err != nil {
 		return err
 	}
@@ -101,13 +101,13 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *call) (func(context
 	}
 	if len(o.store.urls.Value()) == 0 {
 		return func(context.Context) error {
-			fmt.Fprintln(c.stderr, "no backup is taken first: no store is configured (--store or ETCDHA_STORE)")
+			fmt.Fprintln(c.Stderr, "no backup is taken first: no store is configured (--store or ETCDHA_STORE)")
 			return nil
 		}, nil
 	}
 	s := snapshot.SaveOptions{
 		SpoolDir: o.spoolDir, LiveHash: snapshot.LiveAuto,
-		Now: now, Random: random, Log: c.log, Version: c.version, Progress: c.progress("backup"),
+		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("backup"),
 	}
 	if err := o.seal.apply(&s); err != nil {
 		return nil, err
@@ -120,10 +120,10 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *call) (func(context
 		return nil, err
 	}
 	return func(ctx context.Context) error {
-		fmt.Fprintln(c.stderr, "-> take a backup")
+		fmt.Fprintln(c.Stderr, "-> take a backup")
 		kept, err := takeBackup(ctx, config, s)
 		for _, backup := range kept {
-			fmt.Fprintf(c.stderr, "   backup %s\n", backup)
+			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)
 		}
 		return fail.WithHint(err, "--no-backup skips the backup")
 	}, nil

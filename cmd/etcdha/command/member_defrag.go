@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -47,27 +48,27 @@ func defrag(ctx context.Context, c *call, o *memberOptions) error {
 
 // printAfterDefrag prints which failures the cluster survives, and what to type next.
 func printAfterDefrag(c *call, o *membership.Observation) {
-	fmt.Fprintf(c.stderr, "\n%s\n", paintSummary(c.stderr, o))
+	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
 	next := nextAfter(membership.Findings(o))
 	if o.Alarmed(membership.NoSpace) {
 		warnFull(c, o)
 		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
 	}
 	if next != "" {
-		printNext(c.stderr, "%s", toType(c, next))
+		console.PrintNext(c.Stderr, "%s", toType(c, next))
 	}
 }
 
 func printDefrag(c *call, p membership.DefragProgress) {
 	switch {
 	case p.Warning != "":
-		fmt.Fprintf(unheld(c.stderr), "  %s  %s\n", paint(c.stderr, yellow, "warn"), p.Warning)
+		fmt.Fprintf(console.Unheld(c.Stderr), "  %s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), p.Warning)
 	case p.Done:
-		fmt.Fprintf(c.stdout, "Finished defragmenting %s: %s, was %s\n", p.Member, size(p.After), size(p.Before))
+		fmt.Fprintf(c.Stdout, "Finished defragmenting %s: %s, was %s\n", p.Member, console.Size(p.After), console.Size(p.Before))
 	case p.Leader:
-		fmt.Fprintf(c.stderr, "defragmenting %s, the former leader (%s)\n", p.Member, size(p.Before))
+		fmt.Fprintf(c.Stderr, "defragmenting %s, the former leader (%s)\n", p.Member, console.Size(p.Before))
 	default:
-		fmt.Fprintf(c.stderr, "defragmenting %s (%s)\n", p.Member, size(p.Before))
+		fmt.Fprintf(c.Stderr, "defragmenting %s (%s)\n", p.Member, console.Size(p.Before))
 	}
 }
 
@@ -115,7 +116,7 @@ func defragEndpoints(ctx context.Context, c *call, o *endpointOptions) error {
 			finished++
 			for id, endpoint := range asked {
 				if seen.Label(id) == p.Member {
-					printText(c.stdout, "Finished defragmenting etcd member[%s]. took %s\n", endpoint, now().Sub(began))
+					console.Printf(c.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", endpoint, now().Sub(began))
 				}
 			}
 		},

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -78,7 +79,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 				return err
 			}
 		}
-		printText(c.stdout, "nothing to do: without its data, the etcd of %s does not start\n", g.member.Label())
+		console.Printf(c.Stdout, "nothing to do: without its data, the etcd of %s does not start\n", g.member.Label())
 		return nil
 	}
 	if o.dryRun {
@@ -88,7 +89,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 	if g.restarts() {
 		question = fmt.Sprintf("Change it, so that kubelet restarts the etcd of %s?", g.member.Label())
 	}
-	if err := approve(ctx, o.yes, question); err != nil {
+	if err := console.Approve(ctx, o.yes, question); err != nil {
 		return err
 	}
 	return g.change(ctx)
@@ -131,14 +132,14 @@ func (g *guard) plan(ctx context.Context) error {
 			return err
 		}
 		g.path, g.new = path, []byte(text)
-		printChanged(g.stdout, path, g.old, g.new)
+		console.PrintDiff(g.Stdout, path, g.old, g.new)
 	}
 	if err := g.planKubeadm(ctx); err != nil || !g.restarts() {
 		return err
 	}
 	warning, err := membership.CheckRestart(o, g.member.ID)
 	if warning != "" {
-		printText(g.stderr, "  %s  %s\n", paint(g.stderr, yellow, "warn"), warning)
+		console.Printf(g.Stderr, "  %s  %s\n", console.Paint(g.Stderr, console.Yellow, "warn"), warning)
 	}
 	return err
 }
@@ -154,17 +155,17 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 	}
 	if client == nil {
 		if g.path != "" {
-			printText(g.stderr, "no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade undoes this change. Give --kubeconfig FILE\n")
+			console.Printf(g.Stderr, "no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade undoes this change. Give --kubeconfig FILE\n")
 		}
 		return nil
 	}
-	report := g.newStages()
+	report := g.NewStages()
 	for began := now(); ; {
 		_, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
 			after, err := host.GuardedByKubeadm(before)
 			if err == nil && after != before {
 				g.kubeadm = client
-				printChanged(g.stdout, "kubeadm's configuration in the cluster", []byte(before), []byte(after))
+				console.PrintDiff(g.Stdout, "kubeadm's configuration in the cluster", []byte(before), []byte(after))
 			}
 			return before, err
 		})
@@ -181,7 +182,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 
 // change changes kubeadm's configuration first: the apiserver of this host may need its etcd.
 func (g *guard) change(ctx context.Context) error {
-	report := g.newStages()
+	report := g.NewStages()
 	if g.kubeadm != nil {
 		report.Doing("change kubeadm's configuration in the cluster")
 		if _, err := g.kubeadm.ChangeClusterConfiguration(ctx, host.GuardedByKubeadm); err != nil {
@@ -199,13 +200,13 @@ func (g *guard) change(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		printText(g.stdout, "done: without its data, the etcd of %s does not start\n", g.member.Label())
+		console.Printf(g.Stdout, "done: without its data, the etcd of %s does not start\n", g.member.Label())
 	}
 	return err
 }
 
 // restart writes the manifest, and waits for the etcd that kubelet starts with it.
-func (g *guard) restart(ctx context.Context, report *siteReporter) error {
+func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 	observe := g.options()
 	err := membership.Restart(ctx, membership.RestartOptions{
 		Client: g.client, Observe: observe, Who: operator(), Member: g.member.ID, Wait: g.wait,
@@ -222,7 +223,7 @@ func (g *guard) restart(ctx context.Context, report *siteReporter) error {
 	})
 	switch {
 	case ctx.Err() != nil:
-		printText(g.stderr, "see whether the etcd of %s has become healthy with its new manifest: etcdha member status\n", g.member.Label())
+		console.Printf(g.Stderr, "see whether the etcd of %s has become healthy with its new manifest: etcdha member status\n", g.member.Label())
 	case errors.Is(err, membership.ErrTakenBack):
 		return fail.WithHint(err, "the log of the etcd that did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
 	}

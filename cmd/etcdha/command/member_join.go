@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -97,7 +98,7 @@ func joinMember(ctx context.Context, c *call, o *joinOptions) error {
 		}
 		if why != err.Error() {
 			why = err.Error()
-			printText(c.stderr, "waiting: %s\n", why)
+			console.Printf(c.Stderr, "waiting: %s\n", why)
 		}
 		if err := timer.Sleep(ctx, joinPause); err != nil {
 			return err
@@ -124,11 +125,11 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 	switch d.Action {
 	case host.Nothing:
-		printText(j.stderr, "Nothing to do: %s.\n", d.Why)
+		console.Printf(j.Stderr, "Nothing to do: %s.\n", d.Why)
 		return false, nil
 	case host.Start:
 		if j.step.dryRun {
-			printText(j.stderr, "it would start etcd, if it does not run: %s\n", d.Why)
+			console.Printf(j.Stderr, "it would start etcd, if it does not run: %s\n", d.Why)
 			return false, nil
 		}
 		return j.startWithData(ctx, seen, d)
@@ -137,7 +138,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Mistaken:
 		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "give its --data-dir")
 	case host.Remove:
-		printText(j.stderr, "%s\n", d.Why)
+		console.Printf(j.Stderr, "%s\n", d.Why)
 		return true, j.change(ctx, membership.Remove(d.Member.String()), quorum.Remove)
 	case host.Join:
 		return false, j.change(ctx, membership.Add(j.name, j.urls, true), quorum.AddLearner, quorum.Promote)
@@ -226,7 +227,7 @@ func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 
 func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 	owner, err := j.service.Files().Owner()
-	db := host.ReadDB(ctx, j.log, j.service.Files().DB)
+	db := host.ReadDB(ctx, j.Log, j.service.Files().DB)
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return err
@@ -266,7 +267,7 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quor
 	_, locked := errors.AsType[*membership.LockedError](err)
 	switch {
 	case errors.Is(err, host.ErrStartsLater):
-		printText(j.stderr, "systemd starts etcd when this command has ended\n")
+		console.Printf(j.Stderr, "systemd starts etcd when this command has ended\n")
 		return nil
 	case locked, errors.Is(err, fail.ErrUnsafe):
 		return notYet{err}
@@ -282,7 +283,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.commandLine.name}, j.args...), " ")+j.repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.call))
 	}
 	if j.step.dryRun {
-		printText(j.stderr, "it would set aside the data in %s, which %s\n", dir, why)
+		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
 		return nil
 	}
 	if err := j.service.Stop(ctx); err != nil {
@@ -297,6 +298,6 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 			return err
 		}
 	}
-	printText(j.stderr, "%s/member is now %[1]s/member.%s: its data %s\nIf a kube-apiserver has used them, restart it when the member votes.\n", dir, suffix, why)
+	console.Printf(j.Stderr, "%s/member is now %[1]s/member.%s: its data %s\nIf a kube-apiserver has used them, restart it when the member votes.\n", dir, suffix, why)
 	return nil
 }

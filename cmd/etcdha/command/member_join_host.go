@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -46,7 +47,7 @@ func newJoiner(c *call, o *joinOptions) (*joiner, error) {
 		Setup: setup, Wait: o.wait, Now: now,
 		DataDir: cmp.Or(o.dataDir, host.PathOnHost(setup, value("data-dir")), datadir.Default),
 		WALDir:  cmp.Or(o.walDir, host.PathOnHost(setup, value("wal-dir"))),
-		Say:     func(format string, args ...any) { printText(c.stderr, format, args...) },
+		Say:     func(format string, args ...any) { console.Printf(c.Stderr, format, args...) },
 	}
 	if setup.Path == "" && o.start.render == "" {
 		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile

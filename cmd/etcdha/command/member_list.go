@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -87,13 +88,13 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *call, m *memb
 	}
 	first := seen.Lists[0]
 	if !seen.HasQuorum {
-		fmt.Fprintf(unheld(c.stderr), "no quorum: this is the list of %s, and may be old\n", holders(seen, first))
+		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: this is the list of %s, and may be old\n", holders(seen, first))
 	}
 	for _, other := range seen.Lists[1:] {
 		if !first.Same(&other) {
-			fmt.Fprintf(c.stderr, "another list, of %s:\n", holders(seen, other))
+			fmt.Fprintf(c.Stderr, "another list, of %s:\n", holders(seen, other))
 			for _, row := range memberRows(other.Members) {
-				printText(c.stderr, "  %s\n", strings.Join(row, ", "))
+				console.Printf(c.Stderr, "  %s\n", strings.Join(row, ", "))
 			}
 			err = errors.New("the members have different member lists")
 		}
@@ -118,7 +119,7 @@ func holders(o *membership.Observation, list membership.List) string {
 
 func (o *memberListOptions) print(ctx context.Context, c *call, m *members, list membership.List, endpoint string) error {
 	if o.format.forPeople() {
-		o.format.printRows(c.stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
+		o.format.printRows(c.Stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
 		return nil
 	}
 	var status membership.Status // for the term only
@@ -128,7 +129,7 @@ func (o *memberListOptions) print(ctx context.Context, c *call, m *members, list
 			return err
 		}
 	}
-	_, err = o.format.print(c.stdout, membersOutput(o.cluster.etcd.hex, list.ClusterID, list.MemberID, status.RaftTerm, list.Members))
+	_, err = o.format.print(c.Stdout, membersOutput(o.cluster.etcd.hex, list.ClusterID, list.MemberID, status.RaftTerm, list.Members))
 	return err
 }
 

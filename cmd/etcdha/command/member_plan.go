@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -16,11 +17,11 @@ import (
 func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned) {
 	fmt.Fprintf(w, "%s\n\n", paintSummary(w, o))
 	lines := planLines(o, plan)
-	fmt.Fprintln(w, paint(w, faint, lines[0]))
+	fmt.Fprintln(w, console.Paint(w, console.Faint, lines[0]))
 	for i, p := range plan {
 		fmt.Fprintln(w, lines[i+1])
 		if err := p.Refused(); err != nil && i > 0 && ch.forceUnsafe == "" {
-			printText(w, "     %s  %v\n", paint(w, red, "REFUSED"), err)
+			console.Printf(w, "     %s  %v\n", console.Paint(w, console.Red, "REFUSED"), err)
 		}
 		ch.printWarnings(w, p.Warnings)
 	}
@@ -28,14 +29,14 @@ func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan 
 
 func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		printText(w, "     %s  %s\n", paint(w, yellow, "warn"), toType(ch.call, warning))
+		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), toType(ch.call, warning))
 	}
 }
 
 // planLines returns a header and a line for each step, in columns.
 func planLines(o *membership.Observation, plan []membership.Planned) []string {
 	var table bytes.Buffer
-	tab := newColumns(&table)
+	tab := console.NewColumns(&table)
 	fmt.Fprintln(tab, "\tSTEP\tHEALTHY BEFORE\tDURING\tHEALTHY AFTER")
 	for i, p := range plan {
 		fmt.Fprintf(tab, "  %d\t%s\t%s\t%s\t%s\n", i+1, strings.Join(strings.Fields(stepText(o, p.Step)), " "),

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -28,20 +29,20 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 		printFinding(w, f)
 	}
 	if next != "" {
-		printNext(w, "%s", next)
+		console.PrintNext(w, "%s", next)
 	}
 }
 
 // paintSummary returns the line that says which failures the cluster survives.
 func paintSummary(w io.Writer, o *membership.Observation) string {
-	colour := green
+	colour := console.Green
 	switch count := o.State().Count(); {
 	case count.Tolerates() < 0:
-		colour = red
+		colour = console.Red
 	case count.Tolerates() == 0 && count.Voters > 1:
-		colour = yellow
+		colour = console.Yellow
 	}
-	return paint(w, colour, o.Summary())
+	return console.Paint(w, colour, o.Summary())
 }
 
 // printMemberTable prints a row for each member. It paints whole rows, because a colour in a cell would
@@ -49,7 +50,7 @@ func paintSummary(w io.Writer, o *membership.Observation) string {
 func printMemberTable(w io.Writer, o *membership.Observation) {
 	withZones := slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Zone != "" })
 	var table strings.Builder
-	tab := newColumns(&table)
+	tab := console.NewColumns(&table)
 	row := func(cells ...string) {
 		if !withZones {
 			cells = cells[:len(cells)-1]
@@ -64,7 +65,7 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 		cells := []string{orDash(m.Name), m.ID.String(), memberRole(o, m), memberHealth(o, &m), "-", "-", "-", "-", "-", "-", orDash(m.Zone)}
 		if st := m.Status; st != nil {
 			cells[4] = orDash(st.Version)
-			cells[5] = fmt.Sprintf("%s (%s)", size(st.DBSize), size(st.DBSizeInUse))
+			cells[5] = fmt.Sprintf("%s (%s)", console.Size(st.DBSize), console.Size(st.DBSizeInUse))
 			cells[6] = fmt.Sprint(st.RaftTerm)
 			cells[7] = fmt.Sprint(st.RaftApplied)
 			cells[8] = fmt.Sprint(o.Lag(&m))
@@ -78,7 +79,7 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 	for i, line := range strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n") {
 		line = strings.TrimRight(line, " ")
 		if colour := rowColour(o, i-1); colour != "" {
-			line = paint(w, colour, line)
+			line = console.Paint(w, colour, line)
 		}
 		fmt.Fprintln(w, line)
 	}
@@ -87,13 +88,13 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 // rowColour returns the colour of a row, "" for none. Row -1 is the header.
 func rowColour(o *membership.Observation, row int) string {
 	if row < 0 {
-		return faint
+		return console.Faint
 	}
 	switch m := o.Members[row]; {
 	case m.Status == nil || m.Ghost || o.Health(&m) == membership.CorruptData:
-		return red
+		return console.Red
 	case !m.CaughtUp || len(m.Alarms) > 0:
-		return yellow
+		return console.Yellow
 	}
 	return ""
 }
@@ -155,7 +156,7 @@ func orDash(s string) string {
 }
 
 func printZones(w io.Writer, zones []quorum.ZoneLoss) {
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	for _, z := range zones {
 		verdict := "keeps quorum"
 		if z.Left.Tolerates() < 0 {
@@ -168,9 +169,9 @@ func printZones(w io.Writer, zones []quorum.ZoneLoss) {
 
 // severities show the severity of a finding to people. All have the same width.
 var severities = map[membership.Severity]struct{ text, colour string }{
-	membership.Critical: {"FAIL", red},
-	membership.Warning:  {"warn", yellow},
-	membership.Notice:   {"note", faint},
+	membership.Critical: {"FAIL", console.Red},
+	membership.Warning:  {"warn", console.Yellow},
+	membership.Notice:   {"note", console.Faint},
 }
 
 // printNothingToDo says that no member has to be changed, and what is wrong all the same, such as a member whose disk is lost.
@@ -188,7 +189,7 @@ func printNothingToDo(w io.Writer, findings []membership.Finding) {
 
 func printFinding(w io.Writer, f membership.Finding) {
 	mark := severities[f.Severity]
-	fmt.Fprintf(w, "  %s  %s\n", paint(w, mark.colour, mark.text), strings.ReplaceAll(f.Text, "\n", " "))
+	fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, mark.colour, mark.text), strings.ReplaceAll(f.Text, "\n", " "))
 	if f.Remedy == "" {
 		return
 	}

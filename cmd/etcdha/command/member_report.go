@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -50,12 +51,12 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 	if known {
 		return
 	}
-	w := r.stderr
+	w := r.Stderr
 	if r.dryRun {
 		if !r.format.forPeople() {
 			return // it is printed in the end
 		}
-		w = r.stdout
+		w = r.Stdout
 	}
 	if !first {
 		fmt.Fprintln(w, "\nThe cluster has changed, and so has the plan.")
@@ -117,8 +118,8 @@ func samePlanned(a, b membership.Planned) bool {
 
 // Doing prints a step before it is taken.
 func (r *stepReporter) Doing(p membership.Planned) {
-	w := r.stderr
-	printText(w, "-> %s\n", stepText(r.seen, p.Step))
+	w := r.Stderr
+	console.Printf(w, "-> %s\n", stepText(r.seen, p.Step))
 	if p.Refused() != nil {
 		r.printWarnings(w, p.Warnings) // once more: it is forced
 	} else {
@@ -136,21 +137,18 @@ func (r *stepReporter) newWarnings(p membership.Planned) []string {
 	})
 }
 
-// repeatAfter is the interval at which the reason of a long wait is printed again.
-const repeatAfter = 30 * time.Second
-
 // Waiting prints the reason for waiting when it changes, and from time to time. It prints once
 // what the user has to do.
 func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	t := now()
-	if why == r.why && t.Sub(r.at) < repeatAfter {
+	if why == r.why && t.Sub(r.at) < console.RepeatAfter {
 		return
 	}
 	what, toDo, _ := strings.Cut(why, "\n")
-	printText(r.stderr, "   waiting: %s\n", what)
+	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
 		if !r.toDo[line] {
-			printText(r.stderr, "     %s\n", toType(r.call, strings.TrimSuffix(line, "\n")))
+			console.Printf(r.Stderr, "     %s\n", toType(r.call, strings.TrimSuffix(line, "\n")))
 		}
 		r.toDo[line] = true
 	}
@@ -174,11 +172,11 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	switch {
 	case line == "" || !r.format.forPeople():
 	case slices.Contains(r.shows, s.Kind) && r.start.render != "" && r.start.out == "":
-		fmt.Fprintln(r.stdout, "# "+line) // stdout is a file for the new host
+		fmt.Fprintln(r.Stdout, "# "+line) // stdout is a file for the new host
 	case slices.Contains(r.shows, s.Kind):
-		fmt.Fprintln(r.stdout, line)
+		fmt.Fprintln(r.Stdout, line)
 	default:
-		fmt.Fprintln(r.stderr, line)
+		fmt.Fprintln(r.Stderr, line)
 	}
 	if s.Kind == quorum.AddLearner {
 		if slices.Equal(r.gone.PeerURLs, s.PeerURLs) {
@@ -208,11 +206,11 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	if !r.format.forPeople() {
 		return r.printResult(o)
 	}
-	w := r.stderr
+	w := r.Stderr
 	if r.plan == nil {
 		printNothingToDo(w, withFlags(r.call, membership.Findings(o)))
 		for _, note := range membership.Notes(r.goal, o) {
-			fmt.Fprintln(w, paint(w, yellow, "  note  "+note))
+			fmt.Fprintln(w, console.Paint(w, console.Yellow, "  note  "+note))
 		}
 		if r.comes != nil {
 			r.printStart(o, membership.Step{Step: quorum.Step{ID: idAt(o, r.comes.PeerURLs)}, Name: r.comes.Name})
@@ -220,7 +218,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	r.printCount(o)
 	first, command := r.next(o)
-	printThen(w, first, toType(r.call, command))
+	console.PrintThen(w, first, toType(r.call, command))
 	return nil
 }
 
@@ -253,7 +251,7 @@ func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observati
 	case r.plan == nil && err != nil:
 		return err
 	case !r.format.forPeople():
-		_, jsonErr := r.format.print(r.stdout, stepsOutput(o, r.plan))
+		_, jsonErr := r.format.print(r.Stdout, stepsOutput(o, r.plan))
 		return errors.Join(err, jsonErr)
 	case r.plan == nil:
 		return r.finish(o)
@@ -286,16 +284,16 @@ func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) e
 	r.apiservers.Lost(lost)
 	used, err := r.apiservers.Foresee(ctx, o.ClusterID, removed)
 	if used != nil {
-		printText(r.stderr, "it would wait until %s is not used by the kube-apiservers of %s\n", strings.Join(used.Members, ", "), strings.Join(used.Hosts, ", "))
+		console.Printf(r.Stderr, "it would wait until %s is not used by the kube-apiservers of %s\n", strings.Join(used.Members, ", "), strings.Join(used.Hosts, ", "))
 		for _, line := range used.Type {
-			printText(r.stderr, "  %s\n", line)
+			console.Printf(r.Stderr, "  %s\n", line)
 		}
 	}
 	return err
 }
 
 func (r *stepReporter) printCount(o *membership.Observation) {
-	fmt.Fprintf(r.stderr, "\n%s\n", paintSummary(r.stderr, o))
+	fmt.Fprintf(r.Stderr, "\n%s\n", paintSummary(r.Stderr, o))
 }
 
 // printResult prints etcdctl's JSON.
@@ -316,6 +314,6 @@ func (r *stepReporter) printResult(o *membership.Observation) error {
 			out.Member = &out.Members[i]
 		}
 	}
-	_, err := r.format.print(r.stdout, out)
+	_, err := r.format.print(r.Stdout, out)
 	return err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -46,14 +47,14 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 		var err error
 		if text, err = r.render(n); err != nil {
 			text = n.Environment() // it has what matters
-			printText(r.stderr, "   %v\n", err)
+			console.Printf(r.Stderr, "   %v\n", err)
 		}
 	} else {
 		r.printOldHost(n)
 	}
-	w := r.stdout
+	w := r.Stdout
 	if !r.format.forPeople() {
-		w = r.stderr
+		w = r.Stderr
 	}
 	if r.start.render == membership.RenderStaticPod && len(r.started) > 0 {
 		fmt.Fprintln(w, "---") // a document of its own
@@ -89,7 +90,7 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	if err := host.WriteFile(r.start.out, strings.Join(texts, between)); err != nil {
 		return err
 	}
-	printText(r.stderr, "   %s has how %s is started\n", r.start.out, name)
+	console.Printf(r.Stderr, "   %s has how %s is started\n", r.start.out, name)
 	return nil
 }
 
@@ -129,19 +130,19 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 	}
 	text, err := r.render(r.startedMember(o, m))
 	if err != nil {
-		printText(r.stderr, "%v\n", err)
+		console.Printf(r.Stderr, "%v\n", err)
 		return
 	}
-	printText(r.stderr, "%s is a member already: stdout has how it is started\n", m.Label())
-	fmt.Fprint(r.stdout, text)
+	console.Printf(r.Stderr, "%s is a member already: stdout has how it is started\n", m.Label())
+	fmt.Fprint(r.Stdout, text)
 }
 
 // printOldHost prints what to do if an old member ran on the host. It does so for every host, because after
 // a crash nothing shows whether one did.
 func (r *stepReporter) printOldHost(n membership.StartedMember) {
-	w := r.stderr
+	w := r.Stderr
 	if len(n.Flags) > 0 {
-		printText(w, "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
+		console.Printf(w, "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
 	}
 	fmt.Fprint(w, `   Before its first start, if an old member ran on its host: take the old unit or manifest
    away, since an etcd with old flags and an empty directory founds a new cluster.
@@ -196,7 +197,7 @@ func (ch *memberChange) moveOldAside(e membership.Event) error {
 		if err := membership.MoveAside(ch.dataDir, suffix); err != nil {
 			return err
 		}
-		printText(ch.stderr, "   %s is now %s.%s\n", member, member, suffix)
+		console.Printf(ch.Stderr, "   %s is now %s.%s\n", member, member, suffix)
 	}
 	if membership.WALOwner(ch.walDir) == 0 {
 		return nil
@@ -204,6 +205,6 @@ func (ch *memberChange) moveOldAside(e membership.Event) error {
 	if err := membership.MoveWALAside(ch.walDir, suffix); err != nil {
 		return err
 	}
-	printText(ch.stderr, "   %s is now %s.%s\n", ch.walDir, ch.walDir, suffix)
+	console.Printf(ch.Stderr, "   %s is now %s.%s\n", ch.walDir, ch.walDir, suffix)
 	return nil
 }

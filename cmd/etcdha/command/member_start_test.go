@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -95,7 +96,7 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 	}
 	out := filepath.Join(t.TempDir(), "etcd.service")
 	r := newStepReporter(&memberChange{
-		call: &call{console: console{stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
+		call: &call{Console: console.Console{Stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
 		dataDir: "/data/etcd", walDir: "/wal/etcd",
 	})
 	for range 2 {

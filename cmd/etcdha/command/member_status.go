@@ -69,8 +69,8 @@ func memberStatus(ctx context.Context, c *call, o *memberStatusOptions) error {
 	membership.SortFindings(findings)
 	next := toType(c, nextAfter(findings))
 	findings = withFlags(c, findings)
-	if done, err := o.format.print(c.stdout, statusOf(seen, findings)); !done {
-		printMemberStatus(c.stdout, seen, findings, next)
+	if done, err := o.format.print(c.Stdout, statusOf(seen, findings)); !done {
+		printMemberStatus(c.Stdout, seen, findings, next)
 	} else if err != nil {
 		return err
 	}

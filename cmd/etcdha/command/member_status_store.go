@@ -22,7 +22,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *call) []clusters
 	defer cancel()
 	store := o.store
 	store.identities = cli.StringSlice{} // a manifest is not encrypted, and a passphrase would be asked for
-	found, err := timer.Within(limited, c.log, 0, func() ([]clusterstatus.Store, error) {
+	found, err := timer.Within(limited, c.Log, 0, func() ([]clusterstatus.Store, error) {
 		catalog, err := store.openCatalogToRead(limited, c)
 		if err != nil {
 			return nil, err
@@ -38,7 +38,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *call) []clusters
 		return []clusterstatus.Store{found}, nil
 	})
 	if err != nil {
-		c.log.Warn("the members are not compared with the store", "error", err)
+		c.Log.Warn("the members are not compared with the store", "error", err)
 	}
 	return found
 }

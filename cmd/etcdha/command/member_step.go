@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -80,7 +81,7 @@ func (o *removalOptions) find(m *members, stderr io.Writer) (*controlplane.Apise
 	case o.apiservers == apiserversAuto:
 		return controlplane.NewApiservers(controlplane.Options{
 			Registry: m.client.Registry(m.endpoints), Excused: excused, Who: operator(), Now: now,
-			Tell: func(line string) { printText(stderr, "%s\n", line) },
+			Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
 		}), nil
 	case len(excused) > 0:
 		return nil, fail.Usagef("--unconfirmed and --apiservers none contradict each other: with none, no apiserver is asked")
@@ -138,7 +139,7 @@ func (ch *memberChange) run(ctx context.Context) error {
 		OnStep: report.callOnStep, Reporter: report,
 	}
 	if ch.removal != nil {
-		if ch.apiservers, err = ch.removal.find(m, ch.stderr); err != nil {
+		if ch.apiservers, err = ch.removal.find(m, ch.Stderr); err != nil {
 			return err
 		}
 	}
@@ -185,7 +186,7 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 	if len(gone) == 0 {
 		return nil
 	}
-	return approve(ctx, ch.yes, fmt.Sprintf("Remove %s?", strings.Join(gone, ", ")))
+	return console.Approve(ctx, ch.yes, fmt.Sprintf("Remove %s?", strings.Join(gone, ", ")))
 }
 
 // callOnStep tells the operator's automation what was done, or has to be done.
@@ -212,7 +213,7 @@ func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) e
 	if err != nil {
 		return err
 	}
-	if err := runShell(ctx, r.start.onStep, bytes.NewReader(append(data, '\n')), r.stderr); err != nil {
+	if err := runShell(ctx, r.start.onStep, bytes.NewReader(append(data, '\n')), r.Stderr); err != nil {
 		return fmt.Errorf("--on-step: %w", err)
 	}
 	return nil
@@ -221,6 +222,6 @@ func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) e
 // runShell runs a command of the user. Its output goes to stderr, because stdout has only the results of etcdha.
 func runShell(ctx context.Context, command string, stdin io.Reader, stderr io.Writer) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, unwrapped(stderr), unwrapped(stderr)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, console.Unwrapped(stderr), console.Unwrapped(stderr)
 	return cmd.Run()
 }

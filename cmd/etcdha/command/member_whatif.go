@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -60,10 +61,10 @@ func whatIf(ctx context.Context, c *call, o *whatIfOptions) error {
 	if err != nil {
 		return err
 	}
-	if done, err := o.format.print(c.stdout, momentsOutput(moments)); done {
+	if done, err := o.format.print(c.Stdout, momentsOutput(moments)); done {
 		return err
 	}
-	printMoments(c.stdout, seen, moments)
+	printMoments(c.Stdout, seen, moments)
 	return nil
 }
 
@@ -140,20 +141,20 @@ func idsOf(o *membership.Observation, state quorum.State, names []string) ([]quo
 }
 
 func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
-	tab := newColumns(w)
-	printRow(tab, moments[0].what, o.Summary()) // which says more than the state
+	tab := console.NewColumns(w)
+	console.PrintRow(tab, moments[0].what, o.Summary()) // which says more than the state
 	for _, m := range moments[1:] {
-		printRow(tab, m.what, m.state.Count())
+		console.PrintRow(tab, m.what, m.state.Count())
 	}
 	_ = tab.Flush() // as with all text for people
 	for _, m := range moments {
 		if m.err != nil {
-			printText(w, "\n  %s  now it would be refused: %v\n", paint(w, yellow, "warn"), m.err)
+			console.Printf(w, "\n  %s  now it would be refused: %v\n", console.Paint(w, console.Yellow, "warn"), m.err)
 		}
 	}
 	last := moments[len(moments)-1].state
 	if warning := last.Count().EvenCost(); warning != "" {
-		printText(w, "\n  %s  %s\n", paint(w, yellow, "warn"), warning)
+		console.Printf(w, "\n  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
 	}
 	if zones := last.Zones(); len(zones) > 0 {
 		fmt.Fprintln(w)

@@ -104,7 +104,7 @@ func (o *momentOptions) find(ctx context.Context, c *call, from *sourceOptions) 
 	if err != nil {
 		return nil, err
 	}
-	catalog.Progress = c.progress("fetch")
+	catalog.Progress = c.Progress("fetch")
 	h, err := from.history(ctx, c, catalog)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (o *momentOptions) find(ctx context.Context, c *call, from *sourceOptions) 
 	if err != nil {
 		return nil, err
 	}
-	c.log.Info("using the first backup after that moment", "id", b.ID)
+	c.Log.Info("using the first backup after that moment", "id", b.ID)
 	return source.FromBackup(catalog, b, now), nil
 }
 

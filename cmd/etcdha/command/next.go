@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -94,4 +95,12 @@ func nextAfter(findings []membership.Finding) string {
 		}
 	}
 	return ""
+}
+
+// retype returns the command line with another argument, without passwords.
+func retype(c *call, arg string) string {
+	others := slices.DeleteFunc(slices.Clone(c.flags), func(flag string) bool {
+		return slices.ContainsFunc(connectionTable, func(row connectionFlag) bool { return row.name == flag })
+	})
+	return c.name + " " + text.Quote(arg) + c.repeat(others...) + repeatConnection(c)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -92,23 +93,23 @@ func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
 		return o.try(ctx, c, hands, v)
 	}
 	if next, _ := v.Next(); next == nil {
-		printText(c.stdout, "Nothing to do.\n")
+		console.Printf(c.Stdout, "Nothing to do.\n")
 		return nil
 	}
 	if len(plan) > 0 {
 		printRecovery(c, plan)
-		if !o.yes && !canAsk() {
+		if !o.yes && !console.CanAsk() {
 			return fail.WithHint(fail.Usagef("there is no terminal to ask on"), "--yes does what is shown")
 		}
-		if err := approve(ctx, o.yes, "Do this?"); err != nil {
+		if err := console.Approve(ctx, o.yes, "Do this?"); err != nil {
 			return err
 		}
 	}
-	printText(c.stdout, "\n")
+	console.Printf(c.Stdout, "\n")
 	r := recovery.Recovery{Hands: hands, Now: now, Sleep: timer.Sleep, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
 		printStep(c, step, took, err)
 		if step.Kind == recovery.Finish {
-			fmt.Fprintf(c.stdout, "\n%s", printed) // of several lines
+			fmt.Fprintf(c.Stdout, "\n%s", printed) // of several lines
 		}
 	}}
 	if err := r.Run(ctx); err != nil {
@@ -123,13 +124,13 @@ func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
 			answer = append(answer, h.Name)
 		}
 	}
-	printText(c.stdout, "\n%s", v.Happened())
+	console.Printf(c.Stdout, "\n%s", v.Happened())
 	if len(answer) > 0 {
-		printText(c.stdout, " Kubernetes answers on %s.", strings.Join(answer, ", "))
+		console.Printf(c.Stdout, " Kubernetes answers on %s.", strings.Join(answer, ", "))
 	}
-	printText(c.stdout, " It took %s.\n", now().Sub(began).Round(time.Second))
+	console.Printf(c.Stdout, " It took %s.\n", now().Sub(began).Round(time.Second))
 	for _, s := range v.Silent {
-		printThen(c.stdout, fmt.Sprintf("When %s is back:", s.Label()), "etcdha recover --hosts "+text.Quote(s.Address)+o.store.repeat(c))
+		console.PrintThen(c.Stdout, fmt.Sprintf("When %s is back:", s.Label()), "etcdha recover --hosts "+text.Quote(s.Address)+o.store.repeat(c))
 	}
 	return nil
 }
@@ -141,17 +142,17 @@ func (o *recoverOptions) try(ctx context.Context, c *call, hands *recovery.SSH, 
 	}
 	if obstacles := v.Obstacles(); len(obstacles) > 0 || v.Backup == nil {
 		for _, o := range obstacles {
-			printText(c.stdout, "  %s  %s\n", paint(c.stdout, red, "FAIL"), o)
+			console.Printf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), o)
 		}
 		return errors.New("a recovery would not succeed now")
 	}
-	printText(c.stdout, "If all disks were lost now, %s would come back on %d hosts, in about %s.\n", v.Stored(), len(v.Hosts), v.Estimate().Round(10*time.Second))
+	console.Printf(c.Stdout, "If all disks were lost now, %s would come back on %d hosts, in about %s.\n", v.Stored(), len(v.Hosts), v.Estimate().Round(10*time.Second))
 	for _, h := range v.Hosts {
 		if h.Backup == nil {
 			continue
 		}
 		if _, err := hands.Type(ctx, &recovery.Step{Store: true, Lines: func(*recovery.Host) string { return "etcdha recover look --tried" }}, h); err != nil {
-			c.log.Warn("the store does not take the record for which the audit looks", "error", err)
+			c.Log.Warn("the store does not take the record for which the audit looks", "error", err)
 		}
 		break
 	}
@@ -194,7 +195,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 	hosts := stringsOf(o.hosts.Value()...)
 	s.Named = hosts
 	if o.target != "" {
-		target, err := readTarget(o.target, c.stdin)
+		target, err := readTarget(o.target, c.Stdin)
 		if err != nil {
 			return nil, err
 		}
@@ -206,7 +207,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 	if len(hosts) == 0 {
 		hosts = []string{hostname}
 	}
-	c.log.Info("looking at the hosts")
+	c.Log.Info("looking at the hosts")
 	if err := s.Connect(ctx, hosts...); err != nil {
 		s.Close()
 		return nil, err
@@ -273,19 +274,19 @@ func (o *recoverOptions) plan(ctx context.Context, c *call, hands *recovery.SSH,
 		plan, err := v.Plan()
 		silent, isSilent := errors.AsType[*recovery.SilentError](err)
 		loss, isLoss := errors.AsType[*recovery.LossError](err)
-		asks := !o.yes && canAsk()
+		asks := !o.yes && console.CanAsk()
 		switch {
 		case !asks:
 			return plan, withAnswers(err)
 		case isSilent:
 			for _, s := range silent.Hosts {
-				if approve(ctx, false, fmt.Sprintf("%s does not answer (%s). Will it never start again?", s.Label(), s.Why)) != nil {
+				if console.Approve(ctx, false, fmt.Sprintf("%s does not answer (%s). Will it never start again?", s.Label(), s.Why)) != nil {
 					return nil, withAnswers(err)
 				}
 				hands.Gone = append(hands.Gone, s.Address)
 			}
 		case isLoss:
-			if approve(ctx, false, fmt.Sprintf("%s. Is that acceptable?", sentence(err.Error()))) != nil {
+			if console.Approve(ctx, false, fmt.Sprintf("%s. Is that acceptable?", sentence(err.Error()))) != nil {
 				return nil, withAnswers(err)
 			}
 			hands.LoseAfter = loss.After
@@ -313,17 +314,17 @@ func withAnswers(err error) error {
 func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
 func printHosts(c *call, v *recovery.View) {
-	tab := newColumns(c.stdout)
-	printRow(tab, "HOST", "ETCD", "KUBE-APISERVER")
+	tab := console.NewColumns(c.Stdout)
+	console.PrintRow(tab, "HOST", "ETCD", "KUBE-APISERVER")
 	for _, h := range v.Hosts {
 		etcd, apiServer := h.Shows()
-		printRow(tab, h.Name, etcd, apiServer)
+		console.PrintRow(tab, h.Name, etcd, apiServer)
 	}
 	for _, s := range v.Silent {
-		printRow(tab, s.Label(), s.Why, "")
+		console.PrintRow(tab, s.Label(), s.Why, "")
 	}
 	_ = tab.Flush()
-	printText(c.stdout, "\n%s\n", v.Happened())
+	console.Printf(c.Stdout, "\n%s\n", v.Happened())
 }
 
 // printRecovery prints the lines of a plan. Lines that several hosts share are printed once.
@@ -337,20 +338,20 @@ func printRecovery(c *call, plan []recovery.Planned) {
 				}
 			}
 			if slices.Index(p.Lines, lines) == i {
-				printText(c.stdout, "\nOn %s: %s\n\n", strings.Join(on, ", "), string(p.Kind))
+				console.Printf(c.Stdout, "\nOn %s: %s\n\n", strings.Join(on, ", "), string(p.Kind))
 				for line := range strings.SplitSeq(lines, "\n") {
-					printText(c.stdout, "    %s\n", line)
+					console.Printf(c.Stdout, "    %s\n", line)
 				}
 			}
 		}
 	}
-	printText(c.stdout, "\n")
+	console.Printf(c.Stdout, "\n")
 }
 
 func printStep(c *call, step *recovery.Step, took time.Duration, err error) {
-	mark := paint(c.stdout, green, "ok  ")
+	mark := console.Paint(c.Stdout, console.Green, "ok  ")
 	if err != nil {
-		mark = paint(c.stdout, red, "FAIL")
+		mark = console.Paint(c.Stdout, console.Red, "FAIL")
 	}
-	printText(c.stdout, "  %s  %s%s\n", mark, step.Label(), elapsed(c.stdout, took))
+	console.Printf(c.Stdout, "  %s  %s%s\n", mark, step.Label(), console.Elapsed(c.Stdout, took))
 }

@@ -65,7 +65,7 @@ func lookAtHost(ctx context.Context, c *call, o *lookAtHostOptions) error {
 			_ = in.close()
 		}
 	}
-	_, err = formJSON.print(c.stdout, h)
+	_, err = formJSON.print(c.Stdout, h)
 	return err
 }
 

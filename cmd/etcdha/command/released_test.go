@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/testing/released"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
@@ -82,7 +83,7 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("snapshot list", []unreadable{}),
 		released.Fields("snapshot prune", planJSON{}),
 		released.Fields("snapshot status", statusOutput{}),
-		released.Fields("snapshot verify", verifyOutput{}),
+		released.Fields("snapshot verify", console.ChecksOutput{}),
 		released.Fields("topology", audit.Topology{}),
 	))
 }

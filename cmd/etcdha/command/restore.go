@@ -107,14 +107,14 @@ func restoreMember(ctx context.Context, c *call, o *restoreOptions) error {
 			return err
 		}
 	}
-	in, err := src.Input(ctx, c.progress("restore"))
+	in, err := src.Input(ctx, c.Progress("restore"))
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", src.Name, err)
 	}
 	notRaised := !o.kubernetes && o.member.BumpRevision == 0
 	warned := notRaised && src.HasKubernetes(ctx)
 	if warned {
-		c.log.Warn(notRaisedText)
+		c.Log.Warn(notRaisedText)
 	}
 	if o.member.SkipHashCheck {
 		if err := checkBare(ctx, c, src); err != nil {
@@ -126,12 +126,12 @@ func restoreMember(ctx context.Context, c *call, o *restoreOptions) error {
 		return withoutKey(withWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
 	if notRaised && !warned && result.Report.Values.HasKubernetes() {
-		c.log.Warn(notRaisedText)
+		c.Log.Warn(notRaisedText)
 	}
 	if o.render != "" {
 		return o.printRendered(c, src, result)
 	}
-	printRestored(c.stdout, src, o, result)
+	printRestored(c.Stdout, src, o, result)
 	return o.printStart(c, src, result)
 }
 
@@ -141,7 +141,7 @@ const notRaisedText = "this is data of Kubernetes: without --kubernetes its revi
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
 func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
-		c.log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
+		c.Log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
 	highest, err := src.HighestRevision(ctx)
@@ -149,7 +149,7 @@ func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, e
 		return 0, err
 	}
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
+	c.Log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
 		"hint", fmt.Sprintf("--bump-revision %d, and %d more for each further restore", bump+restore.KubernetesBump, restore.KubernetesBump))
 	return bump, nil
 }

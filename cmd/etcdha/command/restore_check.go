@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/check"
@@ -58,9 +59,9 @@ func checkRestored(ctx context.Context, c *call, o *restoreCheckOptions) error {
 	if err != nil {
 		return err
 	}
-	printText(c.stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
+	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
 	checks := was.Compare(is)
-	printChecks(c.stdout, checks)
+	console.PrintChecks(c.Stdout, checks)
 	if was.Kubernetes {
 		printRemaining(ctx, c, src, is, o.source.etcd)
 	}

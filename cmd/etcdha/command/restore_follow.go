@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -53,24 +54,24 @@ func followStore(ctx context.Context, c *call, o *standbyOptions) error {
 	var state replay.State
 	var reported time.Time
 	err := replay.Follow(ctx, replay.FollowOptions{
-		DataDir: o.dataDir, Now: now, Log: c.log,
+		DataDir: o.dataDir, Now: now, Log: c.Log,
 		Open: func(ctx context.Context) (*snapshot.Catalog, error) { return o.store.openCatalogToRead(ctx, c) },
 		Report: func(s replay.State) {
 			if s.Backup != state.Backup || now().Sub(reported) >= reportEvery {
 				reported = now()
-				c.log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
+				c.Log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
 			}
 			state = s
 		},
 	})
 	switch {
 	case errors.Is(err, replay.ErrRestored):
-		printText(c.stdout, "A member was restored in %s. Once it serves, remove the standby:\n  rm -r %s\n", o.dataDir, text.Quote(filepath.Join(o.dataDir, datadir.Standby)))
+		console.Printf(c.Stdout, "A member was restored in %s. Once it serves, remove the standby:\n  rm -r %s\n", o.dataDir, text.Quote(filepath.Join(o.dataDir, datadir.Standby)))
 	case ctx.Err() == nil || state.Revision == 0:
 		return err
 	default:
-		printText(c.stdout, "The standby in %s is at revision %d\n", o.dataDir, state.Revision)
-		printNext(c.stdout, "etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.repeat(c))
+		console.Printf(c.Stdout, "The standby in %s is at revision %d\n", o.dataDir, state.Revision)
+		console.PrintNext(c.Stdout, "etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.repeat(c))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/preview"
@@ -68,7 +69,7 @@ func previewRestore(ctx context.Context, c *call, o *restoreOptions) error {
 	if len(p.Back) == 0 && len(p.Gone) == 0 {
 		return fail.Usagef("--preview: no Kubernetes objects found below %s", o.without.prefix)
 	}
-	printPreview(c.stdout, src, back.Report, p, name, o.without.found)
+	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
 	return nil
 }
 
@@ -108,7 +109,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *call) (opened *sour
 	if err != nil {
 		_ = dir.Close()
 		if ctx.Err() == nil && !c.isTyped("endpoints", "discovery-srv") {
-			c.log.Info("the present cluster does not answer: only what comes back is shown", "error", err)
+			c.Log.Info("the present cluster does not answer: only what comes back is shown", "error", err)
 			return nil, "", func() {}, nil
 		}
 		return nil, "", nil, fail.WithHint(fmt.Errorf("read the present cluster: %w", err), "omit the endpoints, and see only what comes back")
@@ -138,7 +139,7 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *call, file string) 
 	newest := cluster.Newest()
 	s := snapshot.SaveOptions{
 		Member: newest, File: file, Emergency: true, LiveHash: snapshot.LiveOff,
-		Now: now, Random: random, Log: c.log, Version: c.version, Progress: c.progress("read the present cluster"),
+		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("read the present cluster"),
 	}
 	if _, err := snapshot.Save(ctx, s); err != nil {
 		return "", err
@@ -147,38 +148,38 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *call, file string) 
 }
 
 func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.Preview, present string, leftOut []objects.ID) {
-	printText(w, "%s: revision %d, %s. Nothing was written\n", src.Name, r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""))
+	console.Printf(w, "%s: revision %d, %s. Nothing was written\n", src.Name, r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""))
 	printCounts(w, "Comes back", p.Back)
 	if len(leftOut) > 0 {
 		fmt.Fprintln(w, "\nLeft out, and kept as files:")
 	}
 	for _, id := range leftOut {
-		printText(w, "  %s%s\n", id, inNamespace(id))
+		console.Printf(w, "  %s%s\n", id, inNamespace(id))
 	}
 	switch {
 	case present == "":
 		fmt.Fprint(w, "\nWhat will be gone is not known: the present cluster does not answer. --against compares with a snapshot of it\n")
 	case len(p.Gone) == 0:
-		printText(w, "\nEvery object of %s is in the snapshot; it can be older there\n", present)
+		console.Printf(w, "\nEvery object of %s is in the snapshot; it can be older there\n", present)
 	default:
-		printCounts(w, paint(w, red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
+		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
 	}
 	if len(p.Nodes) > 0 {
-		printText(w, "\nNodes that do not exist any more come back: %s\n", strings.Join(p.Nodes, ", "))
+		console.Printf(w, "\nNodes that do not exist any more come back: %s\n", strings.Join(p.Nodes, ", "))
 	}
 	if len(p.Blockers) > 0 {
-		fmt.Fprintf(w, "\n%s until a Pod of their Service runs. --without TYPE/NAME, or --without %s, leaves them out:\n", paint(w, yellow, "These block requests"), webhooks)
-		tab := newColumns(w)
+		fmt.Fprintf(w, "\n%s until a Pod of their Service runs. --without TYPE/NAME, or --without %s, leaves them out:\n", console.Paint(w, console.Yellow, "These block requests"), webhooks)
+		tab := console.NewColumns(w)
 		for _, b := range p.Blockers {
-			printRow(tab, "  "+b.ID.String(), "Service "+b.Service, "blocks "+b.Blocks)
+			console.PrintRow(tab, "  "+b.ID.String(), "Service "+b.Service, "blocks "+b.Blocks)
 		}
 		_ = tab.Flush()
 	}
 	for i, v := range p.Volumes {
 		if i == 0 {
-			fmt.Fprintf(w, "\n%s. Stop the Pods that write to them now:\n", paint(w, red, "Volumes are claimed twice"))
+			fmt.Fprintf(w, "\n%s. Stop the Pods that write to them now:\n", console.Paint(w, console.Red, "Volumes are claimed twice"))
 		}
-		printText(w, "  %s: by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
+		console.Printf(w, "  %s: by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
 	}
 }
 
@@ -191,7 +192,7 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 		total += n
 	}
 	fmt.Fprintf(w, "\n%s: %s\n", title, english.Plural(total, "object", ""))
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	for _, t := range slices.SortedFunc(maps.Keys(byType), func(a, b objects.Type) int { return cmp.Compare(a.String(), b.String()) }) {
 		ids, sum := byType[t], 0
 		slices.SortFunc(ids, func(a, b objects.ID) int {
@@ -208,7 +209,7 @@ func printCounts(w io.Writer, title string, counts map[objects.ID]int) {
 		if more := len(places) - shown; more > 0 {
 			places = append(places[:shown], fmt.Sprintf("and %d more namespaces", more))
 		}
-		printRow(tab, "  "+t.String(), sum, strings.Join(places, ", "))
+		console.PrintRow(tab, "  "+t.String(), sum, strings.Join(places, ", "))
 	}
 	_ = tab.Flush()
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -29,14 +30,14 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Backup == nil && src.Replayed != nil {
 		name = "the standby"
 	}
-	printText(w, "Restored %s into %s\n\n", name, dataDirOf(o))
-	printText(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
+	console.Printf(w, "Restored %s into %s\n\n", name, dataDirOf(o))
+	console.Printf(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
 	fmt.Fprintf(w, "  content    revision %d, %d keys, HashKV %08x, verified as it was written\n", r.Report.Revision, r.Report.TotalKeys, r.Report.HashKV)
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
-		fmt.Fprintf(w, "  %s\n", paint(w, yellow, "EMERGENCY  this is what one survivor had; others may have had more"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "EMERGENCY  this is what one survivor had; others may have had more"))
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
-		printText(w, "  %s it %s\n", paint(w, yellow, "SUSPICIOUS"), src.Backup.Suspicious)
+		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
 	}
 	if src.Replayed != nil {
 		fmt.Fprintf(w, "  changes    %s\n", src.DescribeChanges())
@@ -46,7 +47,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if o.BumpRevision > 0 {
 		fmt.Fprintf(w, "  bumped     to revision %d, all before it marked as compacted\n", r.Revision)
 	}
-	printText(w, "  token      %s\n", r.Token)
+	console.Printf(w, "  token      %s\n", r.Token)
 	printInherited(w, r.Report)
 	if o.BumpRevision == 0 {
 		fmt.Fprint(w, "\nIf the cluster has newer backups, its next one is suspicious until you accept it: etcdha snapshot save, and then etcdha snapshot accept ID\n")
@@ -61,7 +62,7 @@ func dataDirOf(o restore.Options) string { return cmp.Or(o.DataDir, o.Name+".etc
 // have the same ids.
 func printIdentity(w io.Writer, o restore.Options) {
 	if !slices.ContainsFunc(o.PeerURLs, isRemote) {
-		fmt.Fprintf(w, "\n%s\n", paint(w, yellow, fmt.Sprintf("No other host can join this member, which is known as %s.\n"+
+		fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Yellow, fmt.Sprintf("No other host can join this member, which is known as %s.\n"+
 			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.", text.Line(strings.Join(o.PeerURLs, ",")))))
 	}
 	if o.Token == "" && o.RestoreID == "" {
@@ -73,10 +74,10 @@ func printIdentity(w io.Writer, o restore.Options) {
 // printInherited prints the alarms and the downgrade that were in the snapshot.
 func printInherited(w io.Writer, r *dbfile.Report) {
 	for _, a := range r.Alarms {
-		fmt.Fprintf(w, "  %s\n", paint(w, yellow, fmt.Sprintf("alarm      %s from the snapshot, which blocks writes; once the cluster runs: etcdctl alarm disarm", a.Type)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s from the snapshot, which blocks writes; once the cluster runs: etcdctl alarm disarm", a.Type)))
 	}
 	if r.DowngradeTo != "" {
-		fmt.Fprintf(w, "  %s\n", paint(w, yellow, fmt.Sprintf("downgrade  to %s from the snapshot, which would continue; to prevent that, once the cluster runs: etcdctl downgrade cancel", r.DowngradeTo)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  to %s from the snapshot, which would continue; to prevent that, once the cluster runs: etcdctl downgrade cancel", r.DowngradeTo)))
 	}
 }
 
@@ -88,10 +89,10 @@ func isRemote(rawURL string) bool {
 
 // printStart prints how to start the members, and first what to type on the other hosts.
 func (o *restoreOptions) printStart(c *call, src *source.Source, r *restore.Result) error {
-	if err := o.printOthers(c.stdout, c, src); err != nil {
+	if err := o.printOthers(c.Stdout, c, src); err != nil {
 		return err
 	}
-	w := c.stdout
+	w := c.Stdout
 	if sameMembers(r.Report.Members, o.member) {
 		dir, err := filepath.Abs(dataDirOf(o.member))
 		if err != nil {
@@ -104,7 +105,7 @@ func (o *restoreOptions) printStart(c *call, src *source.Source, r *restore.Resu
 			}
 			wal = "is " + wal
 		}
-		printText(w, "\nNames and peer URLs are as before: the old units and manifests start the members unchanged, if their --data-dir is %s and their --wal-dir %s\n", dir, wal)
+		console.Printf(w, "\nNames and peer URLs are as before: the old units and manifests start the members unchanged, if their --data-dir is %s and their --wal-dir %s\n", dir, wal)
 	} else {
 		member := o.member
 		member.Token = r.Token
@@ -113,7 +114,7 @@ func (o *restoreOptions) printStart(c *call, src *source.Source, r *restore.Resu
 		}
 	}
 	if o.joinLater {
-		printText(w, "\nA restore makes only voters. Once they run, add the learner of the target:\n  etcdha member apply --target %s\n", text.Quote(o.target))
+		console.Printf(w, "\nA restore makes only voters. Once they run, add the learner of the target:\n  etcdha member apply --target %s\n", text.Quote(o.target))
 	}
 	return nil
 }
@@ -137,8 +138,8 @@ func printFlags(w io.Writer, o restore.Options) error {
 
 // printRendered prints how to run the member to --out or stdout, which is a file for this host, and the rest to stderr.
 func (o *restoreOptions) printRendered(c *call, src *source.Source, r *restore.Result) error {
-	printRestored(c.stderr, src, o, r)
-	if err := o.printOthers(c.stderr, c, src); err != nil {
+	printRestored(c.Stderr, src, o, r)
+	if err := o.printOthers(c.Stderr, c, src); err != nil {
 		return err
 	}
 	var clientURLs []string
@@ -164,7 +165,7 @@ func (o *restoreOptions) printRendered(c *call, src *source.Source, r *restore.R
 	if o.out != "" {
 		return host.WriteFile(o.out, rendered)
 	}
-	_, err = io.WriteString(dataWriter(c.stdout), rendered)
+	_, err = io.WriteString(console.DataWriter(c.Stdout), rendered)
 	return err
 }
 
@@ -211,7 +212,7 @@ func (o *restoreOptions) settings(c *call, r *restore.Result) []string {
 		flags = append(flags, "--"+etcdflags.Quota+"=8589934592")
 	}
 	if host == nil {
-		c.log.Warn("this host does not show how the old etcd was started", "hint", "compare the flags with those of the old members, such as --"+etcdflags.Quota)
+		c.Log.Warn("this host does not show how the old etcd was started", "hint", "compare the flags with those of the old members, such as --"+etcdflags.Quota)
 	}
 	return flags
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -68,7 +69,7 @@ func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
 	}
 	r := rehearsal.Options{
 		Members: o.members, Command: etcd, Dir: o.spoolDir, Kubernetes: o.kubernetes,
-		Now: now, Random: random, Log: c.log,
+		Now: now, Random: random, Log: c.Log,
 	}
 	if err := o.addAPIServer(&r); err != nil {
 		return err
@@ -83,30 +84,30 @@ func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
 	}
 	var recovered time.Duration
 	if o.format.forPeople() {
-		showRehearsal(c.stdout, src, &r, &recovered)
+		showRehearsal(c.Stdout, src, &r, &recovered)
 	}
 	if o.keep {
-		r.Keep = func(ctx context.Context, cluster *throwaway.Cluster) error { return keep(ctx, c.stdout, cluster) }
+		r.Keep = func(ctx context.Context, cluster *throwaway.Cluster) error { return keep(ctx, c.Stdout, cluster) }
 	}
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, name := range logs {
-		c.log.Info("member log kept", "file", name)
+		c.Log.Info("member log kept", "file", name)
 	}
 	// An interrupt that ended --keep comes after the rehearsal.
 	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: now(), Checks: checks, Etcdha: c.version})
-	if done, jsonErr := o.format.print(c.stdout, verifyOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
+	if done, jsonErr := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
 		return errors.Join(err, jsonErr)
 	}
 	if checks.ContentErr() == nil {
-		fmt.Fprintf(c.stdout, "\n%s in %.1f s: a recovery takes about as long, plus the time to decide\n", paint(c.stdout, green, "Restored and compared"), recovered.Seconds())
+		fmt.Fprintf(c.Stdout, "\n%s in %.1f s: a recovery takes about as long, plus the time to decide\n", console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
 		raise := ""
 		if src.HasKubernetes(ctx) {
 			raise = " --kubernetes"
 		}
-		printNext(c.stdout, "etcdha restore %s%s --target FILE --data-dir DIR%s", text.Quote(src.Name), raise, o.moment.repeat(c, src)+o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore %s%s --target FILE --data-dir DIR%s", text.Quote(src.Name), raise, o.moment.repeat(c, src)+o.source.store.repeat(c))
 	}
 	return err
 }
@@ -133,9 +134,9 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 // snapshot was restored and compared, without the bumped restore and the disasters of a drill.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
 	start := now()
-	printText(w, "Rehearsing %s with %d members\n", src.Name, r.Members)
+	console.Printf(w, "Rehearsing %s with %d members\n", src.Name, r.Members)
 	r.OnCheck = func(check snapshot.Check) {
-		printCheck(w, check)
+		console.PrintCheck(w, check)
 		if !strings.HasPrefix(check.Name, "bumped") && !strings.HasPrefix(check.Name, "lost") {
 			*recovered = now().Sub(start)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -61,7 +62,7 @@ func writeRunbook(ctx context.Context, c *call, o *runbookOptions) error {
 	if o.check {
 		return o.rehearse(ctx, c, book)
 	}
-	return book.Write(dataWriter(c.stdout))
+	return book.Write(console.DataWriter(c.Stdout))
 }
 
 // writeStored writes the newest runbook that the daemon has stored, if the cluster does not answer because of lost.
@@ -78,11 +79,11 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *call, lost error) e
 		return lost
 	}
 	if len(catalog.VerifyKeys) > 0 {
-		c.log.Warn("the newest runbook in the store is not printed, because runbooks are not signed: without --verify-key, it is")
+		c.Log.Warn("the newest runbook in the store is not printed, because runbooks are not signed: without --verify-key, it is")
 		return lost
 	}
-	c.log.Warn("the cluster does not answer: this is the newest runbook in the store", "error", lost)
-	_, err = dataWriter(c.stdout).Write(stored)
+	c.Log.Warn("the cluster does not answer: this is the newest runbook in the store", "error", lost)
+	_, err = console.DataWriter(c.Stdout).Write(stored)
 	return err
 }
 
@@ -112,7 +113,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *call) (*runbook.Cluster
 // addStore adds the backups, if a store is given.
 func (o *runbookOptions) addStore(ctx context.Context, c *call, book *runbook.Cluster) error {
 	if len(o.source.store.urls.Value()) == 0 {
-		c.log.Warn("no store is given: the runbook cannot say how to restore a backup")
+		c.Log.Warn("no store is given: the runbook cannot say how to restore a backup")
 		book.Name = fmt.Sprintf("%x", book.ID)
 		return nil
 	}
@@ -125,7 +126,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *call, book *runbook.Cl
 	}
 	book.Name = catalog.Cluster
 	if listed, err := catalog.Index(ctx); err != nil || len(listed) == 0 {
-		c.log.Warn("the store has no backup: the runbook cannot say how to restore one", "store", catalog.Store.String())
+		c.Log.Warn("the store has no backup: the runbook cannot say how to restore one", "store", catalog.Store.String())
 		return err
 	}
 	newest, err := catalog.Resolve(ctx, snapshot.Latest, o.source.live(c))
@@ -157,21 +158,21 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *call, book *runbook.Cl
 	if err != nil {
 		return err
 	}
-	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: now, Random: random, Log: c.log}
+	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: now, Random: random, Log: c.Log}
 	book.AddCheck(&r, self)
-	printText(c.stdout, "Typing the runbook for %s with %d members\n", src.Name, r.Members)
-	r.OnCheck = func(check snapshot.Check) { printCheck(c.stdout, check) }
+	console.Printf(c.Stdout, "Typing the runbook for %s with %d members\n", src.Name, r.Members)
+	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
 		return err
 	}
 	for _, name := range logs {
-		c.log.Info("member log kept", "file", name)
+		c.Log.Info("member log kept", "file", name)
 	}
 	if err := cmp.Or(checks.ContentErr(), checks.Err()); err != nil {
 		return err
 	}
-	printNext(c.stdout, "etcdha restore runbook%s > new && mv new runbook.md", repeatConnection(c)+o.source.store.repeat(c))
+	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", repeatConnection(c)+o.source.store.repeat(c))
 	return nil
 }
 

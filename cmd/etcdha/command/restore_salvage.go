@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -65,24 +66,24 @@ func salvageMembers(ctx context.Context, c *call, o *salvageOptions) error {
 	compared := compareWithBackup(plan, result, newest)
 	out := newSalvageOutput(plan, result)
 	out.NewestBackup = compared
-	if done, printErr := o.format.print(c.stdout, out); done {
+	if done, printErr := o.format.print(c.Stdout, out); done {
 		return errors.Join(err, printErr)
 	}
-	printSalvage(c.stdout, plan, result)
-	compared.print(c.stdout)
+	printSalvage(c.Stdout, plan, result)
+	compared.print(c.Stdout)
 	if saved != nil {
 		for _, stored := range saved.Stores {
 			if stored.Err == nil {
-				printText(c.stdout, "\nBackup %s in %s\n", stored.Backup.ID, stored.Catalog.Store)
+				console.Printf(c.Stdout, "\nBackup %s in %s\n", stored.Backup.ID, stored.Catalog.Store)
 			}
 		}
 	}
 	switch {
 	case result == nil:
-		printNext(c.stdout, "etcdha restore salvage%s --out FILE", quoteAll(c.args))
+		console.PrintNext(c.Stdout, "etcdha restore salvage%s --out FILE", quoteAll(c.args))
 	case o.out != "":
-		fmt.Fprintf(c.stdout, "\nSnapshot saved at %s\n", text.Line(o.out))
-		printNext(c.stdout, "etcdha restore rehearse %s", text.Quote(o.out))
+		fmt.Fprintf(c.Stdout, "\nSnapshot saved at %s\n", text.Line(o.out))
+		console.PrintNext(c.Stdout, "etcdha restore rehearse %s", text.Quote(o.out))
 	}
 	return err
 }
@@ -94,7 +95,7 @@ func (o *salvageOptions) write(ctx context.Context, c *call, plan *salvage.Plan)
 	if o.out == "" && !stored {
 		return nil, nil, nil
 	}
-	s := snapshot.SaveOptions{Emergency: !plan.Complete, SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.log, Version: c.version}
+	s := snapshot.SaveOptions{Emergency: !plan.Complete, SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.Log, Version: c.version}
 	var lost error
 	if stored { // before the work begins
 		if err := o.seal.apply(&s); err != nil {
@@ -118,7 +119,7 @@ func (o *salvageOptions) write(ctx context.Context, c *call, plan *salvage.Plan)
 		file = filepath.Join(dir.Path, "snapshot.db")
 	}
 	best := plan.Members[0]
-	c.log.Info("applying the log", "member", best.Dir)
+	c.Log.Info("applying the log", "member", best.Dir)
 	result, err := plan.Write(ctx, file)
 	if err != nil {
 		return nil, nil, errors.Join(err, lost)
@@ -143,20 +144,20 @@ func quoteAll(args []string) string {
 }
 
 func printSalvage(w io.Writer, plan *salvage.Plan, result *salvage.Result) {
-	tab := newColumns(w)
-	printRow(tab, "MEMBER", "LAST ENTRY", "TERM", "WRITTEN", "DIRECTORY", "")
+	tab := console.NewColumns(w)
+	console.PrintRow(tab, "MEMBER", "LAST ENTRY", "TERM", "WRITTEN", "DIRECTORY", "")
 	for _, m := range plan.Members {
-		printRow(tab, nameOf(m), m.Last.Index, m.Last.Term, m.Written.UTC().Format(time.DateTime), m.Dir, damageOf(m))
+		console.PrintRow(tab, nameOf(m), m.Last.Index, m.Last.Term, m.Written.UTC().Format(time.DateTime), m.Dir, damageOf(m))
 	}
 	_ = tab.Flush()
 	best := plan.Members[0]
 	if plan.Complete {
-		fmt.Fprintf(w, "\n%s: %d of %d voters are here, and %s has the newest log.\nIf one was copied while its etcd ran, keys can be missing\n", paint(w, green, "Every acknowledged write can be recovered"), plan.Survivors, plan.Voters, text.Line(nameOf(best)))
+		fmt.Fprintf(w, "\n%s: %d of %d voters are here, and %s has the newest log.\nIf one was copied while its etcd ran, keys can be missing\n", console.Paint(w, console.Green, "Every acknowledged write can be recovered"), plan.Survivors, plan.Voters, text.Line(nameOf(best)))
 	} else {
-		fmt.Fprintf(w, "\n%s: %d of %d voters are here with an intact log\n", paint(w, red, "Writes may be missing"), plan.Survivors, plan.Voters)
+		fmt.Fprintf(w, "\n%s: %d of %d voters are here with an intact log\n", console.Paint(w, console.Red, "Writes may be missing"), plan.Survivors, plan.Voters)
 	}
 	for _, m := range plan.Strangers {
-		printText(w, "%s is not a member by the log in %s. If it was removed, leave it out. If the other one was started with --force-new-cluster, leave that out\n", m.Dir, best.Dir)
+		console.Printf(w, "%s is not a member by the log in %s. If it was removed, leave it out. If the other one was started with --force-new-cluster, leave that out\n", m.Dir, best.Dir)
 	}
 	if result == nil {
 		return
@@ -164,16 +165,16 @@ func printSalvage(w io.Writer, plan *salvage.Plan, result *salvage.Result) {
 	if !plan.Complete {
 		fmt.Fprintf(w, "What was written after revision %d may be missing\n", result.Certain)
 	}
-	fmt.Fprintf(w, "  %s: revision %d, %d keys\n", size(result.Report.TotalSize), result.Report.Revision, result.Report.TotalKeys)
+	fmt.Fprintf(w, "  %s: revision %d, %d keys\n", console.Size(result.Report.TotalSize), result.Report.Revision, result.Report.TotalKeys)
 	fmt.Fprintf(w, "  %d entries of the log were applied to the db\n", result.Applied)
 	if result.Unconfirmed > 0 {
 		fmt.Fprintf(w, "  %d of them may never have been acknowledged to a client; they are included\n", result.Unconfirmed)
 	}
 	if result.Refused > 0 {
-		fmt.Fprintf(w, "  %s\n", paint(w, yellow, english.Plural(result.Refused, "request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused, "request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such"))
 	}
 	if result.OverQuota > 0 {
-		fmt.Fprintf(w, "  %s\n", paint(w, yellow, english.Plural(result.OverQuota, "nested transaction", "")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction", "")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such"))
 	}
 }
 

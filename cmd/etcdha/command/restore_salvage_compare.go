@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
@@ -38,13 +39,13 @@ func newestBackup(ctx context.Context, c *call, o *storeOptions) *snapshot.Backu
 	}
 	keys, err := o.newCatalog(ctx) // without a limit, because it may ask for a passphrase
 	if err != nil {
-		c.log.Info("no backup to compare with", "error", err)
+		c.Log.Info("no backup to compare with", "error", err)
 		return nil
 	}
 	var newest *snapshot.Backup
 	for _, rawURL := range urls {
 		limited, cancel := context.WithTimeout(ctx, compareTimeout)
-		b, err := timer.Within(limited, c.log, 0, func() (*snapshot.Backup, error) {
+		b, err := timer.Within(limited, c.Log, 0, func() (*snapshot.Backup, error) {
 			catalog := *keys
 			var err error
 			if catalog.Store, err = o.open(limited, c, rawURL, false); err != nil {
@@ -58,7 +59,7 @@ func newestBackup(ctx context.Context, c *call, o *storeOptions) *snapshot.Backu
 		})
 		cancel()
 		if err != nil {
-			c.log.Info("no backup to compare with", "store", rawURL, "error", err)
+			c.Log.Info("no backup to compare with", "store", rawURL, "error", err)
 			continue
 		}
 		if b != nil && (newest == nil || b.Started.After(newest.Started)) {
@@ -102,10 +103,10 @@ func (b *comparedBackup) print(w io.Writer) {
 	by := fmt.Sprintf("%s and %s", english.Plural(int(b.Behind), "revision", ""), b.apart)
 	switch {
 	case b.Newer:
-		printText(w, "\n%s: it is ahead by %s. Restore it instead\n", paint(w, red, "Backup "+b.ID+" is newer"), by)
+		console.Printf(w, "\n%s: it is ahead by %s. Restore it instead\n", console.Paint(w, console.Red, "Backup "+b.ID+" is newer"), by)
 	case b.atLeast:
-		printText(w, "\nNewer than the newest backup, %s, by %s; the log may have more revisions\n", b.ID, by)
+		console.Printf(w, "\nNewer than the newest backup, %s, by %s; the log may have more revisions\n", b.ID, by)
 	default:
-		printText(w, "\nNewer than the newest backup, %s, by %s\n", b.ID, by)
+		console.Printf(w, "\nNewer than the newest backup, %s, by %s\n", b.ID, by)
 	}
 }

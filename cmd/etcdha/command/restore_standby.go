@@ -28,7 +28,7 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *call) (*sourc
 		if isNow && len(o.source.store.urls.Value()) == 0 {
 			return nil, err
 		}
-		c.log.Warn("the standby cannot be used", "error", err)
+		c.Log.Warn("the standby cannot be used", "error", err)
 	}
 	o.source.standby, o.source.lenient = standby, o.member.SkipHashCheck
 	if standby == nil || !isNow {
@@ -53,7 +53,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "give --store for another moment or cluster")
 	}
 	if err := pingStore(ctx, c, store); errors.Is(err, storage.ErrUnavailable) && fits {
-		c.log.Warn("the store does not answer: using the standby, at "+at, "error", err)
+		c.Log.Warn("the store does not answer: using the standby, at "+at, "error", err)
 		return alone, nil
 	}
 	withoutStore := "without --store and ETCDHA_STORE, now is the standby, at " + at
@@ -66,7 +66,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
 		return nil, fail.WithHint(fail.Usagef("now is of %s in the store, whose newest backup is older than the standby", other), "--cluster %s chooses the store; %s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
-		c.log.Warn("the store has less than the standby: using the standby, at "+at, "store", src.LastRevision())
+		c.Log.Warn("the store has less than the standby: using the standby, at "+at, "store", src.LastRevision())
 		return alone, nil
 	}
 	return src, nil
@@ -79,7 +79,7 @@ const standbyPatience = 10 * time.Second
 func pingStore(ctx context.Context, c *call, o *storeOptions) error {
 	limited, cancel := context.WithTimeout(ctx, standbyPatience)
 	defer cancel()
-	_, err := timer.Within(limited, c.log, 0, func() (bool, error) {
+	_, err := timer.Within(limited, c.Log, 0, func() (bool, error) {
 		catalog, err := o.openCatalog(limited, c)
 		if err != nil {
 			return false, err

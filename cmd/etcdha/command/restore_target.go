@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -28,7 +29,7 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *call) error {
 	if c.isTyped("initial-cluster", "initial-advertise-peer-urls") {
 		return fail.Usagef("--target has the names and peer URLs of all members: omit --initial-cluster and --initial-advertise-peer-urls")
 	}
-	target, err := readTarget(o.target, c.stdin)
+	target, err := readTarget(o.target, c.Stdin)
 	if err != nil {
 		return err
 	}
@@ -118,11 +119,11 @@ func (o *restoreOptions) printOthers(w io.Writer, c *call, src *source.Source) e
 		}
 	}
 	if len(files) > 0 {
-		printText(w, "  (copy or mount there: %s)\n", strings.Join(files, ", "))
+		console.Printf(w, "  (copy or mount there: %s)\n", strings.Join(files, ", "))
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if name != o.member.Name {
-			printText(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.repeat(c, src)+o.repeatElsewhere(c),
+			console.Printf(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.repeat(c, src)+o.repeatElsewhere(c),
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -18,8 +19,8 @@ func TestScreen(t *testing.T) {
 	app := newApp("test")
 	app.Writer = &stdout
 	app.Commands = []*cli.Command{{Name: "say", Action: func(c *cli.Context) error {
-		printNext(c.App.Writer, "etcdha member remove %s", text.Quote(evil))
-		_, err := dataWriter(c.App.Writer).Write([]byte(evil))
+		console.PrintNext(c.App.Writer, "etcdha member remove %s", text.Quote(evil))
+		_, err := console.DataWriter(c.App.Writer).Write([]byte(evil))
 		return err
 	}}}
 	if err := runApp(t.Context(), app, []string{"etcdha", "say"}); err != nil {
@@ -27,18 +28,6 @@ func TestScreen(t *testing.T) {
 	}
 	if want := "\nnext  etcdha member remove $'\\x1b]0;owned\\a m\\u202e1'\n" + evil; stdout.String() != want {
 		t.Errorf("printed %q, want %q", stdout.String(), want)
-	}
-}
-
-// Only paint starts a colour. Text that looks like one is printed as it is.
-func TestScreenColours(t *testing.T) {
-	var out bytes.Buffer
-	s := newScreen(&out)
-	if _, err := s.Write([]byte(s.colour + red + "mFAIL" + s.colour + "0m \x1b[32mok\tZürich\n")); err != nil {
-		t.Fatal(err)
-	}
-	if want := "\x1b[31mFAIL\x1b[0m \\x1b[32mok\tZürich\n"; out.String() != want {
-		t.Errorf("shown is %q, want %q", out.String(), want)
 	}
 }
 

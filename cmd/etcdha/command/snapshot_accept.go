@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -38,14 +39,14 @@ func accept(ctx context.Context, c *call, o *holdOptions) error {
 	}
 	switch n := len(accepted); n {
 	case 0:
-		fmt.Fprintf(c.stdout, "%s is trusted already: there is nothing to do\n", b.ID)
+		fmt.Fprintf(c.Stdout, "%s is trusted already: there is nothing to do\n", b.ID)
 		return nil
 	case 1:
-		fmt.Fprintf(c.stdout, "%s is accepted, and so will be the next backups: \"latest\" selects them\n", accepted[0])
+		fmt.Fprintf(c.Stdout, "%s is accepted, and so will be the next backups: \"latest\" selects them\n", accepted[0])
 	default:
-		fmt.Fprintf(c.stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
+		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
 	}
-	printNext(c.stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.store.repeat(c), o.source.store.missingIdentity(b))
+	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.store.repeat(c), o.source.store.missingIdentity(b))
 	return nil
 }
 
@@ -63,6 +64,6 @@ func printIfSuspicious(w io.Writer, backups []*snapshot.Backup, flags string) {
 
 // printSuspicious warns of a backup, and prints how to accept it.
 func printSuspicious(w io.Writer, b *snapshot.Backup, flags string) {
-	printText(w, "\n%s %s %s.\n\"latest\" does not select it. If nothing was lost by mistake, accept it:\n", paint(w, yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
-	printNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
+	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. If nothing was lost by mistake, accept it:\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
+	console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
 }

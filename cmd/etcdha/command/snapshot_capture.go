@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/capture"
@@ -45,7 +46,7 @@ func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
 	if _, err := o.store.url(c); err != nil {
 		return err
 	}
-	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.log, Version: c.version}
+	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.Log, Version: c.version}
 	if err := o.seal.apply(&s); err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
 	}
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
-		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Now: now, Log: c.log,
+		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Now: now, Log: c.Log,
 		Save:   func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
 		Report: func(s capture.Status) { status = s },
 	})
@@ -69,17 +70,17 @@ func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
 		return cmp.Or(err, ctx.Err())
 	}
 	if errors.Is(status.Err, storage.ErrUnavailable) {
-		c.log.Warn("the store lacks the newest changes", "revision", status.Revision, "error", status.Err)
+		c.Log.Warn("the store lacks the newest changes", "revision", status.Revision, "error", status.Err)
 		return status.Err
 	}
-	printText(c.stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)
-	printNext(c.stdout, "etcdha snapshot verify now%s", o.store.repeat(c))
+	console.Printf(c.Stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)
+	console.PrintNext(c.Stdout, "etcdha snapshot verify now%s", o.store.repeat(c))
 	return nil
 }
 
 // save takes the backup that a log continues.
 func (o *captureOptions) save(ctx context.Context, c *call, config etcdclient.Config, s snapshot.SaveOptions, newLineage bool) error {
-	cluster, err := snapshot.Connect(ctx, config, c.log)
+	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
 		return err
 	}
@@ -93,15 +94,15 @@ func (o *captureOptions) save(ctx context.Context, c *call, config etcdclient.Co
 	if s.Member, err = chooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
 		return err
 	}
-	s.NewLineage, s.Progress = newLineage, c.progress("snapshot")
+	s.NewLineage, s.Progress = newLineage, c.Progress("snapshot")
 	saved, err := snapshot.Save(ctx, s)
 	if err != nil {
 		return err
 	}
 	b := saved.Stores[0].Backup
-	c.log.Info("backup taken", "id", b.ID)
+	c.Log.Info("backup taken", "id", b.ID)
 	if !b.Trusted() {
-		c.log.Warn("the backup is suspicious: it "+b.Suspicious, "hint", "if it is right: etcdha snapshot accept "+b.ID)
+		c.Log.Warn("the backup is suspicious: it "+b.Suspicious, "hint", "if it is right: etcdha snapshot accept "+b.ID)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -80,13 +81,13 @@ func copyToStore(ctx context.Context, c *call, o *copyOptions) error {
 		return err
 	}
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b *snapshot.Backup) bool { return b.Encryption == nil }) {
-		warnUnencrypted(c.log, o.to, to)
+		warnUnencrypted(c.Log, o.to, to)
 	}
 	if copyErr := copyBackups(ctx, c, catalog, backups, to, seal); copyErr != nil {
 		return copyErr
 	}
 	if err == nil {
-		printNext(c.stdout, "etcdha snapshot list%s", store.repeatFor(c, o.to))
+		console.PrintNext(c.Stdout, "etcdha snapshot list%s", store.repeatFor(c, o.to))
 	}
 	return err
 }
@@ -129,7 +130,7 @@ func (o *copyOptions) backups(ctx context.Context, c *call, catalog *snapshot.Ca
 		return backups, &problemsError{problems}
 	}
 	if len(backups) == 0 {
-		return nil, noBackups(ctx, c.log, catalog)
+		return nil, noBackups(ctx, c.Log, catalog)
 	}
 	return backups, nil
 }
@@ -137,27 +138,27 @@ func (o *copyOptions) backups(ctx context.Context, c *call, catalog *snapshot.Ca
 // copyBackups copies one backup after the other. It continues after a damaged backup,
 // and stops if a store is unavailable.
 func copyBackups(ctx context.Context, c *call, catalog *snapshot.Catalog, backups []*snapshot.Backup, to storage.Store, seal snapshot.CopyOptions) error {
-	w := c.stdout
+	w := c.Stdout
 	var failed []error
 	for _, b := range backups {
-		catalog.Progress = c.progress("copy")
+		catalog.Progress = c.Progress("copy")
 		copied, err := catalog.CopyWith(ctx, b, to, seal)
 		switch {
 		case err != nil && (errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil):
 			return errors.Join(append(failed, err)...)
 		case err != nil:
-			fmt.Fprintf(w, "  %s  %s\n", paint(w, red, "FAIL"), b.ID)
+			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
 			failed = append(failed, err)
 		case copied.Damaged != nil:
-			fmt.Fprintf(w, "  %s  %s  %s, but without records that are damaged\n", paint(w, yellow, "part"), b.ID,
+			fmt.Fprintf(w, "  %s  %s  %s, but without records that are damaged\n", console.Paint(w, console.Yellow, "part"), b.ID,
 				map[bool]string{true: "copied", false: "exists already"}[copied.Data])
 			failed = append(failed, copied.Damaged)
 		case copied.Data:
-			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", paint(w, green, "ok  "), b.ID, size(b.Stored.Size))
+			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", console.Paint(w, console.Green, "ok  "), b.ID, console.Size(b.Stored.Size))
 		case copied.Added > 0:
-			fmt.Fprintf(w, "  %s  %s  exists already, %d reports and holds added\n", paint(w, green, "ok  "), b.ID, copied.Added)
+			fmt.Fprintf(w, "  %s  %s  exists already, %d reports and holds added\n", console.Paint(w, console.Green, "ok  "), b.ID, copied.Added)
 		default:
-			fmt.Fprintf(w, "  %s  %s  exists already\n", paint(w, faint, "same"), b.ID)
+			fmt.Fprintf(w, "  %s  %s  exists already\n", console.Paint(w, console.Faint, "same"), b.ID)
 		}
 	}
 	return errors.Join(failed...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -74,7 +75,7 @@ func compareSnapshots(ctx context.Context, c *call, o *diffOptions) error {
 			return nil
 		})
 	}
-	out := &longList{form: o.format, stdout: c.stdout}
+	out := &longList{form: o.format, stdout: c.Stdout}
 	if err := kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error { return out.add(found) }); err != nil {
 		return err
 	}
@@ -86,16 +87,16 @@ func printDifference(c *call, d kubernetes.Difference) {
 	if d.Namespace != "" {
 		name += " -n " + d.Namespace
 	}
-	printText(c.stdout, "%s  %s\n", d.Kind, name)
+	console.Printf(c.Stdout, "%s  %s\n", d.Kind, name)
 	if d.Unread != "" {
-		printText(c.stdout, "    %s\n", d.Unread)
+		console.Printf(c.Stdout, "    %s\n", d.Unread)
 	}
 	for _, field := range d.Fields {
 		if field.Before == nil && field.After == nil {
-			printText(c.stdout, "    %s\n", field.Field)
+			console.Printf(c.Stdout, "    %s\n", field.Field)
 			continue
 		}
-		printText(c.stdout, "    %s: %s -> %s\n", field.Field, valueOf(field.Before), valueOf(field.After))
+		console.Printf(c.Stdout, "    %s: %s -> %s\n", field.Field, valueOf(field.Before), valueOf(field.After))
 	}
 }
 

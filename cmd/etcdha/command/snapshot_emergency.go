@@ -22,7 +22,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *call, clusterID uint64
 		case err == nil:
 			joined, left = append(joined, catalog), append(left, urls[i])
 		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.isTyped(c):
-			c.log.Warn("the emergency backup is only a file", "store", catalog.Store.String(), "reason", err, "hint", fail.Hint(err))
+			c.Log.Warn("the emergency backup is only a file", "store", catalog.Store.String(), "reason", err, "hint", fail.Hint(err))
 		default:
 			lost = errors.Join(lost, fmt.Errorf("store %s: %w", catalog.Store, err))
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -74,7 +75,7 @@ func extract(ctx context.Context, c *call, o *extractOptions) error {
 	if e.Revision, err = o.state.revisionIn(ctx, c, in); err != nil {
 		return err
 	}
-	out := dataWriter(c.stdout)
+	out := console.DataWriter(c.Stdout)
 	if o.keys != "" {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
@@ -118,25 +119,25 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 // reportExtracted logs what was printed, and returns an error if something is missing.
 func reportExtracted(c *call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
-		c.log.Warn("objects were deleted with their namespace: if any are missing, print them as they were with --before", "revision", r.Cascade)
+		c.Log.Warn("objects were deleted with their namespace: if any are missing, print them as they were with --before", "revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.log.Info("left out, because a controller makes them anew or they have finished; name one as TYPE/NAME to print it", "objects", r.Omitted)
+		c.Log.Info("left out, because a controller makes them anew or they have finished; name one as TYPE/NAME to print it", "objects", r.Omitted)
 	}
 	if r.Removed > 0 {
-		c.log.Warn("left out, because Kubernetes has removed their types, such as PodSecurityPolicy", "objects", r.Removed)
+		c.Log.Warn("left out, because Kubernetes has removed their types, such as PodSecurityPolicy", "objects", r.Removed)
 	}
 	if r.Ending > 0 {
-		c.log.Warn("left out, because the running cluster is still deleting them: repeat this when they are gone", "objects", r.Ending)
+		c.Log.Warn("left out, because the running cluster is still deleting them: repeat this when they are gone", "objects", r.Ending)
 	}
 	if r.Twice {
-		c.log.Info("kubectl refuses custom resources whose definition is new: apply the output twice")
+		c.Log.Info("kubectl refuses custom resources whose definition is new: apply the output twice")
 	}
 	switch {
 	case r.Unread > 0:
 		return fmt.Errorf("%d objects could not be read:\n  %w", r.Unread, errors.Join(r.Errors...))
 	case r.Objects+r.Omitted+r.Same+r.Ending > 0:
-		c.log.Info("printed", "objects", r.Objects, "revision", revision)
+		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil
 	case r.Removed > 0:
 		return errors.New("Kubernetes has removed the type of all objects that were selected")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -57,7 +58,7 @@ func get(ctx context.Context, c *call, o *getOptions) error {
 	if err != nil {
 		return err
 	}
-	catalog.Progress = c.progress("fetch")
+	catalog.Progress = c.Progress("fetch")
 	b, err := o.source.resolve(ctx, c, catalog, id)
 	if err != nil {
 		return err
@@ -65,8 +66,8 @@ func get(ctx context.Context, c *call, o *getOptions) error {
 	if err := catalog.Get(ctx, b, file); err != nil {
 		return fmt.Errorf("get %s: %w", b.ID, err)
 	}
-	printText(c.stdout, "%s written to %s, and its checksum verified\n", b.ID, file)
-	printNext(c.stdout, "etcdha snapshot verify %s", text.Quote(file))
+	console.Printf(c.Stdout, "%s written to %s, and its checksum verified\n", b.ID, file)
+	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil
 }
 
@@ -79,7 +80,7 @@ func getMoment(ctx context.Context, c *call, o *getOptions, id, file string) err
 	if err != nil {
 		return err
 	}
-	in, err := src.Input(ctx, c.progress("fetch"))
+	in, err := src.Input(ctx, c.Progress("fetch"))
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
@@ -99,7 +100,7 @@ func getMoment(ctx context.Context, c *call, o *getOptions, id, file string) err
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
-	printText(c.stdout, "%s written to %s as it was at revision %d\n", src.Name, file, report.CurrentRevision())
-	printNext(c.stdout, "etcdha snapshot verify %s", text.Quote(file))
+	console.Printf(c.Stdout, "%s written to %s as it was at revision %d\n", src.Name, file, report.CurrentRevision())
+	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil
 }

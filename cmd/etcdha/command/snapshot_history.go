@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -35,7 +36,7 @@ func listHistory(ctx context.Context, c *call, o *listOptions, catalog *snapshot
 			return err
 		}
 		if h.Damage() != nil {
-			c.log.Warn("the log is damaged", "error", h.Damage())
+			c.Log.Warn("the log is damaged", "error", h.Damage())
 		}
 		for _, p := range h.Periods() {
 			if all = append(all, p); p.Until.After(captured) {
@@ -44,22 +45,22 @@ func listHistory(ctx context.Context, c *call, o *listOptions, catalog *snapshot
 		}
 	}
 	periods := snapshot.Periods(all)
-	if done, err := o.format.print(c.stdout, slices.Concat([]snapshot.Period{}, periods)); done {
+	if done, err := o.format.print(c.Stdout, slices.Concat([]snapshot.Period{}, periods)); done {
 		return err
 	}
-	if err := printHistory(c.stdout, periods); err != nil || len(periods) == 0 {
+	if err := printHistory(c.Stdout, periods); err != nil || len(periods) == 0 {
 		return err
 	}
 	last := periods[len(periods)-1]
 	if !captured.IsZero() {
-		fmt.Fprintf(c.stdout, "\nA restore of now would lose at most the last %s.\n", max(now().Sub(last.Until), 0).Round(100*time.Millisecond))
+		fmt.Fprintf(c.Stdout, "\nA restore of now would lose at most the last %s.\n", max(now().Sub(last.Until), 0).Round(100*time.Millisecond))
 	}
-	printNext(c.stdout, "etcdha restore --at %s%s%s", inUTC(last.Since), o.store.repeat(c), o.store.missingIdentity(backups...))
+	console.PrintNext(c.Stdout, "etcdha restore --at %s%s%s", inUTC(last.Since), o.store.repeat(c), o.store.missingIdentity(backups...))
 	return nil
 }
 
 func printHistory(w io.Writer, periods []snapshot.Period) error {
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	fmt.Fprintln(tab, "SINCE\tUNTIL\tREVISIONS\tBACKUPS\tHOLE BEFORE")
 	for i, p := range periods {
 		hole := "-"
@@ -69,7 +70,7 @@ func printHistory(w io.Writer, periods []snapshot.Period) error {
 		case i > 0:
 			hole = p.Since.Sub(periods[i-1].Until).Round(time.Second).String()
 		}
-		printRow(tab, inUTC(p.Since), p.Until.UTC().Format(time.RFC3339), fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole)
+		console.PrintRow(tab, inUTC(p.Since), p.Until.UTC().Format(time.RFC3339), fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole)
 	}
 	return tab.Flush()
 }

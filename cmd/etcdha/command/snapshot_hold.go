@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -53,8 +54,8 @@ func hold(ctx context.Context, c *call, o *holdOptions) error {
 	if err := catalog.Hold(ctx, b, o.record(c), random); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "%s is held: no prune removes it until it is released\n", b.ID)
-	printNext(c.stdout, "etcdha snapshot release %s%s", b.ID, o.source.store.repeat(c))
+	fmt.Fprintf(c.Stdout, "%s is held: no prune removes it until it is released\n", b.ID)
+	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", b.ID, o.source.store.repeat(c))
 	return nil
 }
 
@@ -69,7 +70,7 @@ func release(ctx context.Context, c *call, o *holdOptions) error {
 	if err := catalog.Release(ctx, b, o.record(c)); err != nil {
 		return err
 	}
-	fmt.Fprintf(c.stdout, "%s is released: retention decides again\n", b.ID)
+	fmt.Fprintf(c.Stdout, "%s is released: retention decides again\n", b.ID)
 	return nil
 }
 

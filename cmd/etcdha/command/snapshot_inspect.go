@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/treemap"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
@@ -52,10 +53,10 @@ func inspect(ctx context.Context, c *call, o *inspectOptions) error {
 		return err
 	}
 	if o.format == formSVG {
-		_, err := dataWriter(c.stdout).Write(drawUsage(in.name, usage))
+		_, err := console.DataWriter(c.Stdout).Write(drawUsage(in.name, usage))
 		return err
 	}
-	if done, err := o.format.print(c.stdout, usage); done {
+	if done, err := o.format.print(c.Stdout, usage); done {
 		return err
 	}
 	printUsage(c, usage)
@@ -65,40 +66,40 @@ func inspect(ctx context.Context, c *call, o *inspectOptions) error {
 // drawUsage draws the space of a db by type and namespace, with its history and its free pages.
 func drawUsage(name string, u *kubernetes.Usage) []byte {
 	tiles := []treemap.Tile{
-		{Label: "history", Detail: size(u.History), Weight: u.History, Faint: true},
-		{Label: "free", Detail: size(u.Free), Weight: u.Free, Faint: true},
+		{Label: "history", Detail: console.Size(u.History), Weight: u.History, Faint: true},
+		{Label: "free", Detail: console.Size(u.Free), Weight: u.Free, Faint: true},
 	}
 	for _, share := range u.Types {
 		tiles = append(tiles, treemap.Tile{
-			Label: strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "), Detail: fmt.Sprintf("%s, %d objects", size(share.Bytes), share.Objects), Weight: share.Bytes,
+			Label: strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "), Detail: fmt.Sprintf("%s, %d objects", console.Size(share.Bytes), share.Objects), Weight: share.Bytes,
 		})
 	}
-	return treemap.SVG(fmt.Sprintf("%s: %s", name, size(u.Size)), tiles)
+	return treemap.SVG(fmt.Sprintf("%s: %s", name, console.Size(u.Size)), tiles)
 }
 
 // typeOf returns the type of a share, or what its keys are.
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
 func printUsage(c *call, u *kubernetes.Usage) {
-	printText(c.stdout, "%s: %s of objects, %s of history that a compaction frees, %s free\n\n", size(u.Size), size(u.Live), size(u.History), size(u.Free))
-	rows := grid{heading("type", "namespace", "objects", "size")}
+	console.Printf(c.Stdout, "%s: %s of objects, %s of history that a compaction frees, %s free\n\n", console.Size(u.Size), console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
+	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20
 	for _, share := range u.Types[:min(len(u.Types), most)] {
-		rows = append(rows, []cell{{text: typeOf(share)}, {text: share.Namespace}, {text: fmt.Sprint(share.Objects)}, {text: size(share.Bytes)}})
+		rows = append(rows, []console.Cell{{Text: typeOf(share)}, {Text: share.Namespace}, {Text: fmt.Sprint(share.Objects)}, {Text: console.Size(share.Bytes)}})
 	}
-	rows.print(c.stdout, rows.widths())
+	rows.Print(c.Stdout, rows.Widths())
 	if more := len(u.Types) - most; more > 0 {
-		printText(c.stdout, "and %d more; -w json has all\n", more)
+		console.Printf(c.Stdout, "and %d more; -w json has all\n", more)
 	}
 	for _, list := range []struct {
 		title   string
 		objects []kubernetes.ObjectSize
 	}{{"largest", u.Largest}, {"most often changed", u.Changing}} {
-		rows := grid{heading(list.title, "size", "changes")}
+		rows := console.Grid{console.Heading(list.title, "size", "changes")}
 		for _, o := range list.objects {
-			rows = append(rows, []cell{{text: o.Key}, {text: size(o.Bytes)}, {text: fmt.Sprint(o.Changes)}})
+			rows = append(rows, []console.Cell{{Text: o.Key}, {Text: console.Size(o.Bytes)}, {Text: fmt.Sprint(o.Changes)}})
 		}
-		fmt.Fprintln(c.stdout)
-		rows.print(c.stdout, rows.widths())
+		fmt.Fprintln(c.Stdout)
+		rows.Print(c.Stdout, rows.Widths())
 	}
 }

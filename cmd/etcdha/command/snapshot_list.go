@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -83,26 +84,26 @@ func list(ctx context.Context, c *call, o *listOptions) error {
 	if o.history && len(backups) > 0 {
 		return listHistory(ctx, c, o, catalog, backups)
 	}
-	rows, err := withReports(ctx, c.log, catalog, backups)
+	rows, err := withReports(ctx, c.Log, catalog, backups)
 	if err != nil {
 		return err
 	}
 	for _, p := range problems {
-		c.log.Warn("entry not readable", "id", p.ID, "error", p.Err)
+		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
 	}
 	if len(rows) == 0 && len(problems) == 0 {
-		if err := noBackups(ctx, c.log, catalog); err != nil {
+		if err := noBackups(ctx, c.Log, catalog); err != nil {
 			return err
 		}
 	}
 	if !o.store.hasCluster(c) {
-		logOtherClusters(ctx, c.log, catalog)
+		logOtherClusters(ctx, c.Log, catalog)
 	}
-	if done, err := o.format.print(c.stdout, listOutput(rows, problems)); done || len(rows) == 0 {
+	if done, err := o.format.print(c.Stdout, listOutput(rows, problems)); done || len(rows) == 0 {
 		return err
 	}
-	err = printList(c.stdout, rows)
-	printIfSuspicious(c.stdout, backups, o.store.repeat(c))
+	err = printList(c.Stdout, rows)
+	printIfSuspicious(c.Stdout, backups, o.store.repeat(c))
 	return err
 }
 
@@ -158,7 +159,7 @@ func report(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog, b 
 // printList prints one line for each backup, oldest first. If there are several lineages, each has a
 // heading NAME/LINEAGE, the value for --cluster and its directory in the store, and the members that it had.
 func printList(w io.Writer, rows []listed) error {
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	several := slices.ContainsFunc(rows, func(r listed) bool { return r.Cluster.Lineage != rows[0].Cluster.Lineage })
 	for i, r := range rows {
 		begins := i == 0 || r.Cluster.Lineage != rows[i-1].Cluster.Lineage
@@ -166,7 +167,7 @@ func printList(w io.Writer, rows []listed) error {
 			if i > 0 {
 				fmt.Fprintln(tab)
 			}
-			printText(tab, "%s/%s: %s\n", r.Cluster.Name, r.Cluster.Lineage, strings.Join(membersOf(rows, r.Cluster.Lineage), ", "))
+			console.Printf(tab, "%s/%s: %s\n", r.Cluster.Name, r.Cluster.Lineage, strings.Join(membersOf(rows, r.Cluster.Lineage), ", "))
 		}
 		if begins {
 			fmt.Fprintln(tab, "ID\tREVISION\tKEYS\tDB\tSTORED\tLIVE\tVERIFIED\tREHEARSED")
@@ -181,7 +182,7 @@ func printList(w io.Writer, rows []listed) error {
 		if r.Held {
 			id += " (held)"
 		}
-		printRow(tab, id, r.Revision, r.TotalKeys, size(r.DB.Size), size(r.Stored.Size), r.HashKV.Live, r.verified(), proven(r.Rehearsal))
+		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), proven(r.Rehearsal))
 	}
 	return tab.Flush()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -133,7 +134,7 @@ func (o *logOptions) span(ctx context.Context, c *call, from string, since time.
 	}
 	backups, unreadable, err := catalog.ResolveSince(ctx, since, o.look.source.live(c))
 	for _, p := range unreadable {
-		c.log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
+		c.Log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
 	}
 	if err != nil {
 		return nil, err
@@ -158,7 +159,7 @@ func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapsho
 	for _, b := range backups {
 		if !slices.ContainsFunc(moments, func(m *replay.Moment) bool { return m.Backup.Revision <= b.Revision && b.Revision <= m.Revision }) {
 			own := *catalog // all have the same keys, so that a passphrase is asked for once
-			own.Progress = c.progress("fetch")
+			own.Progress = c.Progress("fetch")
 			all = append(all, source.FromBackup(&own, b, now))
 		}
 	}
@@ -167,9 +168,9 @@ func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapsho
 		switch before, p := all[i-1], all[i].Backup.Period(); {
 		case p.First <= before.LastRevision():
 		case before.IsBackup():
-			c.log.Warn("no backup has the changes in between", "from", inUTC(before.Backup.Period().Until), "to", inUTC(p.Since))
+			c.Log.Warn("no backup has the changes in between", "from", inUTC(before.Backup.Period().Until), "to", inUTC(p.Since))
 		default:
-			c.log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", inUTC(p.Since))
+			c.Log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", inUTC(p.Since))
 		}
 	}
 	return all
@@ -191,10 +192,10 @@ func printChanges(ctx context.Context, c *call, in *looked, l kubernetes.LogOpti
 // warnOfMissing warns of changes since a time that a snapshot does not have.
 func warnOfMissing(c *call, changes *kubernetes.Log, since time.Time) {
 	if since.After(changes.Last.Add(leaseGap)) {
-		c.log.Warn("the snapshot ends before --since", "end", inUTC(changes.Last))
+		c.Log.Warn("the snapshot ends before --since", "end", inUTC(changes.Last))
 	}
 	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
-		c.log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", inUTC(since), "to", inUTC(changes.First))
+		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", inUTC(since), "to", inUTC(changes.First))
 	}
 }
 
@@ -204,10 +205,10 @@ const leaseRenewal = 10 * time.Second
 // sayEnd says which changes are too new for a log of backups.
 func sayEnd(c *call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
-		c.log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", inUTC(since), "newest", newest.ID)
+		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", inUTC(since), "newest", newest.ID)
 		return
 	}
-	c.log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
+	c.Log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
 }
 
 // changeList prints changes. It keeps none of them, because there can be more than fit into memory.
@@ -221,10 +222,10 @@ type changeList struct {
 }
 
 func newChangeList(c *call, form format) *changeList {
-	return &changeList{call: c, form: form, long: &longList{form: form, stdout: c.stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
+	return &changeList{call: c, form: form, long: &longList{form: form, stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
 }
 
-var changeHeading = heading("time", "revision", "change", "object", "by")
+var changeHeading = console.Heading("time", "revision", "change", "object", "by")
 
 // print reads the changes of a snapshot twice for people: for the widths of the columns, and to print them.
 func (l *changeList) print(ctx context.Context, changes *kubernetes.Log) error {
@@ -243,18 +244,18 @@ func (l *changeList) print(ctx context.Context, changes *kubernetes.Log) error {
 		return err
 	}
 	if !l.started {
-		grid{changeHeading}.print(l.stdout, l.widths)
+		console.Grid{changeHeading}.Print(l.Stdout, l.widths)
 		l.started = true
 	}
 	return changes.ForEach(ctx, func(change kubernetes.Change) error {
-		grid{l.row(change)}.print(l.stdout, l.widths)
+		console.Grid{l.row(change)}.Print(l.Stdout, l.widths)
 		return nil
 	})
 }
 
-func (l *changeList) measure(row []cell) {
+func (l *changeList) measure(row []console.Cell) {
 	for i, cell := range row {
-		l.widths[i] = max(l.widths[i], text.Width(text.Line(cell.text)))
+		l.widths[i] = max(l.widths[i], text.Width(text.Line(cell.Text)))
 	}
 }
 
@@ -265,8 +266,8 @@ func (l *changeList) end() error {
 	return l.long.end()
 }
 
-func (l *changeList) row(c kubernetes.Change) []cell {
-	return []cell{{text: timeOf(c, l.layout)}, {text: fmt.Sprint(c.Revision)}, {text: c.Kind}, {text: changedObject(c)}, {text: c.By}}
+func (l *changeList) row(c kubernetes.Change) []console.Cell {
+	return []console.Cell{{Text: timeOf(c, l.layout)}, {Text: fmt.Sprint(c.Revision)}, {Text: c.Kind}, {Text: changedObject(c)}, {Text: c.By}}
 }
 
 // parseSince parses a time, or how long ago it was.

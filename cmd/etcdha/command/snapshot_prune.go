@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -80,17 +81,17 @@ func prune(ctx context.Context, c *call, o *pruneOptions) error {
 		return err
 	}
 	if len(plan.Decisions)+len(plan.Problems)+len(plan.Leftovers) == 0 { // perhaps the cluster name is wrong
-		if err := noBackups(ctx, c.log, catalog); err != nil {
+		if err := noBackups(ctx, c.Log, catalog); err != nil {
 			return err
 		}
 	}
 	if o.format.forPeople() {
-		printPlan(c.stdout, catalog, plan, o.policy)
+		printPlan(c.Stdout, catalog, plan, o.policy)
 	}
 	if o.apply {
-		err = applyPlan(ctx, c.stdout, plan, o.format)
+		err = applyPlan(ctx, c.Stdout, plan, o.format)
 	}
-	if done, jsonErr := o.format.print(c.stdout, planOutput(plan, o.apply && err == nil)); done {
+	if done, jsonErr := o.format.print(c.Stdout, planOutput(plan, o.apply && err == nil)); done {
 		return errors.Join(err, jsonErr)
 	}
 	if !o.apply && (len(plan.Remove())+len(plan.Leftovers) > 0 || plan.Changes != nil) {
@@ -98,7 +99,7 @@ func prune(ctx context.Context, c *call, o *pruneOptions) error {
 		for _, f := range o.keepFlags() {
 			keep = append(keep, f.Names()[0])
 		}
-		printNext(c.stdout, "etcdha snapshot prune%s%s --apply", c.repeat(keep...), o.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.repeat(keep...), o.store.repeat(c))
 	}
 	return err
 }
@@ -110,7 +111,7 @@ func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f for
 		fmt.Fprintln(w)
 		o.Done = func(name string, err error) {
 			if err == nil {
-				fmt.Fprintf(w, "  %s  %s\n", paint(w, green, "removed"), name)
+				fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Green, "removed"), name)
 			}
 		}
 	}
@@ -140,27 +141,27 @@ func (o *pruneOptions) complete() (err error) {
 
 func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan, policy retention.Policy) {
 	remove := len(plan.Remove())
-	printText(w, "Plan for %s/%s in %s: keep %d, remove %d (days begin in %s)\n\n",
+	console.Printf(w, "Plan for %s/%s in %s: keep %d, remove %d (days begin in %s)\n\n",
 		catalog.Cluster, plan.Lineage, catalog.Store, len(plan.Decisions)-remove, remove, policy.Location)
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	for _, d := range plan.Decisions {
 		action := "keep"
 		if !d.Keep {
 			action = "REMOVE"
 		}
-		printRow(tab, "  "+action, d.Backup.ID, strings.Join(d.Reasons, ", "))
+		console.PrintRow(tab, "  "+action, d.Backup.ID, strings.Join(d.Reasons, ", "))
 	}
 	if l := plan.Changes; l != nil {
-		printRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", before the moments that are kept")
+		console.PrintRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", before the moments that are kept")
 	}
 	for _, o := range plan.Others {
-		printRow(tab, "  other lineage", catalog.Cluster+"/"+o.Lineage, fmt.Sprintf("%d backups until %s, not touched", o.Backups, o.Newest.UTC().Format("2006-01-02 15:04Z")))
+		console.PrintRow(tab, "  other lineage", catalog.Cluster+"/"+o.Lineage, fmt.Sprintf("%d backups until %s, not touched", o.Backups, o.Newest.UTC().Format("2006-01-02 15:04Z")))
 	}
 	for _, p := range plan.Problems {
-		printRow(tab, "  unreadable", p.ID, "not touched: "+p.Err.Error())
+		console.PrintRow(tab, "  unreadable", p.ID, "not touched: "+p.Err.Error())
 	}
 	for _, l := range plan.Leftovers {
-		printRow(tab, "  LEFTOVER", l.Name, "since "+l.Since.UTC().Format("2006-01-02 15:04Z"))
+		console.PrintRow(tab, "  LEFTOVER", l.Name, "since "+l.Since.UTC().Format("2006-01-02 15:04Z"))
 	}
 	_ = tab.Flush() // as with all text for people
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -64,7 +65,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 func save(ctx context.Context, c *call, o *saveOptions) error {
 	s := snapshot.SaveOptions{
 		NoClobber: o.noClobber, Emergency: o.emergency, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveHash(o.liveHash),
-		Now: now, Random: random, Log: c.log, Version: c.version, Progress: c.progress("snapshot"),
+		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("snapshot"),
 	}
 	if err := o.chooseTarget(c, &s); err != nil {
 		return err
@@ -90,7 +91,7 @@ func save(ctx context.Context, c *call, o *saveOptions) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := snapshot.Connect(ctx, config, c.log)
+	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
 		return err
 	}
@@ -111,13 +112,13 @@ func save(ctx context.Context, c *call, o *saveOptions) error {
 		return err
 	}
 	if !s.Member.OnHost() {
-		c.log.Info("streaming", "member", s.Member.String(), "role", role(s.Member), "size", size(s.Member.Status.DbSize))
+		c.Log.Info("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
 	}
 	saved, err := snapshot.Save(ctx, s)
 	if saved != nil {
-		w := c.stdout
+		w := c.Stdout
 		if s.Out != nil {
-			w = c.stderr
+			w = c.Stderr
 		}
 		printSaved(w, c.args, s, saved)
 		printAfterSave(w, c, o, s, saved, urls)
@@ -141,10 +142,10 @@ func (o *saveOptions) chooseTarget(c *call, s *snapshot.SaveOptions) error {
 	case len(c.args) == 0:
 	case c.args[0] != "-":
 		s.File = c.args[0]
-	case isTerminal(c.stdout):
+	case console.IsTerminal(c.Stdout):
 		return fail.WithHint(fail.Usagef("a snapshot is not written to a terminal"), "redirect stdout to a file or a pipe")
 	default:
-		s.Out = dataWriter(c.stdout)
+		s.Out = console.DataWriter(c.Stdout)
 	}
 	if len(o.store.urls.Value()) > 0 {
 		return o.seal.apply(s)
@@ -154,7 +155,7 @@ func (o *saveOptions) chooseTarget(c *call, s *snapshot.SaveOptions) error {
 		return err
 	}
 	if protects && len(c.args) > 0 {
-		c.log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.args[0])
+		c.Log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.args[0])
 	}
 	return o.seal.compress(s)
 }
@@ -188,7 +189,7 @@ func openStores(ctx context.Context, c *call, o *storeOptions, s *snapshot.SaveO
 		}
 		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
 		if s.Seal.Recipients == nil {
-			warnUnencrypted(c.log, url, catalog.Store)
+			warnUnencrypted(c.Log, url, catalog.Store)
 		}
 	}
 	return urls, lost, nil
@@ -202,7 +203,7 @@ const openTimeout = 30 * time.Second
 func openToSave(ctx context.Context, c *call, o *storeOptions, url string) (storage.Store, error) {
 	limited, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
-	store, err := timer.Within(limited, c.log, 0, func() (storage.Store, error) { return o.open(ctx, c, url, true) })
+	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.open(ctx, c, url, true) })
 	if errors.Is(err, timer.ErrAbandoned) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
@@ -219,17 +220,6 @@ func warnUnencrypted(log *slog.Logger, url string, store storage.Store) {
 	}
 }
 
-// role is the role of a member in its cluster.
-func role(m *snapshot.Member) string {
-	switch {
-	case m.IsLeader():
-		return "leader"
-	case m.Status.Leader == 0:
-		return "member without leader"
-	}
-	return "follower"
-}
-
 func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snapshot.Saved) {
 	if saved.File {
 		fmt.Fprintf(w, "Snapshot saved at %s\n", text.Line(args[0])) // etcdctl's words
@@ -237,21 +227,21 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 	checks := saved.Checks
 	for _, stored := range saved.Stores {
 		if stored.Err != nil {
-			printText(w, "%s in %s\n", paint(w, red, "NO BACKUP"), stored.Catalog.Store)
+			console.Printf(w, "%s in %s\n", console.Paint(w, console.Red, "NO BACKUP"), stored.Catalog.Store)
 			continue
 		}
-		printText(w, "Backup %s in %s\n", stored.Backup.ID, stored.Catalog.Store)
+		console.Printf(w, "Backup %s in %s\n", stored.Backup.ID, stored.Catalog.Store)
 		if len(saved.Stores) > 1 {
 			stored.Check.Detail += ", in " + stored.Catalog.Store.String()
 		}
 		checks = append(snapshot.Checks{stored.Check}, checks...)
 	}
 	if s.Emergency {
-		fmt.Fprintln(w, paint(w, yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that others had. \"latest\" never selects its backup"))
+		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that others had. \"latest\" never selects its backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
-	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %d keys\n", size(saved.Size), text.Line(s.Member.String()), role(s.Member), saved.Report.Revision, saved.Report.TotalKeys)
-	printChecks(w, checks)
+	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %d keys\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, saved.Report.TotalKeys)
+	console.PrintChecks(w, checks)
 }
 
 // printAfterSave prints how to rehearse the first backup or, without one, the file.
@@ -259,7 +249,7 @@ func printAfterSave(w io.Writer, c *call, o *saveOptions, s snapshot.SaveOptions
 	first := slices.IndexFunc(saved.Stores, func(stored snapshot.Stored) bool { return stored.Err == nil })
 	if first < 0 {
 		if s.File != "" {
-			printNext(w, "etcdha restore rehearse %s", text.Quote(s.File))
+			console.PrintNext(w, "etcdha restore rehearse %s", text.Quote(s.File))
 		}
 		return
 	}
@@ -274,5 +264,5 @@ func printAfterSave(w io.Writer, c *call, o *saveOptions, s snapshot.SaveOptions
 		return
 	}
 	b := saved.Stores[first].Backup
-	printNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.repeatFor(c, urls[first]), o.store.missingIdentity(b))
+	console.PrintNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.repeatFor(c, urls[first]), o.store.missingIdentity(b))
 }

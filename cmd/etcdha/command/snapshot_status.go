@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -82,8 +83,8 @@ func status(ctx context.Context, c *call, o *statusOptions) error {
 		return err
 	}
 	out := newStatusOutput(in.Report)
-	if done, err := o.format.print(c.stdout, out); !done {
-		printStatus(c.stdout, out, o.format)
+	if done, err := o.format.print(c.Stdout, out); !done {
+		printStatus(c.Stdout, out, o.format)
 	} else if err != nil {
 		return err
 	}
@@ -97,13 +98,13 @@ func printStatus(w io.Writer, o statusOutput, f format) {
 		fmt.Sprintf("%x", o.Hash), fmt.Sprint(o.Revision), fmt.Sprint(o.TotalKey), humanize.Bytes(uint64(o.TotalSize)), o.Version,
 	}})
 	fmt.Fprintln(w)
-	tab := newColumns(w)
+	tab := console.NewColumns(w)
 	line := func(name, format string, args ...any) {
-		printRow(tab, "  "+name, fmt.Sprintf(format, args...))
+		console.PrintRow(tab, "  "+name, fmt.Sprintf(format, args...))
 	}
 	line("compact revision", "%d", o.CompactRevision)
 	line("HashKV", "%08x", o.HashKV)
-	line("in use", "%s of %s", size(o.SizeInUse), size(o.TotalSize))
+	line("in use", "%s of %s", console.Size(o.SizeInUse), console.Size(o.TotalSize))
 	line("raft", "term %d, index %d", o.RaftTerm, o.RaftIndex)
 	line("cluster version", "%s", o.ClusterVersion)
 	for _, m := range o.Members {

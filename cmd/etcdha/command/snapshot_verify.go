@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
@@ -56,12 +57,6 @@ func (f *liveFlag) Set(s string) error {
 func (f *liveFlag) String() string   { return "" }
 func (f *liveFlag) IsBoolFlag() bool { return true }
 
-type verifyOutput struct {
-	Snapshot string          `json:"snapshot"`
-	Passed   bool            `json:"passed"`
-	Checks   snapshot.Checks `json:"checks"`
-}
-
 func verify(ctx context.Context, c *call, o *verifyOptions) error {
 	src, err := o.moment.openOnly(ctx, c, &o.source)
 	if err != nil {
@@ -82,21 +77,21 @@ func verify(ctx context.Context, c *call, o *verifyOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	done, err := o.format.print(c.stdout, verifyOutput{Snapshot: src.Name, Passed: in.Checks.Err() == nil, Checks: in.Checks})
+	done, err := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: in.Checks.Err() == nil, Checks: in.Checks})
 	if err != nil {
 		return err
 	}
 	if !done {
-		printText(c.stdout, "%s\n", src.Name)
-		printChecks(c.stdout, in.Checks)
+		console.Printf(c.Stdout, "%s\n", src.Name)
+		console.PrintChecks(c.Stdout, in.Checks)
 	}
 	if err := src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: now(), Checks: in.Checks, Etcdha: c.version}); err != nil || done {
 		return err
 	}
 	if in.Report == nil {
-		printThen(c.stdout, "Only the stored bytes were verified. To verify the rest:", retype(c, src.Name)+" --identity FILE")
+		console.PrintThen(c.Stdout, "Only the stored bytes were verified. To verify the rest:", retype(c, src.Name)+" --identity FILE")
 	} else {
-		printNext(c.stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.repeat(c, src)+o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.repeat(c, src)+o.source.store.repeat(c))
 	}
 	return nil
 }
@@ -131,7 +126,7 @@ func (o *verifyOptions) connect(ctx context.Context, c *call, src *source.Source
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := snapshot.Connect(ctx, config, c.log)
+	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil || src.Backup == nil {
 		return cluster, err
 	}

@@ -64,7 +64,7 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 		return nil, fail.Usagef("%s is not a file", arg)
 	case err == nil:
 		return source.FromFile(arg, func() (*seal.Identities, error) {
-			c.log.Info("unpacking", "file", arg)
+			c.Log.Info("unpacking", "file", arg)
 			return o.store.readIdentities(ctx)
 		}, now)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
@@ -80,7 +80,7 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 	if err != nil {
 		return nil, err
 	}
-	catalog.Progress = c.progress("fetch")
+	catalog.Progress = c.Progress("fetch")
 	var src *source.Source
 	if arg == source.Now {
 		src, err = o.openNow(ctx, c, catalog)
@@ -132,13 +132,13 @@ func (o *sourceOptions) live(c *call) func(context.Context) *pb.StatusResponse {
 	return func(ctx context.Context) *pb.StatusResponse {
 		config, err := o.etcd.connection(ctx, c)
 		if err != nil {
-			c.log.Info("the live cluster is not asked", "error", err)
+			c.Log.Info("the live cluster is not asked", "error", err)
 			return nil
 		}
 		config.CommandTimeout = min(config.CommandTimeout, liveTimeout)
 		cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 		if err != nil {
-			c.log.Info("the live cluster does not answer", "error", err)
+			c.Log.Info("the live cluster does not answer", "error", err)
 			return nil
 		}
 		defer cluster.Close()
@@ -229,9 +229,9 @@ func (o *restoreOptions) salvage(ctx context.Context, c *call) (src *source.Sour
 	if err != nil {
 		return nil, nil, err
 	}
-	w := c.stdout
+	w := c.Stdout
 	if o.render != "" { // stdout is a file for this host
-		w = c.stderr
+		w = c.Stderr
 	}
 	printSalvage(w, plan, result)
 	fmt.Fprintln(w)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -53,17 +54,17 @@ func checkStorage(ctx context.Context, c *call, o *storageCheckOptions) error {
 		return err
 	}
 	if o.format.forPeople() {
-		printText(c.stdout, "%s\n", store)
+		console.Printf(c.Stdout, "%s\n", store)
 	}
 	var checks snapshot.Checks
 	err = probe.Run(ctx, store, probe.Options{Now: now, Random: random, Found: func(f storage.Finding) {
 		check := daemon.StoreCheck(f)
 		checks = append(checks, check)
 		if o.format.forPeople() {
-			printCheck(c.stdout, check)
+			console.PrintCheck(c.Stdout, check)
 		}
 	}})
-	if _, jsonErr := o.format.print(c.stdout, verifyOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
+	if _, jsonErr := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
 		return jsonErr
 	}
 	if checks.Err() != nil {
@@ -73,7 +74,7 @@ func checkStorage(ctx context.Context, c *call, o *storageCheckOptions) error {
 		return fmt.Errorf("check store: %w", err)
 	}
 	if o.format.forPeople() {
-		printNext(c.stdout, "etcdha snapshot save%s", o.store.repeatForSave(c, url))
+		console.PrintNext(c.Stdout, "etcdha snapshot save%s", o.store.repeatForSave(c, url))
 	}
 	return nil
 }

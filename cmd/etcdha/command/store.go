@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/exposed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -83,7 +84,7 @@ func (o *storeOptions) openCatalog(ctx context.Context, c *call) (*snapshot.Cata
 	if err != nil {
 		return nil, err
 	}
-	catalog.Log = c.log
+	catalog.Log = c.Log
 	catalog.Store, err = o.open(ctx, c, rawURL, false)
 	return catalog, err
 }
@@ -109,7 +110,7 @@ func (o *storeOptions) findCluster(ctx context.Context, c *call, catalog *snapsh
 	}
 	// Without the right to list the whole store, the default stays.
 	if clusters, err := catalog.Clusters(ctx); err == nil && len(clusters) == 1 {
-		c.log.Info("using the only cluster in the store", "cluster", clusters[0])
+		c.Log.Info("using the only cluster in the store", "cluster", clusters[0])
 		catalog.Cluster = clusters[0]
 	}
 	return nil
@@ -134,9 +135,9 @@ func (o *storeOptions) newCatalog(ctx context.Context) (*snapshot.Catalog, error
 func (o *storeOptions) open(ctx context.Context, c *call, rawURL string, create bool) (storage.Store, error) {
 	store, err := kinds.Open(ctx, o.withParams(rawURL), create, storage.OpenOptions{Now: now, Random: random})
 	if err == nil && create {
-		exposed.Warn(c.log, store.String())
+		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
-			c.log.Warn("this is a directory of this host, not a bucket: a bucket is s3://bucket/prefix", "store", store.String())
+			c.Log.Warn("this is a directory of this host, not a bucket: a bucket is s3://bucket/prefix", "store", store.String())
 		}
 	}
 	return store, err
@@ -145,7 +146,7 @@ func (o *storeOptions) open(ctx context.Context, c *call, rawURL string, create 
 // readIdentities reads the private keys. It returns nil if there are none.
 func (o *storeOptions) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	return keys.Identities(keys.Option{Name: "--identity", Values: o.identities.Value()}, func(prompt string) ([]byte, error) {
-		passphrase, err := askSecret(ctx, prompt)
+		passphrase, err := console.AskSecret(ctx, prompt)
 		return passphrase, fail.WithHint(err, "give an identity without a passphrase, in a file of mode 0600")
 	})
 }

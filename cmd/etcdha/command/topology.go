@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/audit/drawing"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
 const formSVG format = "svg"
@@ -52,12 +53,12 @@ func showTopology(ctx context.Context, c *call, o *topologyOptions) error {
 
 func printTopology(c *call, form format, t *audit.Topology) error {
 	if form == formSVG {
-		_, err := dataWriter(c.stdout).Write(drawing.SVG(t))
+		_, err := console.DataWriter(c.Stdout).Write(drawing.SVG(t))
 		return err
 	}
-	if done, err := form.print(c.stdout, t); done {
+	if done, err := form.print(c.Stdout, t); done {
 		return err
 	}
-	drawTopology(c.stdout, t)
+	drawTopology(c.Stdout, t)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -20,11 +21,11 @@ func drawTopology(w io.Writer, t *audit.Topology) {
 		fmt.Fprintf(w, "etcd: %s\n", text.Line(t.Quorum))
 	}
 	domain := commonDomain(t)
-	hosts := grid{heading("HOST", audit.PartAPI, audit.PartEtcd, audit.PartControllers, audit.PartScheduler)}
+	hosts := console.Grid{console.Heading("HOST", audit.PartAPI, audit.PartEtcd, audit.PartControllers, audit.PartScheduler)}
 	for _, z := range t.Zones {
 		indent := ""
 		if len(t.Zones) > 1 || z.Name != "" {
-			hosts = append(hosts, []cell{{t.Title(z), faint}})
+			hosts = append(hosts, []console.Cell{{Text: t.Title(z), Colour: console.Faint}})
 			indent = "  "
 		}
 		for _, h := range z.Hosts {
@@ -32,10 +33,10 @@ func drawTopology(w io.Writer, t *audit.Topology) {
 		}
 	}
 	losses := lossGrid(t.Losses, domain)
-	widths := slices.Concat(hosts, losses).widths()
+	widths := slices.Concat(hosts, losses).Widths()
 	if len(t.Zones) > 0 {
 		fmt.Fprintln(w)
-		hosts.print(w, widths)
+		hosts.Print(w, widths)
 	}
 	printReasons(w, t, domain)
 	printLosses(w, t.Losses, losses, domain, widths)
@@ -43,56 +44,56 @@ func drawTopology(w io.Writer, t *audit.Topology) {
 
 func endpointLine(w io.Writer, e *audit.Endpoint) string {
 	if e == nil {
-		return paint(w, yellow, "no common address of the apiservers is known")
+		return console.Paint(w, console.Yellow, "no common address of the apiservers is known")
 	}
 	line := text.Line(e.Address + ": " + e.Note())
 	switch {
 	case e.State == audit.Down || e.State == audit.Degraded:
-		return paint(w, red, line)
+		return console.Paint(w, console.Red, line)
 	case e.Host != "" || e.State == audit.Unknown:
-		return paint(w, yellow, line)
+		return console.Paint(w, console.Yellow, line)
 	}
 	return line
 }
 
 // hostRows returns a row for a host, and another one for each further member of etcd on it.
-func hostRows(h audit.Host, indent, domain string) [][]cell {
-	columns := make(map[string][]cell)
+func hostRows(h audit.Host, indent, domain string) [][]console.Cell {
+	columns := make(map[string][]console.Cell)
 	for _, p := range h.Parts {
 		columns[p.Part] = append(columns[p.Part], processCell(p, h.Name))
 	}
-	name := cell{text: indent + shortName(h.Name, domain)}
+	name := console.Cell{Text: indent + shortName(h.Name, domain)}
 	if h.State == audit.Down {
-		name = cell{name.text + " NotReady", red} // as kubectl says it
+		name = console.Cell{Text: name.Text + " NotReady", Colour: console.Red} // as kubectl says it
 	}
-	var rows [][]cell
+	var rows [][]console.Cell
 	for i := range max(1, len(columns[audit.PartEtcd])) {
-		row := []cell{name}
+		row := []console.Cell{name}
 		for _, part := range audit.Parts() {
-			c := cell{}
+			c := console.Cell{}
 			if i < len(columns[part]) {
 				c = columns[part][i]
 			} else if i == 0 && part != audit.PartBackups {
-				c = cell{"-", faint}
+				c = console.Cell{Text: "-", Colour: console.Faint}
 			}
 			row = append(row, c)
 		}
 		rows = append(rows, row)
-		name = cell{}
+		name = console.Cell{}
 	}
 	return rows
 }
 
 // processCell shows a process in a word or two.
-func processCell(p audit.Process, host string) cell {
-	c := map[audit.State]cell{
-		audit.Up: {"ok", ""}, audit.Down: {"DOWN", red}, audit.Unknown: {"?", yellow}, audit.Degraded: {p.Reason, yellow},
+func processCell(p audit.Process, host string) console.Cell {
+	c := map[audit.State]console.Cell{
+		audit.Up: {Text: "ok", Colour: ""}, audit.Down: {Text: "DOWN", Colour: console.Red}, audit.Unknown: {Text: "?", Colour: console.Yellow}, audit.Degraded: {Text: p.Reason, Colour: console.Yellow},
 	}[p.State]
 	if p.State == audit.Up && p.Role != "" {
-		c.text = string(p.Role)
+		c.Text = string(p.Role)
 	}
 	if p.Member != "" && p.Member != host { // kubeadm gives both the same name
-		c.text = text.Fit(p.Member, 12) + " " + c.text
+		c.Text = text.Fit(p.Member, 12) + " " + c.Text
 	}
 	return c
 }
@@ -102,7 +103,7 @@ func printReasons(w io.Writer, t *audit.Topology, domain string) {
 	var lines []string
 	add := func(state audit.State, who, reason string) {
 		if reason != "" && state != audit.Up {
-			mark := map[audit.State]string{audit.Down: paint(w, red, "DOWN"), audit.Degraded: paint(w, yellow, "warn")}[state]
+			mark := map[audit.State]string{audit.Down: console.Paint(w, console.Red, "DOWN"), audit.Degraded: console.Paint(w, console.Yellow, "warn")}[state]
 			lines = append(lines, text.Line(fmt.Sprintf("%s  %s: %s", cmp.Or(mark, "?   "), who, reason)))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -29,14 +30,14 @@ func TestTopologyOnATerminal(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := printTopology(&call{console: console{stdout: newScreen(&out), stderr: newScreen(&out)}}, formSimple, &topology); err != nil {
+		if err := printTopology(&call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, formSimple, &topology); err != nil {
 			t.Fatal(err)
 		}
 		_, tables, _ := strings.Cut(out.String(), "\nHOST ")
 		tables, _, _ = strings.Cut(tables, "\n26s: ")
 		for line := range strings.Lines(tables) {
 			reason := slices.ContainsFunc([]string{"DOWN  ", "warn  ", "?     "}, func(mark string) bool { return strings.HasPrefix(line, mark) })
-			if width := text.Width(strings.TrimSuffix(line, "\n")); width > screenWidth && !reason {
+			if width := text.Width(strings.TrimSuffix(line, "\n")); width > console.ScreenWidth && !reason {
 				t.Errorf("%s: a line has %d columns: %s", file, width, line)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -96,8 +97,8 @@ func newTeller(t *testing.T) *teller {
 	swap(t, &sleep, func(ctx context.Context, d time.Duration) error { return tell.cluster.Sleep(ctx, d) })
 	swap(t, &host.LookupHost, lookUp)
 	swap(t, &operator, func() string { return "ops@cp-1 (pid 4711)" })
-	swap(t, &canAsk, func() bool { return len(tell.answers) > 0 })
-	swap(t, &ask, tell.answer)
+	swap(t, &console.CanAsk, func() bool { return len(tell.answers) > 0 })
+	swap(t, &console.Ask, tell.answer)
 	swap(t, &takeBackup, func(context.Context, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
 		if tell.backup != nil {
 			return nil, tell.backup

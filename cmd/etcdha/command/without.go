@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
@@ -130,9 +131,9 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 		return
 	}
 	dir := restore.LeftOut(dataDir)
-	printText(w, "  left out   %d, kept in %s\n", len(o.found), dir)
+	console.Printf(w, "  left out   %d, kept in %s\n", len(o.found), dir)
 	for _, id := range o.found {
-		printText(w, "             %s%s\n", id, inNamespace(id))
+		console.Printf(w, "             %s%s\n", id, inNamespace(id))
 	}
 	fmt.Fprintf(w, "             To put them back, once the cluster runs:\n             cd %s && find . -type f -exec sh -c 'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
 }

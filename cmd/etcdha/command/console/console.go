@@ -1,4 +1,6 @@
-package command
+// Package console prints text for people, and asks them. All text goes through a screen, which escapes the characters
+// that control a terminal; data for programs goes to [DataWriter].
+package console
 
 import (
 	"io"
@@ -7,36 +9,31 @@ import (
 	"time"
 
 	"github.com/schollz/progressbar/v3"
-	"github.com/urfave/cli/v2"
 )
 
-// A console is where a command prints, logs and asks.
-type console struct {
-	stdin          io.Reader
-	stdout, stderr io.Writer // for people; data goes to dataWriter(stdout)
-	log            *slog.Logger
-	now            func() time.Time
-	bars           bool // progress is shown by a bar, and not in the log
-}
-
-func newConsole(c *cli.Context) console {
-	return console{c.App.Reader, c.App.Writer, c.App.ErrWriter, newLog(c), now, isTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
+// A Console is where a command prints, logs and asks.
+type Console struct {
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer // for people; data goes to DataWriter(stdout)
+	Log            *slog.Logger
+	Now            func() time.Time
+	Bars           bool // progress is shown by a bar, and not in the log
 }
 
 // progressTick is the interval of progress messages in the log.
 const progressTick = 30 * time.Second
 
-// progress returns a function that shows the progress of a stream in bytes: as a bar on a terminal,
+// Progress returns a function that shows the progress of a stream in bytes: as a bar on a terminal,
 // otherwise in the log.
-func (c *console) progress(what string) func(done, total int64) {
-	if c.bars {
+func (c *Console) Progress(what string) func(done, total int64) {
+	if c.Bars {
 		return barProgress(what)
 	}
-	last := c.now()
+	last := c.Now()
 	return func(done, total int64) {
-		if t := c.now(); t.Sub(last) >= progressTick {
+		if t := c.Now(); t.Sub(last) >= progressTick {
 			last = t
-			c.log.Info(what, "done", size(done), "of", size(total))
+			c.Log.Info(what, "done", Size(done), "of", Size(total))
 		}
 	}
 }

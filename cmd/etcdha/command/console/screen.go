@@ -1,4 +1,4 @@
-package command
+package console
 
 import (
 	"crypto/rand"
@@ -16,10 +16,10 @@ import (
 type screen struct {
 	io.Writer
 	colour string    // starts a colour; random, so that no other text contains it
-	held   *heldText // keeps the text back; nil without --quiet
+	held   *HeldText // keeps the text back; nil without --quiet
 }
 
-func newScreen(w io.Writer) *screen { return &screen{Writer: w, colour: rand.Text()} }
+func NewScreen(w io.Writer) *screen { return &screen{Writer: w, colour: rand.Text()} }
 
 func (s *screen) Write(p []byte) (int, error) {
 	shown := strings.ReplaceAll(text.Lines(string(p)), s.colour, "\x1b[")
@@ -31,46 +31,46 @@ func (s *screen) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// unwrapped returns the writer of a screen, for data that must not be escaped.
-func unwrapped(w io.Writer) io.Writer {
+// Unwrapped returns the writer of a screen, for data that must not be escaped.
+func Unwrapped(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return s.Writer
 	}
 	return w
 }
 
-// unheld returns a screen that shows its text at once, in spite of --quiet.
-func unheld(w io.Writer) io.Writer {
+// Unheld returns a screen that shows its text at once, in spite of --quiet.
+func Unheld(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
 		return &screen{Writer: s.Writer, colour: s.colour}
 	}
 	return w
 }
 
-// dataWriter returns stdout for data. It escapes control characters only on a terminal.
-func dataWriter(stdout io.Writer) io.Writer {
-	if isTerminal(stdout) {
-		return unheld(stdout)
+// DataWriter returns stdout for data. It escapes control characters only on a terminal.
+func DataWriter(stdout io.Writer) io.Writer {
+	if IsTerminal(stdout) {
+		return Unheld(stdout)
 	}
-	return unwrapped(stdout)
+	return Unwrapped(stdout)
 }
 
-func isTerminal(w io.Writer) bool {
-	f, ok := unwrapped(w).(*os.File)
+func IsTerminal(w io.Writer) bool {
+	f, ok := Unwrapped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // Colours, which are used only on a terminal.
 const (
-	green  = "32"
-	red    = "31"
-	yellow = "33"
-	faint  = "2"
+	Green  = "32"
+	Red    = "31"
+	Yellow = "33"
+	Faint  = "2"
 )
 
-func paint(w io.Writer, colour, text string) string {
+func Paint(w io.Writer, colour, text string) string {
 	s, ok := w.(*screen)
-	if !ok || !isTerminal(w) || os.Getenv("NO_COLOR") != "" {
+	if !ok || !IsTerminal(w) || os.Getenv("NO_COLOR") != "" {
 		return text
 	}
 	return s.colour + colour + "m" + text + s.colour + "0m"

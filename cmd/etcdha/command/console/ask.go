@@ -1,4 +1,4 @@
-package command
+package console
 
 import (
 	"bufio"
@@ -18,16 +18,16 @@ import (
 
 // Questions go to the terminal, even if stdout and stderr are redirected. Tests replace these functions.
 var (
-	canAsk = func() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
-	ask    = askLine
+	CanAsk = func() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
+	Ask    = askLine
 )
 
-// approve asks for confirmation on a terminal, unless --yes is given. Without a terminal, it approves.
-func approve(ctx context.Context, yes bool, question string) error {
-	if yes || !canAsk() {
+// Approve asks for confirmation on a terminal, unless --yes is given. Without a terminal, it approves.
+func Approve(ctx context.Context, yes bool, question string) error {
+	if yes || !CanAsk() {
 		return nil
 	}
-	answer, err := ask(ctx, question+" Type yes: ")
+	answer, err := Ask(ctx, question+" Type yes: ")
 	if err != nil {
 		return err
 	}
@@ -37,9 +37,9 @@ func approve(ctx context.Context, yes bool, question string) error {
 	return nil
 }
 
-// askSecret asks for a secret without showing it. After an interrupt, it turns the echo of
+// AskSecret asks for a secret without showing it. After an interrupt, it turns the echo of
 // the terminal on again.
-func askSecret(ctx context.Context, prompt string) ([]byte, error) {
+func AskSecret(ctx context.Context, prompt string) ([]byte, error) {
 	tty, err := openTerminal()
 	if err != nil {
 		return nil, err

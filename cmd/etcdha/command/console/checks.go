@@ -1,0 +1,51 @@
+package console
+
+import (
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// Text for people. Write errors are ignored: the command does not fail because its output was
+// closed.
+
+// marks show a verdict to people. All have the same width.
+var marks = map[snapshot.Verdict]struct{ text, colour string }{
+	snapshot.Match:         {"ok  ", Green},
+	snapshot.Mismatch:      {"FAIL", Red},
+	snapshot.NotComparable: {"n/a ", Yellow},
+	snapshot.NotAsked:      {"skip", Faint},
+}
+
+// PrintCheck prints a check when it is done.
+func PrintCheck(w io.Writer, check snapshot.Check) {
+	mark := marks[check.Verdict]
+	took := Elapsed(w, time.Duration(check.Seconds*float64(time.Second)))
+	fmt.Fprintf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, text.Line(check.Detail), took)
+}
+
+func PrintChecks(w io.Writer, checks snapshot.Checks) {
+	for _, check := range checks {
+		PrintCheck(w, check)
+	}
+}
+
+type ChecksOutput struct {
+	Snapshot string          `json:"snapshot"`
+	Passed   bool            `json:"passed"`
+	Checks   snapshot.Checks `json:"checks"`
+}
+
+// Role is the role of a member in its cluster.
+func Role(m *snapshot.Member) string {
+	switch {
+	case m.IsLeader():
+		return "leader"
+	case m.Status.Leader == 0:
+		return "member without leader"
+	}
+	return "follower"
+}

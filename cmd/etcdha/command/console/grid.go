@@ -1,0 +1,73 @@
+package console
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// A Cell is text of one line with a colour, which does not count as width.
+type Cell struct{ Text, Colour string }
+
+// A Grid has rows of cells. All rows have the same columns. A row of one cell is a title.
+type Grid [][]Cell
+
+// ScreenWidth is that of a terminal on which nobody has changed anything.
+const ScreenWidth = 80
+
+func Heading(names ...string) []Cell {
+	var row []Cell
+	for _, name := range names {
+		row = append(row, Cell{strings.ToUpper(name), Faint})
+	}
+	return row
+}
+
+// Print prints the rows with the widths of their columns.
+func (g Grid) Print(w io.Writer, widths []int) {
+	for _, row := range g {
+		var line strings.Builder
+		for i, c := range row {
+			shown := text.Line(c.Text)
+			if len(row) > 1 {
+				shown = text.Fit(c.Text, widths[i])
+			}
+			gap := 0
+			if i < len(row)-1 {
+				gap = widths[i] - text.Width(shown) + 2
+			}
+			if c.Colour != "" {
+				shown = Paint(w, c.Colour, shown)
+			}
+			line.WriteString(shown + strings.Repeat(" ", gap))
+		}
+		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+	}
+}
+
+// Widths returns the widths of the columns. If they do not fit on the screen, the first one is shortened.
+func (g Grid) Widths() []int {
+	var widths []int
+	for _, row := range g {
+		for i, c := range row {
+			if len(row) == 1 {
+				break
+			}
+			if i == len(widths) {
+				widths = append(widths, 0)
+			}
+			widths[i] = max(widths[i], text.Width(text.Line(c.Text)))
+		}
+	}
+	total := -2
+	for _, width := range widths {
+		total += width + 2
+	}
+	const least = 12
+	if total > ScreenWidth {
+		widths[0] = max(widths[0]-(total-ScreenWidth), min(widths[0], least))
+	}
+	return widths
+}

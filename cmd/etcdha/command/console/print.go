@@ -1,0 +1,77 @@
+package console
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/olekukonko/tablewriter"
+	"github.com/olekukonko/tablewriter/tw"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// Elapsed returns the duration for the end of a line, or "" if it is short.
+func Elapsed(w io.Writer, took time.Duration) string {
+	if took < time.Second/20 {
+		return ""
+	}
+	return Paint(w, Faint, fmt.Sprintf("  %.1fs", took.Seconds()))
+}
+
+// NewColumns returns a table without lines. [PrintRow] adds a row, and Flush prints all.
+func NewColumns(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
+
+// PrintRow prints a row of a table, each cell in one line.
+func PrintRow(tab *tabwriter.Writer, cells ...any) {
+	row := make([]string, len(cells))
+	for i, cell := range cells {
+		row[i] = text.Line(fmt.Sprint(cell))
+	}
+	fmt.Fprintln(tab, strings.Join(row, "\t"))
+}
+
+// PrintGrid prints a table with lines, as etcdctl and etcdutl do.
+func PrintGrid(w io.Writer, header []string, rows [][]string) {
+	config := tablewriter.NewConfigBuilder().WithRowAlignment(tw.AlignRight)
+	t := tablewriter.NewTable(w, tablewriter.WithConfig(config.Build()))
+	t.Header(header)
+	for _, row := range rows {
+		_ = t.Append(row) // a row of strings cannot fail
+	}
+	_ = t.Render()
+}
+
+// Printf prints text for people. Each argument stays on one line, whatever is in it: only the format
+// has line breaks.
+func Printf(w io.Writer, format string, args ...any) {
+	for i, arg := range args {
+		switch arg := arg.(type) {
+		case string:
+			args[i] = text.Line(arg)
+		case error:
+			args[i] = text.Line(arg.Error())
+		case fmt.Stringer:
+			args[i] = text.Line(arg.String())
+		}
+	}
+	fmt.Fprintf(w, format, args...)
+}
+
+// PrintNext ends the output of a command with the next command to type.
+func PrintNext(w io.Writer, format string, args ...any) {
+	Printf(w, "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
+}
+
+// PrintThen is [PrintNext] if something has to be done before the command. first may be "".
+func PrintThen(w io.Writer, first, command string) {
+	if first != "" {
+		Printf(w, "\n%s", first)
+	}
+	PrintNext(w, "%s", command)
+}
+
+func Size(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

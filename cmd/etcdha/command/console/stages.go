@@ -1,0 +1,39 @@
+package console
+
+import (
+	"io"
+	"time"
+)
+
+// RepeatAfter is the interval at which the reason of a long wait is printed again.
+const RepeatAfter = 30 * time.Second
+
+// Stages prints the stages of a long change to stderr.
+type Stages struct {
+	stderr io.Writer
+	now    func() time.Time
+	why    string    // last reason for waiting
+	at     time.Time // when it was printed
+}
+
+// Doing prints the stage that begins.
+func (r *Stages) Doing(stage string) {
+	r.why = ""
+	Printf(r.stderr, "-> %s\n", stage)
+}
+
+// Waiting prints a reason once, and repeats it from time to time.
+func (r *Stages) Waiting(why string) {
+	t := r.now()
+	if why == r.why && t.Sub(r.at) < RepeatAfter {
+		return
+	}
+	r.why, r.at = why, t
+	Printf(r.stderr, "   %s\n", Paint(r.stderr, Faint, "waiting: "+why))
+}
+
+// Done prints the result of a stage.
+func (r *Stages) Done(result string) { Printf(r.stderr, "   %s\n", result) }
+
+// NewStages returns a reporter for one change.
+func (c *Console) NewStages() *Stages { return &Stages{stderr: c.Stderr, now: c.Now} }
