@@ -11,6 +11,7 @@ import (
 	_ "time/tzdata" // schedules need time zones, and an image from scratch has none
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/storage"
@@ -53,7 +54,7 @@ func run() int {
 	err := command.Run(ctx, command.HideSecrets(os.Args), version)
 	code := exitCode(ctx, err)
 	switch {
-	case code == exitDone, errors.Is(err, command.ErrLogged):
+	case code == exitDone, errors.Is(err, cmdline.ErrLogged):
 	case code == exitInterrupted:
 		fmt.Fprintln(os.Stderr, "etcdha: interrupted")
 	default:

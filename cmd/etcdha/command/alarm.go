@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -28,14 +29,14 @@ func alarmCommand() *cli.Command {
 	return &cli.Command{
 		Name:   "alarm",
 		Usage:  "list and end the alarms of a cluster",
-		Action: group,
+		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			{
 				Name:      "list",
 				Usage:     "list the alarms as etcdctl does, and explain them",
 				UsageText: "etcdha alarm list",
 				Flags:     append([]cli.Flag{list.format.flag()}, list.cluster.etcd.flags()...),
-				Action:    action(listAlarms, list),
+				Action:    cmdline.Action(listAlarms, list),
 			},
 			{
 				Name:      "disarm",
@@ -48,14 +49,14 @@ space was made before.`,
 					forceFlag(&disarm.forceUnsafe, "end CORRUPT alarms too, for this `REASON`"),
 					disarm.format.flag(),
 				}, disarm.cluster.etcd.flags()),
-				Action: action(disarmAlarms, disarm),
+				Action: cmdline.Action(disarmAlarms, disarm),
 			},
 		},
 	}
 }
 
-func listAlarms(ctx context.Context, c *call, o *alarmOptions) error {
-	if err := c.noArgs(); err != nil {
+func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	seen, err := o.cluster.observe(ctx, c)
@@ -103,8 +104,8 @@ func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms [
 
 var alarmNumbers = map[membership.AlarmType]int{membership.NoSpace: 1, membership.Corrupt: 2}
 
-func disarmAlarms(ctx context.Context, c *call, o *alarmOptions) error {
-	if err := c.noArgs(); err != nil {
+func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	m, err := o.cluster.open(ctx, c)
@@ -145,14 +146,14 @@ func (o *alarmOptions) checkDisarm(seen *membership.Observation, a membership.Al
 	return fail.WithHint(fail.Unsafef("the CORRUPT alarm stays: %s", f.Text), "%s", f.Remedy)
 }
 
-func (o *alarmOptions) warnForced(c *call, seen *membership.Observation, a membership.Alarm) {
+func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation, a membership.Alarm) {
 	if a.Type == membership.Corrupt && !seen.Outlived(a) {
 		console.Printf(console.Unheld(c.Stderr), "%s  ending a CORRUPT alarm (%s): %s\n", console.Paint(c.Stderr, console.Red, "UNSAFE"), o.forceUnsafe, seen.AlarmFinding(a).Text)
 	}
 }
 
 // warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
-func warnFull(c *call, seen *membership.Observation) {
+func warnFull(c *cmdline.Call, seen *membership.Observation) {
 	warn := func(format string, args ...any) {
 		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), toType(c, fmt.Sprintf(format, args...)))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -23,7 +24,7 @@ func apiserverCommand() *cli.Command {
 	return &cli.Command{
 		Name:   "apiserver",
 		Usage:  "keep --etcd-servers of kube-apiservers up to date with the members",
-		Action: group,
+		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			apiserverShowCommand(), rewireCommand(), rollbackCommand(), followCommand(), installCommand(),
 		},
@@ -35,11 +36,11 @@ func fileFlag(file *string) cli.Flag {
 }
 
 // repeatApiserver returns the flags for the same apiserver and its etcd, for a command to type next.
-func repeatApiserver(c *call) string { return c.repeat("file") + repeatConnection(c) }
+func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + repeatConnection(c) }
 
 // findFile returns the absolute path of --file, or of the file found on this host.
-func findFile(c *call, file string) (string, error) {
-	if err := c.noArgs(); err != nil {
+func findFile(c *cmdline.Call, file string) (string, error) {
+	if err := c.NoArgs(); err != nil {
 		return "", err
 	}
 	if file != "" {
@@ -50,16 +51,16 @@ func findFile(c *call, file string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("find the file of the apiserver: %w", err)
 	case len(names) == 0:
-		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.name)
+		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.Name)
 	case len(names) > 1:
-		return "", fail.WithHint(fail.Usagef("several files were found: %s", strings.Join(names, ", ")), "%s --file FILE", c.name)
+		return "", fail.WithHint(fail.Usagef("several files were found: %s", strings.Join(names, ", ")), "%s --file FILE", c.Name)
 	}
 	return filepath.Abs(names[0])
 }
 
 // findStarted finds and reads the file of an apiserver for an agent. It refuses a file without the command line of the
 // apiserver, which identifies the process.
-func findStarted(c *call, file string) (name string, f *etcdservers.File, err error) {
+func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File, err error) {
 	if name, err = findFile(c, file); err != nil {
 		return "", nil, err
 	}
@@ -74,23 +75,23 @@ func findStarted(c *call, file string) (name string, f *etcdservers.File, err er
 // certificates, unless flags override them. It ignores environment variables for the connection,
 // because they may be for another etcd, and lock and marks must be in that of the apiserver. Only
 // user and password may come from variables, so that the password is not on the command line.
-func (o *connectionOptions) connectionOf(ctx context.Context, c *call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
+func (o *connectionOptions) connectionOf(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
 	typed := *o
 	for _, flag := range connectionTable {
-		if !flag.anyCluster && !c.isTyped(flag.name) {
+		if !flag.anyCluster && !c.IsTyped(flag.name) {
 			flag.reset(&typed)
 		}
 	}
 	config := typed.client
 	ca, cert, key := apiserver.Certificates(f)
-	if !c.isTyped("cacert") {
+	if !c.IsTyped("cacert") {
 		config.CACert = ca
 	}
-	if c.isTyped("cert", "key") { // they belong together, even if one is in a variable
+	if c.IsTyped("cert", "key") { // they belong together, even if one is in a variable
 		cert, key = o.client.Cert, o.client.Key
 	}
 	config.Cert, config.Key = cert, key
-	if config.Endpoints = servers; c.isTyped("endpoints", "discovery-srv") {
+	if config.Endpoints = servers; c.IsTyped("endpoints", "discovery-srv") {
 		if err := o.findEndpoints(ctx, c, &config); err != nil {
 			return config, err
 		}
@@ -101,7 +102,7 @@ func (o *connectionOptions) connectionOf(ctx context.Context, c *call, f *etcdse
 // openEtcd returns the etcd of an apiserver. The caller closes it.
 func openEtcd(config etcdclient.Config, f *etcdservers.File) *controlplane.Etcd {
 	prefix, _ := f.Value("--etcd-prefix") // "" for the default
-	return controlplane.Open(config, prefix, membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: host.LookupHost})
+	return controlplane.Open(config, prefix, membership.ObserveOptions{Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost})
 }
 
 // siteOptions are for a command that changes the file of an apiserver.
@@ -123,15 +124,15 @@ func (o *siteOptions) flags(own ...cli.Flag) []cli.Flag {
 
 func (o *siteOptions) restartFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: apiserver.DefaultTimeout, Action: positive("timeout"), Usage: "`TIME` in which the apiserver must become ready; after it, the old file is restored"},
-		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: notEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
-		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: notEmpty("copies"), Usage: "`DIR` for copies of changed files"},
+		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: apiserver.DefaultTimeout, Action: cmdline.Positive("timeout"), Usage: "`TIME` in which the apiserver must become ready; after it, the old file is restored"},
+		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
+		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},
 		o.kubeconfig.flag("used to update kubeadm's configuration in the cluster too"),
 	}
 }
 
 // newSite returns the site of an apiserver on this host.
-func (o *siteOptions) newSite(ctx context.Context, c *call, f *etcdservers.File, etcd *controlplane.Etcd) (*apiserver.Site, error) {
+func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdservers.File, etcd *controlplane.Etcd) (*apiserver.Site, error) {
 	restart, err := o.restart(c, f)
 	if err != nil {
 		return nil, err
@@ -145,14 +146,14 @@ func (o *siteOptions) newSite(ctx context.Context, c *call, f *etcdservers.File,
 		Dialer: apiserver.NewDialer(f, o.etcd.client.CommandTimeout), Cluster: etcd,
 		Own: apiserver.OwnAddress(f), Restart: restart,
 		Copies: copies, Timeout: o.timeout,
-		Who: operator(), Now: now, Sleep: sleep,
+		Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
 	}
 	s.Others, err = controlplane.Others(ctx, f, s.Own, etcd.Registry)
 	return s, err
 }
 
 // restart returns the function that restarts the apiserver, or nil if none is needed.
-func (o *siteOptions) restart(c *call, f *etcdservers.File) (func(context.Context) error, error) {
+func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(context.Context) error, error) {
 	command := f.Restart
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
@@ -166,7 +167,7 @@ func (o *siteOptions) restart(c *call, f *etcdservers.File) (func(context.Contex
 			"%s", o.orOffline("give the unit that uses it as --file, or --restart-command"))
 	}
 	return func(ctx context.Context) error {
-		if err := runShell(ctx, command, nil, c.Stderr); err != nil {
+		if err := cmdline.RunShell(ctx, command, nil, c.Stderr); err != nil {
 			return fmt.Errorf("restart by %q: %w", command, err)
 		}
 		return nil

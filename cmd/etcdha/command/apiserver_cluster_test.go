@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -24,7 +25,7 @@ func realEtcd(t *testing.T, members int) (*throwaway.Cluster, *controlplane.Etcd
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := throwaway.New(throwaway.Options{Parent: t.TempDir(), Members: members, Command: []string{self, memberCommand}, Token: "apiservers", Now: time.Now})
+	c, err := throwaway.New(throwaway.Options{Parent: t.TempDir(), Members: members, Command: []string{self, cmdline.ThrowawayMember}, Token: "apiservers", Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,7 @@ func realEtcd(t *testing.T, members int) (*throwaway.Cluster, *controlplane.Etcd
 }
 
 func openReal(c *throwaway.Cluster) *controlplane.Etcd {
-	return controlplane.Open(c.Config(), "", membership.ObserveOptions{Now: now, Sleep: sleep, LookupHost: host.LookupHost})
+	return controlplane.Open(c.Config(), "", membership.ObserveOptions{Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost})
 }
 
 // The host of an apiserver sees the members, their marks and health, and the lock.
@@ -59,7 +60,7 @@ func TestEtcdOfApiserver(t *testing.T) {
 		}
 	}
 
-	u := controlplane.NewApiservers(controlplane.Options{Registry: cluster.Registry, Who: operator(), Now: now, Tell: func(string) {}})
+	u := controlplane.NewApiservers(controlplane.Options{Registry: cluster.Registry, Who: cmdline.Operator(), Now: cmdline.Now, Tell: func(string) {}})
 	leaves := membership.Listed{ID: quorum.ID(seen.Members[0].ID), Name: seen.Members[0].Name}
 	if err := u.Withdraw(t.Context(), seen.ClusterID, []membership.Listed{leaves}); err != nil {
 		t.Errorf("Withdraw without apiservers: %v", err)

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -37,7 +38,7 @@ required the same new one for the time --settle. One node restarts at a time. If
 member is about to be removed, the agent removes it from the list at once, and
 reports that in etcd. Without quorum it changes nothing. SIGTERM stops it.`,
 		Flags:  o.site.flags(append(o.agentFlags(), fileFlag(&o.site.file))...),
-		Action: action(follow, o),
+		Action: cmdline.Action(follow, o),
 	}
 }
 
@@ -45,12 +46,12 @@ reports that in etcd. Without quorum it changes nothing. SIGTERM stops it.`,
 func (o *followOptions) agentFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "`HOST:PORT` for /healthz, /readyz and /metrics over HTTPS, with the apiserver's certificate, or unix:///PATH; empty for none"},
-		&cli.DurationFlag{Name: "period", Destination: &o.period, Value: apiserver.DefaultPeriod, Action: positive("period"), Usage: "`TIME` between two checks"},
-		&cli.DurationFlag{Name: "settle", Destination: &o.settle, Value: apiserver.DefaultSettle, Action: positive("settle"), Usage: "`TIME` for which the members must require the same list"},
+		&cli.DurationFlag{Name: "period", Destination: &o.period, Value: apiserver.DefaultPeriod, Action: cmdline.Positive("period"), Usage: "`TIME` between two checks"},
+		&cli.DurationFlag{Name: "settle", Destination: &o.settle, Value: apiserver.DefaultSettle, Action: cmdline.Positive("settle"), Usage: "`TIME` for which the members must require the same list"},
 	}
 }
 
-func follow(ctx context.Context, c *call, o *followOptions) error {
+func follow(ctx context.Context, c *cmdline.Call, o *followOptions) error {
 	agent, err := o.newAgent(c)
 	if err != nil {
 		return err
@@ -70,7 +71,7 @@ func follow(ctx context.Context, c *call, o *followOptions) error {
 }
 
 // newAgent reads the file. It fails if the file can never be followed.
-func (o *followOptions) newAgent(c *call) (*apiserver.Follower, error) {
+func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
 	name, f, err := findStarted(c, o.site.file)
 	if err != nil {
 		return nil, err
@@ -89,12 +90,12 @@ func (o *followOptions) newAgent(c *call) (*apiserver.Follower, error) {
 		},
 		UpdateConfig: o.site.configUpdate(c, f.Form),
 		Period:       o.period, Settle: o.settle,
-		Now: now, Sleep: sleep, Log: c.Log,
+		Now: cmdline.Now, Sleep: cmdline.Sleep, Log: c.Log,
 	}), nil
 }
 
 // openLocal connects to the etcd of the file.
-func (o *siteOptions) openLocal(ctx context.Context, c *call, f *etcdservers.File) (*apiserver.Local, error) {
+func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*apiserver.Local, error) {
 	own, announced, err := controlplane.Addresses(f)
 	if err != nil {
 		return nil, err
@@ -122,7 +123,7 @@ func (o *siteOptions) openLocal(ctx context.Context, c *call, f *etcdservers.Fil
 
 // configUpdate returns a function that writes a list to kubeadm's configuration in the cluster. It
 // logs each warning that needs an operator only once.
-func (o *siteOptions) configUpdate(c *call, form etcdservers.Form) func(context.Context, []string) error {
+func (o *siteOptions) configUpdate(c *cmdline.Call, form etcdservers.Form) func(context.Context, []string) error {
 	told := make(map[string]bool)
 	tell := func(what, hint string) {
 		if hint == "" {
@@ -157,15 +158,15 @@ func installCommand() *cli.Command {
 only prints to stdout and installs nothing.`,
 		// It has no connection flags, because the agent connects to etcd like the apiserver.
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "render", Destination: &o.render, Action: oneOf("render", renderPod, renderUnit), Usage: "`static-pod` or systemd"},
+			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", renderPod, renderUnit), Usage: "`static-pod` or systemd"},
 			&cli.StringFlag{Name: "image", Destination: &o.image, Usage: "container `IMAGE` of etcdha, for a static pod"},
 			fileFlag(&o.follow.site.file),
 		}, o.follow.agentFlags(), o.follow.site.restartFlags()),
-		Action: action(install, o),
+		Action: cmdline.Action(install, o),
 	}
 }
 
-func install(_ context.Context, c *call, o *installOptions) error {
+func install(_ context.Context, c *cmdline.Call, o *installOptions) error {
 	if o.render == "" {
 		return fail.WithHint(fail.Usagef("--render is missing: static-pod or systemd"), "use static-pod if kubelet runs the apiserver, and systemd otherwise")
 	}
@@ -185,7 +186,7 @@ func install(_ context.Context, c *call, o *installOptions) error {
 }
 
 // agent describes the agent for this host. Its command line gets the flags of this one.
-func (o *installOptions) agent(c *call) (*apiserver.Agent, error) {
+func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	site := &o.follow.site
 	name, f, err := findStarted(c, site.file)
 	if err != nil {
@@ -201,13 +202,13 @@ func (o *installOptions) agent(c *call) (*apiserver.Agent, error) {
 			return nil, err
 		}
 	}
-	if c.isSet("timeout") {
+	if c.IsSet("timeout") {
 		a.Timeout = site.timeout
 	}
-	if c.isSet("period") {
+	if c.IsSet("period") {
 		a.Args = append(a.Args, "--period="+o.follow.period.String())
 	}
-	if c.isSet("settle") {
+	if c.IsSet("settle") {
 		a.Args = append(a.Args, "--settle="+o.follow.settle.String())
 	}
 	if site.restartCommand != "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -25,7 +26,7 @@ type kubeconfigOption string
 // flag returns --kubeconfig. Its help says for which purpose the file is used.
 func (o *kubeconfigOption) flag(purpose string) cli.Flag {
 	return &cli.StringFlag{
-		Name: "kubeconfig", Destination: (*string)(o), Action: notEmpty("kubeconfig"),
+		Name: "kubeconfig", Destination: (*string)(o), Action: cmdline.NotEmpty("kubeconfig"),
 		Usage: "kubeconfig `FILE`, " + purpose + " (default: kubeadm's super-admin.conf or admin.conf, if one exists)",
 	}
 }

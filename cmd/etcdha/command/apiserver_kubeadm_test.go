@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
@@ -18,7 +19,7 @@ func TestAgentWithoutKubeconfig(t *testing.T) {
 	useRoot(t, fstest.MapFS{})
 	for form, want := range map[etcdservers.Form]int{etcdservers.StaticPod: 1, etcdservers.SystemdUnit: 0} {
 		var log bytes.Buffer
-		update := new(siteOptions).configUpdate(&call{Console: console.Console{Stderr: &log, Log: slog.New(slog.NewTextHandler(&log, nil))}}, form)
+		update := new(siteOptions).configUpdate(&cmdline.Call{Console: console.Console{Stderr: &log, Log: slog.New(slog.NewTextHandler(&log, nil))}}, form)
 		for _, server := range []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"} {
 			if err := update(t.Context(), []string{server}); err != nil {
 				t.Error(err)

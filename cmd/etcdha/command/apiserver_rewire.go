@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -41,14 +42,14 @@ With --offline, only the file is changed.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "from-members", Destination: &o.fromMembers, Usage: "take the list from the live members"},
-			&cli.StringSliceFlag{Name: "etcd-servers", Destination: &o.servers, Action: noneEmpty("etcd-servers"), Usage: "the new list, `URL`s with commas between"},
-			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: oneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (all members) or stacked (the member on this host); default: unchanged"},
+			&cli.StringSliceFlag{Name: "etcd-servers", Destination: &o.servers, Action: cmdline.NoneEmpty("etcd-servers"), Usage: "the new list, `URL`s with commas between"},
+			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (all members) or stacked (the member on this host); default: unchanged"},
 			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "only change the file, without cluster, lock and restart"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the new servers, but change nothing"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
 			o.format.flag(),
 		),
-		Action: action(rewire, o),
+		Action: cmdline.Action(rewire, o),
 	}
 }
 
@@ -67,12 +68,12 @@ does not become ready, it gets its present list again.`,
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
 			o.format.flag(),
 		),
-		Action: action(rollback, o),
+		Action: cmdline.Action(rollback, o),
 	}
 }
 
-func rewire(ctx context.Context, c *call, o *rewireOptions) error {
-	given := stringsOf(o.servers.Value()...)
+func rewire(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
+	given := cmdline.SplitLists(o.servers.Value()...)
 	if err := o.check(given); err != nil {
 		return err
 	}
@@ -104,7 +105,7 @@ func (o *rewireOptions) check(given []string) error {
 	return nil
 }
 
-func rollback(ctx context.Context, c *call, o *rewireOptions) error {
+func rollback(ctx context.Context, c *cmdline.Call, o *rewireOptions) error {
 	r, err := newRewiring(c, o)
 	if err != nil {
 		return err
@@ -122,13 +123,13 @@ func rollback(ctx context.Context, c *call, o *rewireOptions) error {
 
 // rewiring is one call of rewire or rollback.
 type rewiring struct {
-	*call
+	*cmdline.Call
 	*rewireOptions
 	controlplane.Rewiring
 	name string // the file that the user named; the list may be in another file of the unit
 }
 
-func newRewiring(c *call, o *rewireOptions) (*rewiring, error) {
+func newRewiring(c *cmdline.Call, o *rewireOptions) (*rewiring, error) {
 	name, err := findFile(c, o.site.file)
 	if err != nil {
 		return nil, err
@@ -137,8 +138,8 @@ func newRewiring(c *call, o *rewireOptions) (*rewiring, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &rewiring{call: c, rewireOptions: o, name: name, Rewiring: controlplane.Rewiring{
-		File: f, Dialer: apiserver.NewDialer(f, o.site.etcd.client.CommandTimeout), Topology: apiserver.Topology(o.topology), Now: now,
+	return &rewiring{Call: c, rewireOptions: o, name: name, Rewiring: controlplane.Rewiring{
+		File: f, Dialer: apiserver.NewDialer(f, o.site.etcd.client.CommandTimeout), Topology: apiserver.Topology(o.topology), Now: cmdline.Now,
 	}}, nil
 }
 
@@ -170,7 +171,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 		}
 		servers = controlplane.Servers(r.File, copies)
 	}
-	config, err := r.site.etcd.connectionOf(ctx, r.call, r.File, servers)
+	config, err := r.site.etcd.connectionOf(ctx, r.Call, r.File, servers)
 	if err != nil {
 		return err
 	}
@@ -179,7 +180,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 	if err := r.Choose(ctx, given); err != nil {
 		return err
 	}
-	site, err := r.site.newSite(ctx, r.call, r.File, r.Etcd)
+	site, err := r.site.newSite(ctx, r.Call, r.File, r.Etcd)
 	if err != nil {
 		return err
 	}

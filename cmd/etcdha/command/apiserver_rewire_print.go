@@ -53,7 +53,7 @@ func (r *rewiring) printChanged() error {
 	if done, err := r.format.print(r.Stdout, r.output(true)); done {
 		return err
 	}
-	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.call))
+	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.Call))
 	return nil
 }
 
@@ -71,7 +71,7 @@ func (r *rewiring) printAfter(err error) {
 	if r.File.Log != "" {
 		console.Printf(r.Stderr, "the apiserver's log: %s\n", r.File.Log)
 	}
-	console.PrintNext(r.Stderr, "etcdha apiserver show%s", repeatApiserver(r.call))
+	console.PrintNext(r.Stderr, "etcdha apiserver show%s", repeatApiserver(r.Call))
 }
 
 // printChange prints the change, for people.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -34,7 +35,7 @@ func apiserverShowCommand() *cli.Command {
 		UsageText:   "etcdha apiserver show",
 		Description: `The command connects with the certificates that the file names. It changes nothing.`,
 		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.flag()}, o.etcd.flags()...),
-		Action:      action(showApiserver, o),
+		Action:      cmdline.Action(showApiserver, o),
 	}
 }
 
@@ -67,7 +68,7 @@ type shownMembers struct {
 	Trouble string              `json:"trouble,omitempty"` // why the list is unknown, or not in use
 }
 
-func showApiserver(ctx context.Context, c *call, o *showOptions) error {
+func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 	name, err := findFile(c, o.file)
 	if err != nil {
 		return err
@@ -88,7 +89,7 @@ func showApiserver(ctx context.Context, c *call, o *showOptions) error {
 }
 
 // look asks the servers of the file for their health, and the cluster for its members.
-func (o *showOptions) look(ctx context.Context, c *call, f *etcdservers.File) (*shownFile, error) {
+func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (*shownFile, error) {
 	addresses, _, err := controlplane.Addresses(f)
 	if err != nil {
 		return nil, err
@@ -182,7 +183,7 @@ func askServers(ctx context.Context, dialer apiserver.Dialer, servers []string) 
 	return shown
 }
 
-func printShown(c *call, s *shownFile) {
+func printShown(c *cmdline.Call, s *shownFile) {
 	w := c.Stdout
 	row := func(name, format string, args ...any) {
 		console.Printf(w, "%-9s %s\n", name, fmt.Sprintf(format, args...))
@@ -213,7 +214,7 @@ func printShown(c *call, s *shownFile) {
 }
 
 // printAgreement prints whether the list is up to date, and if not, the next command.
-func printAgreement(c *call, s *shownFile, row func(name, format string, args ...any)) {
+func printAgreement(c *cmdline.Call, s *shownFile, row func(name, format string, args ...any)) {
 	w := c.Stdout
 	switch m := s.Members; {
 	case m == nil:

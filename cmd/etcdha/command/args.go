@@ -2,15 +2,14 @@ package command
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"unsafe"
 
 	"github.com/urfave/cli/v2"
-	"github.com/xrash/smetrics"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -27,12 +26,12 @@ type arguments struct {
 
 // takeApart finds flags anywhere in a command line, as etcdctl and its users do. "help COMMAND" means the flag --help.
 func takeApart(app *cli.App, args []string) (arguments, error) {
-	at := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: group}
+	at := &cli.Command{Name: app.Name, HelpName: app.Name, Usage: app.Usage, UsageText: app.UsageText, Subcommands: app.Commands, Action: cmdline.Group}
 	if len(args) > 0 && args[0] == "help" {
 		at.Subcommands = slices.Concat(at.Subcommands, helpTopics())
 		args = append(args[1:len(args):len(args)], "--help")
 	}
-	flags, sure := flagsBelow(at), true
+	flags, sure := cmdline.FlagsBelow(at), true
 	a := arguments{given: make(map[string][]string)}
 	help := false
 	for i := 0; i < len(args); i++ {
@@ -64,12 +63,12 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		}
 		if c := find(at.Subcommands, arg); c != nil && len(a.rest) == 0 {
 			a.path = append(a.path, arg)
-			at, flags = c, flagsBelow(c)
+			at, flags = c, cmdline.FlagsBelow(c)
 			continue
 		}
 		// After an unknown flag, arg may be the value of that flag.
 		if len(a.rest) == 0 && sure && len(at.Subcommands) > 0 && at.ArgsUsage == "" {
-			return a, unknownCommand(strings.Join(append([]string{app.Name}, a.path...), " "), at.Subcommands, arg)
+			return a, cmdline.UnknownCommand(strings.Join(append([]string{app.Name}, a.path...), " "), at.Subcommands, arg)
 		}
 		a.rest = append(a.rest, arg)
 	}
@@ -82,26 +81,6 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 
 // asksForHelp reports whether an argument is the flag --help. It is never the value of another flag.
 func asksForHelp(arg string) bool { return slices.Contains([]string{"--help", "-help", "-h"}, arg) }
-
-// unknownCommand returns the error for a word that is not one of the commands.
-func unknownCommand(group string, commands []*cli.Command, word string) error {
-	hint := group + " --help lists the commands"
-	if c := nearest(commands, word); c != nil {
-		hint = fmt.Sprintf("did you mean %s? %s", cmp.Or(c.HelpName, group+" "+c.Name), hint) // topics have a HelpName
-	}
-	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
-}
-
-// nearest returns the command with the most similar name, or nil.
-func nearest(commands []*cli.Command, word string) *cli.Command {
-	best, found := max(1, len(word)/2), (*cli.Command)(nil) // the number of wrong letters; two swapped letters count twice
-	for _, c := range commands {
-		if d := smetrics.WagnerFischer(word, c.Name, 1, 1, 1); d <= best && (found == nil || d < best) {
-			best, found = d, c
-		}
-	}
-	return found
-}
 
 // inOrder returns the command line in the order of the parser: commands, flags, arguments.
 func (a arguments) inOrder() []string {
@@ -119,31 +98,6 @@ func find(commands []*cli.Command, name string) *cli.Command {
 		}
 	}
 	return nil
-}
-
-// flagsBelow returns the flags of a command and of its subcommands, and whether the next argument
-// is the value of the flag. It is if it is for one of the commands: --cluster is a name in most
-// commands, and a switch in those of etcdctl.
-func flagsBelow(c *cli.Command) map[string]bool {
-	flags := make(map[string]bool)
-	each([]*cli.Command{c}, func(c *cli.Command) {
-		for _, f := range c.Flags {
-			for _, name := range f.Names() {
-				flags[name] = flags[name] || takesValue(f)
-			}
-		}
-	})
-	return flags
-}
-
-// takesValue reports whether the next argument is the value of a flag. The parser does not ask a generic one.
-func takesValue(f cli.Flag) bool {
-	if g, ok := f.(*cli.GenericFlag); ok {
-		b, ok := g.Value.(interface{ IsBoolFlag() bool })
-		return !ok || !b.IsBoolFlag()
-	}
-	doc, ok := f.(cli.DocGenerationFlag)
-	return ok && doc.TakesValue()
 }
 
 // HideSecrets returns a copy of args, and overwrites the passwords in the original, which
@@ -197,12 +151,6 @@ func protectingParams() []string {
 	return names
 }
 
-// env returns the variables of a flag. The first one that is set applies.
-func env(flag string) []string {
-	name := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
-	return []string{"ETCDHA_" + name, "ETCDCTL_" + name}
-}
-
 // unsetEmpty unsets empty variables, so that an empty ETCDHA_ variable does not hide
 // the ETCDCTL_ variable of the same flag.
 func unsetEmpty() error {
@@ -211,7 +159,7 @@ func unsetEmpty() error {
 		if value != "" || !strings.HasPrefix(name, "ETCDHA_") && !strings.HasPrefix(name, "ETCDCTL_") {
 			continue
 		}
-		if slices.ContainsFunc(protecting, func(flag string) bool { return env(flag)[0] == name }) {
+		if slices.ContainsFunc(protecting, func(flag string) bool { return cmdline.Env(flag)[0] == name }) {
 			return fail.WithHint(fail.Usagef("%s is empty", name), "unset it if you do not need this option")
 		}
 		_ = os.Unsetenv(name) // fails only for names that no environment has

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -38,17 +39,17 @@ it says what it needs. Then it says what stops if a node fails.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{Name: "only", Destination: &o.only, Usage: "make only the check `ID`; may be repeated"},
 			&cli.StringSliceFlag{Name: "skip", Destination: &o.skip, Usage: "`ID=REASON`: skip a check; may be repeated"},
-			&cli.StringFlag{Name: "fail-on", Destination: &o.failOn, Action: oneOf("fail-on", audit.Warning.String(), audit.Failed.String()), Usage: "exit with 13 if a check has this `VERDICT` or a worse one, warn or fail, or if no check could be made"},
+			&cli.StringFlag{Name: "fail-on", Destination: &o.failOn, Action: cmdline.OneOf("fail-on", audit.Warning.String(), audit.Failed.String()), Usage: "exit with 13 if a check has this `VERDICT` or a worse one, warn or fail, or if no check could be made"},
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "show the checks that passed, too"},
 			o.form.flagOf("`FORM` of the output: simple, json, yaml, markdown, junit", formSimple, formTable, formJSON, formYAML, formMarkdown, formJUnit),
 		}, o.sources.flags()),
-		Action:      action(runAudit, o),
+		Action:      cmdline.Action(runAudit, o),
 		Subcommands: []*cli.Command{explainCommand()},
 	}
 }
 
-func runAudit(ctx context.Context, c *call, o *auditOptions) error {
-	if err := c.noArgs(); err != nil {
+func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	skip, err := o.skipped()
@@ -81,7 +82,7 @@ func (o *auditOptions) skipped() (map[string]string, error) {
 	reasons := make(map[string]string)
 	for _, skip := range o.skip.Value() {
 		id, reason, _ := strings.Cut(skip, "=")
-		if empty(id) || empty(reason) {
+		if cmdline.IsBlank(id) || cmdline.IsBlank(reason) {
 			return nil, fail.WithHint(fail.Usagef("--skip %q needs a reason", skip), "for example --skip nodes-zones='one rack'")
 		}
 		reasons[id] = reason
@@ -123,20 +124,20 @@ func explainCommand() *cli.Command {
 		UsageText: `etcdha audit explain
 etcdha audit explain backup-rehearsed`,
 		ArgsUsage: "[ID]",
-		Action:    action(explain, struct{}{}),
+		Action:    cmdline.Action(explain, struct{}{}),
 	}
 }
 
-func explain(_ context.Context, c *call, _ struct{}) error {
+func explain(_ context.Context, c *cmdline.Call, _ struct{}) error {
 	checks := audit.Checks()
-	if len(c.args) == 0 {
+	if len(c.Args) == 0 {
 		tab := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
 		for _, check := range checks {
 			console.PrintRow(tab, check.ID, check.Title)
 		}
 		return tab.Flush()
 	}
-	id, err := c.oneArg("the ID of a check")
+	id, err := c.OneArg("the ID of a check")
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -19,7 +20,7 @@ const (
 	formJUnit    format = "junit"
 )
 
-func printAudit(c *call, o *auditOptions, report *audit.Report) error {
+func printAudit(c *cmdline.Call, o *auditOptions, report *audit.Report) error {
 	switch o.form {
 	case formMarkdown:
 		return writeMarkdown(console.DataWriter(c.Stdout), report)

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -23,13 +24,13 @@ type auditSources struct {
 func (o *auditSources) flags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		kubeconfigFlag(&o.kubeconfig),
-		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: 30 * time.Second, Action: positive("timeout"), Usage: "`TIME` limit for all observations"},
+		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: 30 * time.Second, Action: cmdline.Positive("timeout"), Usage: "`TIME` limit for all observations"},
 	}, o.store.flags(), o.etcd.flags())
 }
 
 // open returns the options of an observation. The caller has to call done after it.
-func (o *auditSources) open(ctx context.Context, c *call) (options audit.Options, done func(), err error) {
-	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: now, Log: c.Log}
+func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
+	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
 	if len(o.store.urls.Value()) > 0 {
 		store, err := o.openStore(ctx, c)
 		if err != nil {
@@ -47,7 +48,7 @@ func (o *auditSources) open(ctx context.Context, c *call) (options audit.Options
 }
 
 // openStore returns the only store. A malformed URL is an error here, and a store that cannot be read is a finding.
-func (o *auditSources) openStore(ctx context.Context, c *call) (audit.Store, error) {
+func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call) (audit.Store, error) {
 	rawURL, err := o.store.url(c)
 	if err != nil {
 		return audit.Store{}, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -48,7 +49,7 @@ spec:
 		var got etcdclient.Config
 		var remedy string
 		o := new(sourceOptions)
-		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(ctx context.Context, c *call, o *sourceOptions) (err error) {
+		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *sourceOptions) (err error) {
 			got, err = o.etcd.connection(ctx, c)
 			remedy = toType(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 			return err

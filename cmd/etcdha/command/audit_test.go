@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -48,7 +49,7 @@ func TestAuditForms(t *testing.T) {
 	}
 	for _, form := range []format{formSimple, formMarkdown, formJUnit, formJSON} {
 		var out bytes.Buffer
-		c := &call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}
+		c := &cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}
 		if err := printAudit(c, &auditOptions{form: form}, report); err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +79,7 @@ func TestAuditInTheDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := printAudit(&call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, new(auditOptions), &report); err != nil {
+	if err := printAudit(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, new(auditOptions), &report); err != nil {
 		t.Fatal(err)
 	}
 	showsExample(t, "../../../docs/audit.md", out.String())

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -13,7 +14,7 @@ import (
 )
 
 // checkBare refuses the db of a running etcd, and warns of what another db from a data directory can lack.
-func checkBare(ctx context.Context, c *call, src *source.Source) error {
+func checkBare(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	if err := refuseInUse(src); err != nil {
 		return err
 	}

@@ -6,13 +6,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
 // history returns the backups and the log of the lineage that is meant, or nil if the cluster has no log.
-func (o *sourceOptions) history(ctx context.Context, c *call, catalog *snapshot.Catalog) (*replay.History, error) {
+func (o *sourceOptions) history(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*replay.History, error) {
 	h, err := replay.Load(ctx, catalog, o.live(c))
 	several, ok := errors.AsType[*snapshot.LineagesError](err)
 	if ok && o.standby != nil && o.standby.Lineage == several.Newest[len(several.Newest)-1].Cluster.Lineage {
@@ -26,7 +27,7 @@ func (o *sourceOptions) history(ctx context.Context, c *call, catalog *snapshot.
 }
 
 // openNow opens the newest backup with all changes after it.
-func (o *sourceOptions) openNow(ctx context.Context, c *call, catalog *snapshot.Catalog) (*source.Source, error) {
+func (o *sourceOptions) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*source.Source, error) {
 	h, err := o.history(ctx, c, catalog)
 	var m *replay.Moment
 	if h != nil {
@@ -45,12 +46,12 @@ func (o *sourceOptions) openNow(ctx context.Context, c *call, catalog *snapshot.
 	return src, err
 }
 
-func (o *sourceOptions) fromMoment(c *call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
+func (o *sourceOptions) fromMoment(c *cmdline.Call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
 	if !m.Uncaptured.IsZero() {
 		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", inUTC(m.Uncaptured))
 	}
 	m.Standby, m.Lenient, m.Progress = o.standby, o.lenient, c.Progress("changes")
-	return source.FromMoment(catalog, m, now)
+	return source.FromMoment(catalog, m, cmdline.Now)
 }
 
 // inLog returns the moment in the log of a history, or nil if that does not have it. h may be nil.
@@ -65,7 +66,7 @@ func (o *momentOptions) inLog(ctx context.Context, h *replay.History) (*replay.M
 }
 
 // continued returns a backup with the changes up to the moment, if that is after it and in the log. Otherwise it returns src.
-func (o *momentOptions) continued(ctx context.Context, c *call, from *sourceOptions, src *source.Source) (*source.Source, error) {
+func (o *momentOptions) continued(ctx context.Context, c *cmdline.Call, from *sourceOptions, src *source.Source) (*source.Source, error) {
 	b := src.Backup
 	if b == nil || b.Kind != snapshot.KindOrdinary || o.at == "" && o.revision < b.Period().Last || o.at != "" && o.time.Before(b.Started) {
 		return src, nil
@@ -85,7 +86,7 @@ func (o *momentOptions) continued(ctx context.Context, c *call, from *sourceOpti
 }
 
 // sayLater warns that a restore of a backup leaves out changes that the store has.
-func sayLater(ctx context.Context, c *call, src *source.Source) {
+func sayLater(ctx context.Context, c *cmdline.Call, src *source.Source) {
 	if !src.IsBackup() || src.Backup.Kind != snapshot.KindOrdinary {
 		return
 	}

@@ -23,19 +23,15 @@ package command
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"runtime/debug"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -45,15 +41,15 @@ import (
 
 // Run runs the command line. Errors carry their kind and hint; see package fail.
 func Run(ctx context.Context, args []string, version string) error {
-	if len(args) > 1 && args[1] == memberCommand {
+	if len(args) > 1 && args[1] == cmdline.ThrowawayMember {
 		etcdmain.Main(append([]string{"etcd"}, args[2:]...))
 		return nil
 	}
-	if len(args) > 1 && args[1] == guardCommand {
+	if len(args) > 1 && args[1] == cmdline.SnapshotGuard {
 		snapshot.GuardConnection(os.Stdin)
 		return nil
 	}
-	if len(args) > 1 && args[1] == hostCommand {
+	if len(args) > 1 && args[1] == cmdline.RecoverHost {
 		return remote.Serve(ctx, os.Stdin, os.Stdout)
 	}
 	return explainPasted(runApp(ctx, newApp(version), args), args)
@@ -87,7 +83,7 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if err := unsetEmpty(); err != nil {
 		return err
 	}
-	app.Metadata = map[string]any{givenFlags: line.given}
+	app.Metadata = map[string]any{cmdline.GivenFlags: line.given}
 	return app.RunContext(ctx, append([]string{args[0]}, line.inOrder()...))
 }
 
@@ -110,7 +106,7 @@ etcdha audit`,
 		Writer:                    os.Stdout,
 		ErrWriter:                 os.Stderr,
 		ExitErrHandler:            func(*cli.Context, error) {}, // main decides
-		Action:                    group,
+		Action:                    cmdline.Group,
 		Commands: []*cli.Command{
 			demoCommand(),
 			snapshotCommand(etcdctlRestoreCommand()),
@@ -134,36 +130,24 @@ etcdha audit`,
 			versionCommand(),
 		},
 	}
-	each(app.Commands, func(c *cli.Command) {
-		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, logged(checked(retyped(c.Action)))
+	cmdline.Walk(app.Commands, func(c *cli.Command) {
+		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(retyped(c.Action)))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
-			c.Flags = append(c.Flags, logFlags()...)
+			c.Flags = append(c.Flags, cmdline.LogFlags()...)
 		}
 	})
 	app.OnUsageError = usageError
 	return app
 }
 
-func each(commands []*cli.Command, f func(*cli.Command)) {
-	for _, c := range commands {
-		f(c)
-		each(c.Subcommands, f)
-	}
-}
-
 func usageError(c *cli.Context, err error, _ bool) error {
 	return fail.WithHint(fail.As(fail.ErrUsage, err), "%s --help", c.Command.HelpName)
-}
-
-// group is the action of a command that has only subcommands. Without an argument, its help is shown.
-func group(c *cli.Context) error {
-	return unknownCommand(c.Command.HelpName, c.Command.Subcommands, c.Args().First())
 }
 
 // checked checks the flags before it runs an action.
 func checked(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) (err error) {
-		defer fail.Recover(newLog(c), &err) // a panic would exit with 2, the code of a usage error
+		defer fail.Recover(cmdline.NewLog(c), &err) // a panic would exit with 2, the code of a usage error
 		if err := cmp.Or(checkStoreParams(c), checkFiles(c)); err != nil {
 			return err
 		}
@@ -171,52 +155,8 @@ func checked(action cli.ActionFunc) cli.ActionFunc {
 	}
 }
 
-// The clock, the random source and the user of all commands. Tests replace them.
-var (
-	now      = time.Now
-	sleep    func(context.Context, time.Duration) error // nil: a timer
-	operator                                            = userAndHost
-	random   io.Reader                                  = rand.Reader
-)
-
-// memberCommand runs the built-in etcd. Members of throwaway clusters are child processes
-// of this binary, unless --etcd names another one.
-const memberCommand = "throwaway-member"
-
-// guardCommand runs a guard for the copy of a db file; see [snapshot.GuardConnection].
-const guardCommand = "snapshot-guard"
-
-func ownGuard() ([]string, error) {
-	self, err := os.Executable()
-	return []string{self, guardCommand}, err
-}
-
 func etcdFlag(etcd *string) cli.Flag {
 	return &cli.StringFlag{Name: "etcd", Destination: etcd, Usage: "etcd `BINARY` to run (default: the etcd built into etcdha)"}
-}
-
-// etcdCommand returns the command that runs a member of a throwaway cluster. etcd is "" for the built-in one.
-func etcdCommand(etcd string) ([]string, error) {
-	if etcd != "" {
-		return givenCommand("etcd", etcd)
-	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	return []string{self, memberCommand}, nil
-}
-
-// givenCommand returns the command of a binary that a flag names.
-func givenCommand(flag, binary string) ([]string, error) {
-	path, err := exec.LookPath(binary)
-	if err == nil {
-		path, err = filepath.Abs(path)
-	}
-	if err != nil {
-		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--%s: %w", flag, err))
-	}
-	return []string{path}, nil
 }
 
 func spoolFlag(dir *string) cli.Flag {

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -38,11 +39,11 @@ watch from an older revision read everything again.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "physical", Destination: &o.physical, Usage: "with REVISION: wait until the history is removed from the db"},
 		}, o.etcd.flags()...),
-		Action: action(compact, o),
+		Action: cmdline.Action(compact, o),
 	}
 }
 
-func compact(ctx context.Context, c *call, o *compactOptions) error {
+func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	revision, err := revisionOrNewest(c)
 	if err != nil {
 		return err
@@ -109,11 +110,11 @@ func (r compaction) send(ctx context.Context, config etcdclient.Config) error {
 }
 
 // revisionOrNewest returns the argument REVISION, or 0 without one.
-func revisionOrNewest(c *call) (int64, error) {
-	if len(c.args) == 0 {
+func revisionOrNewest(c *cmdline.Call) (int64, error) {
+	if len(c.Args) == 0 {
 		return 0, nil
 	}
-	arg, err := c.oneArg("[REVISION]")
+	arg, err := c.OneArg("[REVISION]")
 	if err != nil {
 		return 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -92,16 +93,16 @@ func (f connectionFlag) flag(o *connectionOptions) cli.Flag {
 	switch field := f.field(o).(type) {
 	case *bool:
 		value, _ := f.value.(bool)
-		return &cli.BoolFlag{Name: f.name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: env(f.name), Category: categoryConnection}
+		return &cli.BoolFlag{Name: f.name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.name), Category: categoryConnection}
 	case *time.Duration:
 		value, _ := f.value.(time.Duration)
-		return &cli.DurationFlag{Name: f.name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: env(f.name), Category: categoryConnection}
+		return &cli.DurationFlag{Name: f.name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.name), Category: categoryConnection}
 	case *cli.StringSlice:
-		return &cli.StringSliceFlag{Name: f.name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: env(f.name), Category: categoryConnection}
+		return &cli.StringSliceFlag{Name: f.name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.name), Category: categoryConnection}
 	case *string:
-		flag := &cli.StringFlag{Name: f.name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: env(f.name), Category: categoryConnection}
+		flag := &cli.StringFlag{Name: f.name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.name), Category: categoryConnection}
 		if f.nonEmpty {
-			flag.Action = notEmpty(f.name)
+			flag.Action = cmdline.NotEmpty(f.name)
 		}
 		return flag
 	default:
@@ -124,21 +125,21 @@ func (f connectionFlag) reset(o *connectionOptions) {
 }
 
 // hasTimeout reports whether the user has set a limit for requests.
-func (o *connectionOptions) hasTimeout(c *call) bool { return c.isSet("command-timeout") }
+func (o *connectionOptions) hasTimeout(c *cmdline.Call) bool { return c.IsSet("command-timeout") }
 
 // repeatConnection returns the connection flags on the command line, for a command to type next. It omits
 // passwords.
-func repeatConnection(c *call) string {
+func repeatConnection(c *cmdline.Call) string {
 	return repeatRows(c, func(connectionFlag) bool { return true })
 }
 
-func repeatRows(c *call, repeats func(connectionFlag) bool) string {
+func repeatRows(c *cmdline.Call, repeats func(connectionFlag) bool) string {
 	s := ""
 	for _, f := range connectionTable {
 		if !repeats(f) {
 			continue
 		}
-		for _, value := range c.typed[f.name] {
+		for _, value := range c.Typed[f.name] {
 			if f.secret != nil { // "NAME:" would be a name with an empty password
 				value = strings.TrimSuffix(strings.TrimSuffix(value, f.secret(value)), ":")
 			}
@@ -154,12 +155,12 @@ func repeatRows(c *call, repeats func(connectionFlag) bool) string {
 
 // connection returns how to connect. Without flags and variables that select members, a user or a CA, it is the connection of
 // this host; see [host.FindEtcd]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
-func (o *connectionOptions) connection(ctx context.Context, c *call) (etcdclient.Config, error) {
+func (o *connectionOptions) connection(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config := o.client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
 		return config, err
 	}
-	identified := slices.ContainsFunc(connectionTable, func(f connectionFlag) bool { return f.identity && c.isSet(f.name) })
+	identified := slices.ContainsFunc(connectionTable, func(f connectionFlag) bool { return f.identity && c.IsSet(f.name) })
 	switch {
 	case len(config.Endpoints) == 0:
 		if err := checkVariables(); err != nil {
@@ -183,12 +184,12 @@ func (o *connectionOptions) connection(ctx context.Context, c *call) (etcdclient
 
 // findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
 // etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.
-func (o *connectionOptions) findEndpoints(ctx context.Context, c *call, config *etcdclient.Config) (err error) {
-	config.Endpoints = stringsOf(o.endpoints.Value()...)
+func (o *connectionOptions) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
+	config.Endpoints = cmdline.SplitLists(o.endpoints.Value()...)
 	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // never shown
 		return fail.WithHint(fail.Usagef("--endpoints: a URL must not hold a password"), "give --user, and --password-file or ETCDHA_PASSWORD")
 	}
-	if o.domain == "" || c.isTyped("endpoints") && !c.isTyped("discovery-srv") {
+	if o.domain == "" || c.IsTyped("endpoints") && !c.IsTyped("discovery-srv") {
 		return nil
 	}
 	if !o.insecureDiscovery {
@@ -206,7 +207,7 @@ var likeAddress = regexp.MustCompile(`^ETCDCTL_.*(ENDPOINT|PEERS|DISCOVERY)`)
 func checkVariables() error {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
-		if likeAddress.MatchString(name) && !slices.ContainsFunc(connectionTable, func(f connectionFlag) bool { return slices.Contains(env(f.name), name) }) {
+		if likeAddress.MatchString(name) && !slices.ContainsFunc(connectionTable, func(f connectionFlag) bool { return slices.Contains(cmdline.Env(f.name), name) }) {
 			return fail.WithHint(fail.Usagef("%s is not a variable of etcdctl 3, and no endpoint is given", name),
 				"set ETCDCTL_ENDPOINTS to the client URLs of the members, or ETCDCTL_DISCOVERY_SRV to the domain of their SRV records")
 		}
@@ -214,7 +215,7 @@ func checkVariables() error {
 	return nil
 }
 
-func (o *connectionOptions) readPassword(ctx context.Context, c *call, config *etcdclient.Config) error {
+func (o *connectionOptions) readPassword(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) error {
 	if config.User == "" {
 		return nil
 	}
@@ -231,7 +232,7 @@ func (o *connectionOptions) readPassword(ctx context.Context, c *call, config *e
 	if config.User, config.Password, hasPassword = strings.Cut(config.User, ":"); hasPassword {
 		return nil
 	}
-	if config.Password = o.passwordText; c.isSet("password") {
+	if config.Password = o.passwordText; c.IsSet("password") {
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {

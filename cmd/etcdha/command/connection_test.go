@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
@@ -88,7 +89,7 @@ func TestConnectionToType(t *testing.T) {
 	want := " --discovery-srv etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify=true --user root --command-timeout 9s"
 	for _, args := range []string{line, want} {
 		o := new(connectionOptions)
-		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(_ context.Context, c *call, _ *connectionOptions) error {
+		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(_ context.Context, c *cmdline.Call, _ *connectionOptions) error {
 			if got := repeatConnection(c); got != want {
 				t.Errorf("%s, expected\n%s", got, want)
 			}
@@ -104,7 +105,7 @@ func TestConnectionToType(t *testing.T) {
 func connectionOf(t *testing.T, args ...string) (config etcdclient.Config, err error) {
 	t.Helper()
 	o := new(connectionOptions)
-	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: action(func(ctx context.Context, c *call, o *connectionOptions) error {
+	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *connectionOptions) error {
 		config, err = o.connection(ctx, c)
 		return nil
 	}, o)}}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -24,9 +25,6 @@ import (
 
 // daemonName is the name of the command that runs the daemon.
 const daemonName = "daemon"
-
-// onceName is the flag with which the daemon runs one job and ends.
-const onceName = "once"
 
 // daemonOptions are the flags of the daemon.
 type daemonOptions struct {
@@ -46,7 +44,7 @@ type serviceOptions struct {
 
 func daemonCommand() *cli.Command {
 	o := new(daemonOptions)
-	run := action(runDaemon, o)
+	run := cmdline.Action(runDaemon, o)
 	return &cli.Command{
 		Name:  daemonName,
 		Usage: "run backups, rehearsals and more on schedules, for many clusters",
@@ -57,7 +55,7 @@ another one takes over when it fails. The configuration is read again when it
 changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 		Flags: slices.Concat([]cli.Flag{
 			configFlag(&o.service.config),
-			&cli.StringFlag{Name: onceName, Destination: &o.once, Usage: "run this `JOB` now, with its retries, and exit; for CronJobs"},
+			&cli.StringFlag{Name: cmdline.OnceFlag, Destination: &o.once, Usage: "run this `JOB` now, with its retries, and exit; for CronJobs"},
 			&cli.StringSliceFlag{Name: "cluster", Destination: &o.clusters, Usage: "with --once: `NAME` of the cluster, may be repeated (default: all that have the job)"},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
 			o.service.instanceFlag(),
@@ -65,7 +63,7 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 		}, o.service.electionFlags()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return group(c)
+				return cmdline.Group(c)
 			}
 			return run(c)
 		},
@@ -97,15 +95,15 @@ func (o *serviceOptions) electionFlags() []cli.Flag {
 }
 
 // complete returns the options of the service. The caller may change them.
-func (o *serviceOptions) complete(c *call) (daemon.Options, error) {
+func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 	if err := checkConfig(o.config); err != nil {
 		return daemon.Options{}, err
 	}
-	etcd, err := etcdCommand("")
+	etcd, err := cmdline.EtcdCommand("")
 	if err != nil {
 		return daemon.Options{}, err
 	}
-	guard, err := ownGuard()
+	guard, err := cmdline.OwnGuard()
 	if err != nil {
 		return daemon.Options{}, err
 	}
@@ -117,12 +115,12 @@ func (o *serviceOptions) complete(c *call) (daemon.Options, error) {
 	}
 	return daemon.Options{
 		Config: o.config, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
-		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.version, Random: random, Now: now, Log: c.Log},
+		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.Version, Random: cmdline.Random, Now: cmdline.Now, Log: c.Log},
 	}, nil
 }
 
-func runDaemon(ctx context.Context, c *call, o *daemonOptions) error {
-	once := c.isSet(onceName) // also to an empty value
+func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
+	once := c.IsSet(cmdline.OnceFlag) // also to an empty value
 	var reload <-chan os.Signal
 	if !once {
 		reload = hangups() // before the file is read: each later change is read again
@@ -142,13 +140,13 @@ func runDaemon(ctx context.Context, c *call, o *daemonOptions) error {
 	if once {
 		return runOnce(ctx, c, s)
 	}
-	if c.isTyped("cluster") {
+	if c.IsTyped("cluster") {
 		return fail.WithHint(fail.Usagef("--cluster is for --once"), "the daemon runs what the file says for every cluster in it")
 	}
 	return s.Run(ctx, reload)
 }
 
-func runOnce(ctx context.Context, c *call, s *daemon.Service) error {
+func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service) error {
 	width := 0 // of the longest name
 	for _, cluster := range s.File().Clusters {
 		width = max(width, len(cluster.Name))
@@ -169,7 +167,7 @@ func Reloads(args []string) bool {
 		return false
 	}
 	line, err := takeApart(newApp(""), args[1:])
-	_, once := line.given[onceName]
+	_, once := line.given[cmdline.OnceFlag]
 	return err == nil && slices.Equal(line.path, []string{daemonName}) && !once
 }
 

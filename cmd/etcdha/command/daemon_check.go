@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
@@ -40,7 +41,7 @@ does, and shows the runs of the next week. It leaves no changes.`,
 			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "check only the file, without variables, secrets, clusters and stores; for CI"},
 			o.format.flag(), o.service.instanceFlag(),
 		}, o.service.electionFlags()...),
-		Action: action(checkDaemon, o),
+		Action: cmdline.Action(checkDaemon, o),
 	}
 }
 
@@ -51,8 +52,8 @@ type checkedFile struct {
 	Things []daemon.Checked `json:"checked"`
 }
 
-func checkDaemon(ctx context.Context, c *call, o *daemonCheckOptions) error {
-	if err := c.noArgs(); err != nil {
+func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	options, err := o.service.complete(c)

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -22,7 +23,7 @@ import (
 
 func demoCommand() *cli.Command {
 	etcd := new(string)
-	run := action(runDemo, etcd)
+	run := cmdline.Action(runDemo, etcd)
 	return &cli.Command{
 		Name:      "demo",
 		Usage:     "run a demonstration on a throwaway cluster: backup, rehearsal, disaster",
@@ -30,7 +31,7 @@ func demoCommand() *cli.Command {
 		Flags:     []cli.Flag{etcdFlag(etcd)},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
-				return group(c)
+				return cmdline.Group(c)
 			}
 			return run(c)
 		},
@@ -40,7 +41,7 @@ func demoCommand() *cli.Command {
 // demo runs the demonstration. All its files are in one directory with mode 0700, which
 // is removed at the end.
 type demo struct {
-	*call
+	*cmdline.Call
 	dir     string
 	command []string
 	started time.Time
@@ -52,9 +53,9 @@ type demo struct {
 	backup  *snapshot.Backup
 }
 
-func runDemo(ctx context.Context, c *call, etcd *string) (err error) {
-	d := &demo{call: c, started: now()}
-	if d.command, err = etcdCommand(*etcd); err != nil {
+func runDemo(ctx context.Context, c *cmdline.Call, etcd *string) (err error) {
+	d := &demo{Call: c, started: cmdline.Now()}
+	if d.command, err = cmdline.EtcdCommand(*etcd); err != nil {
 		return err
 	}
 	throwaway.Sweep(os.TempDir())
@@ -76,7 +77,7 @@ func runDemo(ctx context.Context, c *call, etcd *string) (err error) {
 		{"The verification ladder, with every live member", d.verify},
 		{"A rehearsal: restored into a second cluster, then the first one is destroyed", d.rehearse},
 	} {
-		fmt.Fprintf(d.Stdout, "\n%s %s\n", console.Paint(d.Stdout, console.Faint, fmt.Sprintf("[%5.1fs]", now().Sub(d.started).Seconds())), step.title)
+		fmt.Fprintf(d.Stdout, "\n%s %s\n", console.Paint(d.Stdout, console.Faint, fmt.Sprintf("[%5.1fs]", cmdline.Now().Sub(d.started).Seconds())), step.title)
 		if err := step.run(ctx); err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (d *demo) line(format string, args ...any) {
 func (d *demo) startCluster(ctx context.Context) error {
 	var err error
 	d.live, err = throwaway.New(throwaway.Options{
-		Parent: d.dir, Members: 3, Command: d.command, Token: "demo", Quota: 2 << 30, Now: now,
+		Parent: d.dir, Members: 3, Command: d.command, Token: "demo", Quota: 2 << 30, Now: cmdline.Now,
 	})
 	if err != nil {
 		return err
@@ -133,18 +134,18 @@ func (d *demo) dial(cluster *throwaway.Cluster) (*clientv3.Client, error) {
 }
 
 func (d *demo) save(ctx context.Context) error {
-	store, err := kinds.Open(ctx, filepath.Join(d.dir, "backups"), true, storage.OpenOptions{Now: now, Random: random})
+	store, err := kinds.Open(ctx, filepath.Join(d.dir, "backups"), true, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random})
 	if err != nil {
 		return err
 	}
-	d.catalog = &snapshot.Catalog{Store: store, Cluster: "demo", Now: now}
+	d.catalog = &snapshot.Catalog{Store: store, Cluster: "demo", Now: cmdline.Now}
 	member, err := d.cluster.Choose(ctx, false)
 	if err != nil {
 		return err
 	}
 	stopWrites := d.writer.keepWriting(ctx)
 	saved, err := snapshot.Save(ctx, snapshot.SaveOptions{
-		Member: member, Catalogs: []*snapshot.Catalog{d.catalog}, Now: now, Random: random, Log: d.Log, Version: d.version,
+		Member: member, Catalogs: []*snapshot.Catalog{d.catalog}, Now: cmdline.Now, Random: cmdline.Random, Log: d.Log, Version: d.Version,
 	})
 	writes, writeErr := stopWrites()
 	if err = errors.Join(err, writeErr); err != nil {
@@ -160,29 +161,29 @@ func (d *demo) save(ctx context.Context) error {
 }
 
 func (d *demo) verify(ctx context.Context) error {
-	v, spool, err := d.catalog.VerifyBackup(ctx, d.backup, "", now)
+	v, spool, err := d.catalog.VerifyBackup(ctx, d.backup, "", cmdline.Now)
 	if err != nil {
 		return err
 	}
 	if spool != nil {
 		defer spool.Close()
-		v.Checks = append(v.Checks, d.cluster.Live(ctx, v.DB, v.Report, 0, true, now)...)
+		v.Checks = append(v.Checks, d.cluster.Live(ctx, v.DB, v.Report, 0, true, cmdline.Now)...)
 	}
 	console.PrintChecks(d.Stdout, v.Checks)
-	report := snapshot.Report{Kind: snapshot.ReportVerification, Time: now(), Checks: v.Checks, Etcdha: d.version}
+	report := snapshot.Report{Kind: snapshot.ReportVerification, Time: cmdline.Now(), Checks: v.Checks, Etcdha: d.Version}
 	return errors.Join(v.Checks.Err(), d.catalog.AddReport(ctx, d.backup, report))
 }
 
 func (d *demo) rehearse(ctx context.Context) error {
-	checks, _, err := source.FromBackup(d.catalog, d.backup, now).Rehearse(ctx, rehearsal.Options{
-		Members: 3, Command: d.command, Dir: d.dir, Now: now, Random: random, Log: d.Log,
+	checks, _, err := source.FromBackup(d.catalog, d.backup, cmdline.Now).Rehearse(ctx, rehearsal.Options{
+		Members: 3, Command: d.command, Dir: d.dir, Now: cmdline.Now, Random: cmdline.Random, Log: d.Log,
 		OnCheck: func(check snapshot.Check) { console.PrintCheck(d.Stdout, check) },
 		Keep:    d.disaster,
 	})
 	if err != nil {
 		return err
 	}
-	report := snapshot.Report{Kind: snapshot.ReportRehearsal, Time: now(), Checks: checks, Etcdha: d.version}
+	report := snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: d.Version}
 	return errors.Join(checks.Err(), d.catalog.AddReport(ctx, d.backup, report))
 }
 
@@ -234,7 +235,7 @@ func (d *demo) close() error {
 }
 
 func (d *demo) farewell() {
-	fmt.Fprintf(d.Stdout, "\n%s in %.1f s. The same on your own cluster:\n\n", console.Paint(d.Stdout, console.Green, "Done"), now().Sub(d.started).Seconds())
+	fmt.Fprintf(d.Stdout, "\n%s in %.1f s. The same on your own cluster:\n\n", console.Paint(d.Stdout, console.Green, "Done"), cmdline.Now().Sub(d.started).Seconds())
 	connect := "--endpoints https://127.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key"
 	for _, line := range []string{
 		"export ETCDHA_STORE=/var/backups/etcd",

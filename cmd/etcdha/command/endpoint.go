@@ -18,6 +18,7 @@ import (
 	grpccodes "google.golang.org/grpc/codes"
 	grpcstatus "google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -49,20 +50,20 @@ func endpointCommand() *cli.Command {
 	return &cli.Command{
 		Name:   "endpoint",
 		Usage:  "query single members, as etcdctl does",
-		Action: group,
+		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
-			{Name: "health", Usage: "whether each endpoint can commit, and how long it takes", UsageText: "etcdha endpoint health --cluster", Flags: health.flags(), Action: action(endpointHealth, health)},
-			{Name: "status", Usage: "version, db size, leader and raft index of each endpoint", UsageText: "etcdha endpoint status --cluster -w table", Flags: status.flags(), Action: action(endpointStatus, status)},
+			{Name: "health", Usage: "whether each endpoint can commit, and how long it takes", UsageText: "etcdha endpoint health --cluster", Flags: health.flags(), Action: cmdline.Action(endpointHealth, health)},
+			{Name: "status", Usage: "version, db size, leader and raft index of each endpoint", UsageText: "etcdha endpoint status --cluster -w table", Flags: status.flags(), Action: cmdline.Action(endpointStatus, status)},
 			{Name: "hashkv", Usage: "the hash of each endpoint's data, one member at a time", UsageText: "etcdha endpoint hashkv --cluster", Flags: hash.flags(
 				&cli.Int64Flag{Name: "rev", Destination: &hash.revision, Usage: "`REVISION` up to which keys are hashed", DefaultText: "the latest"},
-			), Action: action(endpointHashKV, hash)},
+			), Action: cmdline.Action(endpointHashKV, hash)},
 		},
 	}
 }
 
 // connection returns how to connect. With --cluster, the endpoints are those of
 // the member list. Without quorum, the list of any member is used.
-func (o *endpointOptions) connection(ctx context.Context, c *call) (etcdclient.Config, error) {
+func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config, err := o.etcd.connection(ctx, c)
 	if err == nil {
 		err = config.Check()
@@ -96,8 +97,8 @@ type reply[T any] struct {
 }
 
 // askEndpoints queries each endpoint, with a limit on concurrent requests.
-func askEndpoints[T any](ctx context.Context, c *call, o *endpointOptions, atOnce int, ask func(context.Context, *clientv3.Client) (T, error)) ([]reply[T], error) {
-	if err := c.noArgs(); err != nil {
+func askEndpoints[T any](ctx context.Context, c *cmdline.Call, o *endpointOptions, atOnce int, ask func(context.Context, *clientv3.Client) (T, error)) ([]reply[T], error) {
+	if err := c.NoArgs(); err != nil {
 		return nil, err
 	}
 	config, err := o.connection(ctx, c)
@@ -123,9 +124,9 @@ func askEndpoint[T any](ctx context.Context, config etcdclient.Config, endpoint 
 		return reply[T]{endpoint: endpoint, err: err}
 	}
 	defer client.Close()
-	began := now()
+	began := cmdline.Now()
 	answer, err := ask(ctx, client)
-	return reply[T]{endpoint, answer, now().Sub(began), config.Diagnose(ctx, endpoint, err)}
+	return reply[T]{endpoint, answer, cmdline.Now().Sub(began), config.Diagnose(ctx, endpoint, err)}
 }
 
 // reason returns why an endpoint has not answered, without the name of the endpoint.
@@ -155,7 +156,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 // membersAtOnce limits concurrent requests that are cheap for a member.
 const membersAtOnce = 8
 
-func endpointHealth(ctx context.Context, c *call, o *endpointOptions) error {
+func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
 	all, err := askEndpoints(ctx, c, o, membersAtOnce, func(ctx context.Context, client *clientv3.Client) (*pb.AlarmResponse, error) {
 		ctx, cancel := context.WithTimeout(ctx, o.etcd.client.CommandTimeout)
 		defer cancel()
@@ -173,7 +174,7 @@ func endpointHealth(ctx context.Context, c *call, o *endpointOptions) error {
 	return o.printHealth(c, all)
 }
 
-func endpointStatus(ctx context.Context, c *call, o *endpointOptions) error {
+func endpointStatus(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
 	all, err := askEndpoints(ctx, c, o, membersAtOnce, o.askStatus)
 	if err != nil {
 		return err
@@ -190,7 +191,7 @@ func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client
 // endpointHashKV queries one member at a time. A member applies no writes while it hashes, and
 // continues after the client disconnects. Therefore there is no default time limit, and no other
 // member is queried while one may still be hashing.
-func endpointHashKV(ctx context.Context, c *call, o *endpointOptions) error {
+func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
 	busy := ""
 	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
 		if busy != "" {

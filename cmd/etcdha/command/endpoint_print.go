@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -57,7 +58,7 @@ type endpointHealthJSON struct {
 }
 
 // printHealth returns an error if an endpoint is not healthy.
-func (o *endpointOptions) printHealth(c *call, all []reply[*pb.AlarmResponse]) error {
+func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResponse]) error {
 	var out []endpointHealthJSON
 	var rows [][]string
 	var fields [][]field
@@ -94,7 +95,7 @@ func healthOf(t reply[*pb.AlarmResponse]) endpointHealthJSON {
 	return h
 }
 
-func printHealthLines(c *call, all []endpointHealthJSON) {
+func printHealthLines(c *cmdline.Call, all []endpointHealthJSON) {
 	for _, h := range all {
 		if h.Health {
 			console.Printf(c.Stdout, "%s is healthy: successfully committed proposal: took = %s\n", h.Endpoint, h.Took)

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -37,7 +38,7 @@ func (f *format) flagOf(usage string, forms ...format) *cli.StringFlag {
 	}
 	return &cli.StringFlag{
 		Name: "write-out", Aliases: []string{"w"}, Destination: (*string)(f), Value: names[0],
-		Action: oneOf("write-out", names...), Usage: usage, EnvVars: env("write-out"),
+		Action: cmdline.OneOf("write-out", names...), Usage: usage, EnvVars: cmdline.Env("write-out"),
 	}
 }
 

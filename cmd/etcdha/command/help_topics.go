@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -46,7 +47,7 @@ Each flag has a variable: --identity has ETCDHA_IDENTITY.`,
 			topics = append(topics, topic)
 		}
 	}
-	topics = append(topics, logTopic())
+	topics = append(topics, cmdline.LogTopic())
 	for _, topic := range topics {
 		topic.HelpName, topic.Hidden = "etcdha help "+topic.Name, true
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -22,12 +23,12 @@ import (
 // Files of a host that are kept in backups: snapshot save --with-files, and restore files.
 
 func withFilesFlag(files *cli.StringSlice) cli.Flag {
-	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: noneEmpty("with-files"),
+	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; may be repeated"}
 }
 
 // readKeptFiles reads the files that the flag names; nil if there are none.
-func readKeptFiles(c *call, values []string) (*snapshot.Files, error) {
+func readKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 	names, omitted, err := kubeadm.Resolve(values)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
@@ -74,12 +75,12 @@ etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply
 		Description: `snapshot save --with-files keeps them. Without --apply, the command only shows what it
 would do. It never replaces a file.`,
 		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}}, o.source.flags()...),
-		Action: action(restoreFiles, o),
+		Action: cmdline.Action(restoreFiles, o),
 	}
 }
 
-func restoreFiles(ctx context.Context, c *call, o *restoreFilesOptions) error {
-	id, err := c.oneArg("ID")
+func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) error {
+	id, err := c.OneArg("ID")
 	if err != nil {
 		return err
 	}

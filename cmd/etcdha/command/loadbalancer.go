@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -39,22 +40,22 @@ func loadbalancerCommand() *cli.Command {
 		Description: `It finds the apiservers through the Kubernetes API. The command only prints to stdout and
 installs nothing. The comments in the file say what else it needs.`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "render", Destination: &o.render, Action: oneOf("render", loadbalancer.HAProxy, loadbalancer.NGINX), Usage: "`PROGRAM`: haproxy, or nginx, which cannot check whether an apiserver is ready"},
+			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy, loadbalancer.NGINX), Usage: "`PROGRAM`: haproxy, or nginx, which cannot check whether an apiserver is ready"},
 			&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: fmt.Sprintf(":%d", loadbalancer.Port), Usage: "`[IP]:PORT` for clients; another port than that of the apiservers if they run on the same host"},
-			&cli.StringSliceFlag{Name: "server", Destination: &o.servers, Action: noneEmpty("server"), Usage: "apiserver at `IP[:PORT]`; may be repeated (default: all that the Kubernetes API knows)"},
+			&cli.StringSliceFlag{Name: "server", Destination: &o.servers, Action: cmdline.NoneEmpty("server"), Usage: "apiserver at `IP[:PORT]`; may be repeated (default: all that the Kubernetes API knows)"},
 			kubeconfigFlag(&o.kubeconfig),
 		},
-		Action:      action(renderLoadbalancer, o),
+		Action:      cmdline.Action(renderLoadbalancer, o),
 		Subcommands: []*cli.Command{loadbalancerCheckCommand()},
 	}
 }
 
 func kubeconfigFlag(file *string) cli.Flag {
-	return &cli.StringFlag{Name: "kubeconfig", Destination: file, Action: notEmpty("kubeconfig"), Usage: "kubeconfig `FILE` (default: kubectl's, or kubeadm's admin.conf)"}
+	return &cli.StringFlag{Name: "kubeconfig", Destination: file, Action: cmdline.NotEmpty("kubeconfig"), Usage: "kubeconfig `FILE` (default: kubectl's, or kubeadm's admin.conf)"}
 }
 
-func renderLoadbalancer(ctx context.Context, c *call, o *loadbalancerOptions) error {
-	if err := c.noArgs(); err != nil {
+func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	if o.render == "" {
@@ -87,9 +88,9 @@ func renderLoadbalancer(ctx context.Context, c *call, o *loadbalancerOptions) er
 }
 
 // findServers returns the apiservers of --server, or those that the Kubernetes API knows.
-func (o *loadbalancerOptions) findServers(ctx context.Context, c *call) ([]loadbalancer.Server, error) {
+func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) ([]loadbalancer.Server, error) {
 	var servers []loadbalancer.Server
-	for _, typed := range stringsOf(o.servers.Value()...) {
+	for _, typed := range cmdline.SplitLists(o.servers.Value()...) {
 		address, err := loadbalancer.ParseServer(typed)
 		if err != nil {
 			return nil, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("--server: %w", err)), "the API must not depend on DNS")
@@ -125,7 +126,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *call) ([]loadb
 }
 
 // serversInEtcd returns the apiservers that the etcd of this host knows.
-func serversInEtcd(ctx context.Context, c *call) (found []audit.APIServer) {
+func serversInEtcd(ctx context.Context, c *cmdline.Call) (found []audit.APIServer) {
 	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
 	host.Connection(ctx, c.Log, &config)
 	client := connectMembers(config)
@@ -143,7 +144,7 @@ func serversInEtcd(ctx context.Context, c *call) (found []audit.APIServer) {
 }
 
 // warnOfCollision warns if an apiserver on this host has the port of the load balancer.
-func warnOfCollision(c *call, front loadbalancer.Front) {
+func warnOfCollision(c *cmdline.Call, front loadbalancer.Front) {
 	own, err := apiserver.NewHost().Addresses()
 	if err != nil {
 		return

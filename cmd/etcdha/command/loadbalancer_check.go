@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -29,7 +30,7 @@ func loadbalancerCheckCommand() *cli.Command {
 		Description: `ADDRESS is HOST[:PORT], or the server in a kubeconfig. The command makes several connections
 as a client without credentials. It tells apiservers apart by their certificates.`,
 		Flags:  []cli.Flag{form.flagOf("`FORM` of the output: simple, json, yaml", formSimple, formTable, formJSON, formYAML)},
-		Action: action(checkLoadbalancer, form),
+		Action: cmdline.Action(checkLoadbalancer, form),
 	}
 }
 
@@ -55,8 +56,8 @@ type checkedBackend struct {
 // balancer takes turns.
 const checkConnections = 21
 
-func checkLoadbalancer(ctx context.Context, c *call, form *format) error {
-	typed, err := c.oneArg("the address of the load balancer")
+func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *format) error {
+	typed, err := c.OneArg("the address of the load balancer")
 	if err != nil {
 		return err
 	}
@@ -114,7 +115,7 @@ func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy
 	return checked, remedy
 }
 
-func printFront(c *call, f checkedFront) {
+func printFront(c *cmdline.Call, f checkedFront) {
 	console.Printf(c.Stdout, "%s: %s answered\n\n", f.Address, english.Plural(len(f.Servers), "apiserver", ""))
 	width := 0
 	for _, s := range f.Servers {

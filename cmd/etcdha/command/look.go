@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
@@ -39,14 +40,14 @@ func etcdPrefixFlag(prefix *string) cli.Flag {
 }
 
 func namespaceFlag(namespace *string) cli.Flag {
-	return &cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: namespace, Action: notEmpty("namespace"), Usage: "only this `NAMESPACE`"}
+	return &cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: namespace, Action: cmdline.NotEmpty("namespace"), Usage: "only this `NAMESPACE`"}
 }
 
 // encryptionOption is the file with the keys of encryption at rest.
 type encryptionOption string
 
 func (o *encryptionOption) flag() cli.Flag {
-	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: notEmpty("encryption-config"), Usage: "`FILE` of kube-apiserver's --encryption-provider-config, for values that are encrypted at rest", EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
+	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: cmdline.NotEmpty("encryption-config"), Usage: "`FILE` of kube-apiserver's --encryption-provider-config, for values that are encrypted at rest", EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
 }
 
 func (o *encryptionOption) read() (*kubernetes.Decrypter, error) {
@@ -89,7 +90,7 @@ type looked struct {
 }
 
 // open opens the snapshot that from names, and verifies it. Without from, it is the newest backup, or the one that has the state.
-func (o *lookOptions) open(ctx context.Context, c *call, from string, state *stateOptions) (*looked, error) {
+func (o *lookOptions) open(ctx context.Context, c *cmdline.Call, from string, state *stateOptions) (*looked, error) {
 	if o.now {
 		if from != "" {
 			return nil, fail.Usagef("--now takes a new snapshot: omit %s", from)
@@ -109,7 +110,7 @@ func (o *lookOptions) open(ctx context.Context, c *call, from string, state *sta
 
 // openHistory opens a snapshot for a command that needs only the DB, and of that only the changes since the newest compaction.
 // If a backup can be read in parts, and that is much faster, the rest is not verified.
-func (o *lookOptions) openHistory(ctx context.Context, c *call, src *source.Source) (*looked, error) {
+func (o *lookOptions) openHistory(ctx context.Context, c *cmdline.Call, src *source.Source) (*looked, error) {
 	if !src.IsBackup() {
 		return o.verify(ctx, c, src)
 	}
@@ -128,7 +129,7 @@ func (o *lookOptions) openHistory(ctx context.Context, c *call, src *source.Sour
 }
 
 // verify refuses a damaged snapshot. A damaged report, hold or archive of files beside it is only a warning, as for a restore.
-func (o *lookOptions) verify(ctx context.Context, c *call, src *source.Source) (*looked, error) {
+func (o *lookOptions) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*looked, error) {
 	in, err := src.Verify(ctx, o.spoolDir)
 	if err != nil {
 		return nil, err
@@ -152,7 +153,7 @@ func (o *lookOptions) verify(ctx context.Context, c *call, src *source.Source) (
 	return &looked{Verification: in.Verification, name: src.Name, close: in.Close}, nil
 }
 
-func (o *lookOptions) find(ctx context.Context, c *call, from string, state *stateOptions) (*source.Source, error) {
+func (o *lookOptions) find(ctx context.Context, c *cmdline.Call, from string, state *stateOptions) (*source.Source, error) {
 	if from == "" && len(o.source.store.urls.Value()) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no snapshot given"), "name a FILE, give --store or set ETCDHA_STORE, or take a snapshot of the running cluster with --now")
 	}
@@ -167,7 +168,7 @@ func (o *lookOptions) find(ctx context.Context, c *call, from string, state *sta
 }
 
 // take takes a snapshot of the running cluster into a temporary file.
-func (o *lookOptions) take(ctx context.Context, c *call) (*looked, error) {
+func (o *lookOptions) take(ctx context.Context, c *cmdline.Call) (*looked, error) {
 	config, err := o.source.etcd.connection(ctx, c)
 	if err != nil {
 		return nil, err
@@ -188,10 +189,10 @@ func (o *lookOptions) take(ctx context.Context, c *call) (*looked, error) {
 	var v *snapshot.Verification
 	_, err = snapshot.Save(ctx, snapshot.SaveOptions{
 		Member: member, Out: spool, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveOff,
-		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("snapshot"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
 	})
 	if err == nil {
-		v, err = snapshot.Verify(ctx, spool, spool.Size(), now)
+		v, err = snapshot.Verify(ctx, spool, spool.Size(), cmdline.Now)
 	}
 	if err != nil {
 		return nil, errors.Join(err, spool.Close())

@@ -8,6 +8,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
@@ -38,7 +39,7 @@ docs/kubernetes.md explains where files have to be, and the reasons for the sett
 			&cli.StringFlag{Name: "kind", Destination: &o.kind, Usage: "`DaemonSet` on the nodes of the control plane, or Deployment (default: DaemonSet if the file names something of the node)"},
 			&cli.BoolFlag{Name: "service-monitor", Destination: &o.objects.ServiceMonitor, Usage: "also a Service, and a ServiceMonitor for the Prometheus operator"},
 		),
-		Action: action(printDaemon, o),
+		Action: cmdline.Action(printDaemon, o),
 	}
 }
 
@@ -46,7 +47,7 @@ func cronjobCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "cronjob",
 		Usage:       "run the jobs of a configuration as Kubernetes CronJobs",
-		Action:      group,
+		Action:      cmdline.Group,
 		Subcommands: []*cli.Command{cronjobManifestCommand()},
 	}
 }
@@ -63,7 +64,7 @@ quorum is lost. The command installs nothing and prints no secrets: the pods mou
 the files of the configuration from Secrets or from the node.
 docs/kubernetes.md explains where files have to be, and the reasons for the settings.`,
 		Flags:  o.flags(),
-		Action: action(printCronJobs, o),
+		Action: cmdline.Action(printCronJobs, o),
 	}
 }
 
@@ -80,16 +81,16 @@ func (o *manifestOptions) flags() []cli.Flag {
 	}
 }
 
-func printDaemon(_ context.Context, c *call, o *manifestOptions) error {
+func printDaemon(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
 	return printObjects(c, o, manifest.Daemon)
 }
 
-func printCronJobs(_ context.Context, c *call, o *manifestOptions) error {
+func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
 	return printObjects(c, o, manifest.CronJobs)
 }
 
 // printObjects renders the objects for the configuration. It does not read the values of secrets.
-func printObjects(c *call, o *manifestOptions, render func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error)) error {
+func printObjects(c *cmdline.Call, o *manifestOptions, render func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error)) error {
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
 	if o.objects.DBSize, err = parseSize("db-size", o.dbSize); err != nil {

@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/user"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -23,7 +22,7 @@ func membersCommand() *cli.Command {
 	return &cli.Command{
 		Name:   "member",
 		Usage:  "show the members of a cluster, and change them without risk to quorum",
-		Action: group,
+		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			memberListCommand(), memberStatusCommand(), whatIfCommand(), joinCommand(),
 			memberAddCommand(), promoteCommand(), removeCommand(), replaceCommand(), updateCommand(),
@@ -33,7 +32,9 @@ func membersCommand() *cli.Command {
 }
 
 // connectMembers connects to a cluster. Tests replace it by a cluster in memory.
-var connectMembers = func(config etcdclient.Config) memberClient { return etcdMembers{membership.Connect(config, now)} }
+var connectMembers = func(config etcdclient.Config) memberClient {
+	return etcdMembers{membership.Connect(config, cmdline.Now)}
+}
 
 // memberClient is a connection to a cluster.
 type memberClient interface {
@@ -47,19 +48,6 @@ type etcdMembers struct{ *membership.EtcdClient }
 
 func (c etcdMembers) Registry(endpoints []string) apiserver.Registry {
 	return apiserver.NewRegistry(c.Conn, endpoints, apiserver.DefaultEtcdPrefix)
-}
-
-// userAndHost names this operator to others, who may have to wait.
-func userAndHost() string {
-	name := "somebody"
-	if u, err := user.Current(); err == nil {
-		name = u.Username
-	}
-	host, err := os.Hostname()
-	if err != nil {
-		host = "an unknown host"
-	}
-	return fmt.Sprintf("%s@%s (pid %d)", name, host, os.Getpid())
 }
 
 // memberOptions are how to reach a cluster, and where its members are.
@@ -83,7 +71,7 @@ type members struct {
 }
 
 // open connects to the cluster. The caller closes the client.
-func (o *memberOptions) open(ctx context.Context, c *call) (*members, error) {
+func (o *memberOptions) open(ctx context.Context, c *cmdline.Call) (*members, error) {
 	zones, err := parseZones(o.zones.Value())
 	if err != nil {
 		return nil, err
@@ -101,7 +89,7 @@ func (o *memberOptions) open(ctx context.Context, c *call) (*members, error) {
 }
 
 // observe looks at the cluster once. It refuses zones of unknown members, except for the names of new ones.
-func (o *memberOptions) observe(ctx context.Context, c *call, new ...string) (*membership.Observation, error) {
+func (o *memberOptions) observe(ctx context.Context, c *cmdline.Call, new ...string) (*membership.Observation, error) {
 	m, err := o.open(ctx, c)
 	if err != nil {
 		return nil, err
@@ -116,7 +104,7 @@ func (o *memberOptions) observe(ctx context.Context, c *call, new ...string) (*m
 
 func parseZones(pairs []string) (map[string]string, error) {
 	zones := make(map[string]string)
-	for _, pair := range stringsOf(pairs...) {
+	for _, pair := range cmdline.SplitLists(pairs...) {
 		name, zone, ok := strings.Cut(pair, "=")
 		if !ok || name == "" || zone == "" {
 			return nil, fail.WithHint(fail.Usagef("--zone %q: NAME=ZONE is needed", pair), "for example --zone m1=a --zone m2=b")
@@ -168,5 +156,5 @@ func (m *members) observeLeader(ctx context.Context) (*membership.Observation, *
 }
 
 func (m *members) options() membership.ObserveOptions {
-	return membership.ObserveOptions{Endpoints: m.endpoints, ClusterID: m.cluster, Zones: m.zones, Now: now, Sleep: sleep, LookupHost: host.LookupHost, TryPeers: true}
+	return membership.ObserveOptions{Endpoints: m.endpoints, ClusterID: m.cluster, Zones: m.zones, Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost, TryPeers: true}
 }

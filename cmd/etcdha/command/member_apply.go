@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -46,12 +47,12 @@ continues from the present state.`,
 			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "take no backup before the first step"},
 			spoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
 		}, o.start.flags(), o.removal.flags(), o.seal.flags(), o.store.flagsFor("`URL` or directory that gets the backup; may be repeated"))...),
-		Action: action(applyTarget, o),
+		Action: cmdline.Action(applyTarget, o),
 	}
 }
 
-func applyTarget(ctx context.Context, c *call, o *applyOptions) error {
-	if err := c.noArgs(); err != nil {
+func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	target, err := readTarget(o.target, c.Stdin)
@@ -59,7 +60,7 @@ func applyTarget(ctx context.Context, c *call, o *applyOptions) error {
 		return err
 	}
 	ch := &memberChange{
-		call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
+		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
 		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true,
 	}
 	if !o.step.dryRun {
@@ -92,7 +93,7 @@ func readTarget(name string, stdin io.Reader) (membership.Target, error) {
 
 // prepareBackup returns the function that takes a verified backup before the first step, or
 // nil if none is taken. It opens the stores and reads the keys, so that their errors come before the plan.
-func (o *applyOptions) prepareBackup(ctx context.Context, c *call) (func(context.Context) error, error) {
+func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func(context.Context) error, error) {
 	if o.noBackup {
 		if o.store.isTyped(c) {
 			return nil, fail.Usagef("--store and --no-backup contradict each other")
@@ -107,7 +108,7 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *call) (func(context
 	}
 	s := snapshot.SaveOptions{
 		SpoolDir: o.spoolDir, LiveHash: snapshot.LiveAuto,
-		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("backup"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("backup"),
 	}
 	if err := o.seal.apply(&s); err != nil {
 		return nil, err

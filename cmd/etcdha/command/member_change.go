@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -22,7 +23,7 @@ var allKinds = []quorum.Kind{quorum.AddLearner, quorum.Promote, quorum.Remove, q
 
 func peerURLsFlag(urls *string, usage string) cli.Flag {
 	return &cli.StringFlag{Name: "peer-urls", Destination: urls, Usage: usage, Action: func(_ *cli.Context, urls string) error {
-		return refuseEmpty("peer-urls", strings.Join(stringsOf(urls), ","))
+		return cmdline.RefuseEmpty("peer-urls", strings.Join(cmdline.SplitLists(urls), ","))
 	}}
 }
 
@@ -34,16 +35,16 @@ func promoteCommand() *cli.Command {
 		UsageText: "etcdha member promote m4",
 		ArgsUsage: idOrName,
 		Flags:     o.flags(),
-		Action:    action(promoteMember, o),
+		Action:    cmdline.Action(promoteMember, o),
 	}
 }
 
-func promoteMember(ctx context.Context, c *call, o *stepOptions) error {
-	name, err := c.oneArg(idOrName)
+func promoteMember(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
+	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
 	}
-	return (&memberChange{call: c, stepOptions: o, goal: membership.Promote(name), shows: []quorum.Kind{quorum.Promote}}).run(ctx)
+	return (&memberChange{Call: c, stepOptions: o, goal: membership.Promote(name), shows: []quorum.Kind{quorum.Promote}}).run(ctx)
 }
 
 // removeOptions are the flags of member remove.
@@ -63,17 +64,17 @@ etcdha member remove m3`,
 		ArgsUsage: idOrName,
 		Flags: o.step.flags(append(o.removal.flags(),
 			waitFlag(&o.wait, membership.DefaultWait, "`TIME` for each kube-apiserver to do without the member"))...),
-		Action: action(removeMember, o),
+		Action: cmdline.Action(removeMember, o),
 	}
 }
 
-func removeMember(ctx context.Context, c *call, o *removeOptions) error {
-	name, err := c.oneArg(idOrName)
+func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error {
+	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
 	}
 	return (&memberChange{
-		call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait,
+		Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait,
 		goal: membership.Remove(name), shows: []quorum.Kind{quorum.Remove},
 	}).run(ctx)
 }
@@ -92,21 +93,21 @@ func updateCommand() *cli.Command {
 		UsageText: "etcdha member update m3 --peer-urls https://10.0.0.3:2380",
 		ArgsUsage: idOrName,
 		Flags:     o.step.flags(peerURLsFlag(&o.peerURLs, "`URL`s at which the others will reach it, comma separated")),
-		Action:    action(updateMember, o),
+		Action:    cmdline.Action(updateMember, o),
 	}
 }
 
-func updateMember(ctx context.Context, c *call, o *updateOptions) error {
-	name, err := c.oneArg(idOrName)
+func updateMember(ctx context.Context, c *cmdline.Call, o *updateOptions) error {
+	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
 	}
-	urls := stringsOf(o.peerURLs)
+	urls := cmdline.SplitLists(o.peerURLs)
 	if len(urls) == 0 {
 		return fail.Usagef("member update needs --peer-urls")
 	}
 	return (&memberChange{
-		call: c, stepOptions: &o.step, goal: membership.Update(name, urls), shows: []quorum.Kind{quorum.Update},
+		Call: c, stepOptions: &o.step, goal: membership.Update(name, urls), shows: []quorum.Kind{quorum.Update},
 	}).run(ctx)
 }
 
@@ -119,7 +120,7 @@ func moveLeaderCommand() *cli.Command {
 etcdha member move-leader m2`,
 		ArgsUsage: "[ID|NAME|best]",
 		Flags:     o.flags(),
-		Action:    action(moveLeader, o),
+		Action:    cmdline.Action(moveLeader, o),
 	}
 }
 
@@ -130,15 +131,15 @@ func etcdctlMoveLeaderCommand() *cli.Command {
 	return command
 }
 
-func moveLeader(ctx context.Context, c *call, o *stepOptions) error {
+func moveLeader(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
 	target := "best"
-	if len(c.args) > 0 {
+	if len(c.Args) > 0 {
 		var err error
-		if target, err = c.oneArg("[ID|NAME|best]"); err != nil {
+		if target, err = c.OneArg("[ID|NAME|best]"); err != nil {
 			return err
 		}
 	}
-	return (&memberChange{call: c, stepOptions: o, goal: membership.MoveLeader(target), shows: []quorum.Kind{quorum.MoveLeader}}).run(ctx)
+	return (&memberChange{Call: c, stepOptions: o, goal: membership.MoveLeader(target), shows: []quorum.Kind{quorum.MoveLeader}}).run(ctx)
 }
 
 // addOptions are the flags of member add.
@@ -167,16 +168,16 @@ has started stays. The exit code is then 1.`,
 			&cli.BoolFlag{Name: "learner", Destination: &o.learner, Usage: "accepted as in etcdctl; every new member is a learner at first"},
 			waitFlag(&o.wait, 0, "wait for `TIME` until the new member has caught up, and promote it"),
 		}, o.start.flags()...)...),
-		Action: action(addMember, o),
+		Action: cmdline.Action(addMember, o),
 	}
 }
 
-func addMember(ctx context.Context, c *call, o *addOptions) error {
-	name, err := c.oneArg("NAME")
+func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
+	name, err := c.OneArg("NAME")
 	if err != nil {
 		return err
 	}
-	urls := stringsOf(o.peerURLs)
+	urls := cmdline.SplitLists(o.peerURLs)
 	if len(urls) == 0 {
 		return fail.WithHint(fail.Usagef("member add needs --peer-urls"), "for example --peer-urls=https://10.0.0.4:2380")
 	}
@@ -185,7 +186,7 @@ func addMember(ctx context.Context, c *call, o *addOptions) error {
 		return fail.Usagef("--learner and --wait exclude each other: after the wait it is a voter")
 	}
 	ch := &memberChange{
-		call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner,
+		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner,
 		name: name, goal: membership.Add(name, urls, promotes), shows: []quorum.Kind{quorum.AddLearner},
 	}
 	if promotes {
@@ -219,20 +220,20 @@ etcd, it prints how to start it. After an interruption, repeat the command: it
 continues from the present state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated (default: those of the old one, on the same host)"),
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: notEmpty("data-dir"), Usage: "`DIR` of the old member on this host: its data is moved aside before the new member is started, and never deleted"},
-			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: notEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as on the other members)"},
+			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the old member on this host: its data is moved aside before the new member is started, and never deleted"},
+			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: cmdline.NotEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as on the other members)"},
 			waitFlag(&o.wait, membership.DefaultWait, waitForAll),
 		}, o.start.flags(), o.removal.flags())...),
-		Action: action(replaceMember, o),
+		Action: cmdline.Action(replaceMember, o),
 	}
 }
 
-func replaceMember(ctx context.Context, c *call, o *replaceOptions) error {
-	if len(c.args) != 2 || slices.ContainsFunc(c.args, empty) {
-		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s --help", c.name)
+func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) error {
+	if len(c.Args) != 2 || slices.ContainsFunc(c.Args, cmdline.IsBlank) {
+		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s --help", c.Name)
 	}
 	return (&memberChange{
-		call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,
-		name: c.args[1], goal: membership.Replace(c.args[0], c.args[1], stringsOf(o.peerURLs)), shows: allKinds,
+		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,
+		name: c.Args[1], goal: membership.Replace(c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs)), shows: allKinds,
 	}).run(ctx)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -26,12 +27,12 @@ func defragCommand() *cli.Command {
 writing it to the disk. Before each member, the others are checked again: all must be
 healthy. The leader is moved before its turn. etcd does not defragment learners.`,
 		Flags:  append([]cli.Flag{o.zoneFlag()}, o.etcd.flags()...),
-		Action: action(defrag, o),
+		Action: cmdline.Action(defrag, o),
 	}
 }
 
-func defrag(ctx context.Context, c *call, o *memberOptions) error {
-	if err := c.noArgs(); err != nil {
+func defrag(ctx context.Context, c *cmdline.Call, o *memberOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	m, err := o.open(ctx, c)
@@ -40,14 +41,14 @@ func defrag(ctx context.Context, c *call, o *memberOptions) error {
 	}
 	defer m.client.Close()
 	return membership.Defrag(ctx, membership.DefragOptions{
-		Client: m.client, Observe: m.options(), Who: operator(),
+		Client: m.client, Observe: m.options(), Who: cmdline.Operator(),
 		Progress: func(p membership.DefragProgress) { printDefrag(c, p) },
 		Observed: func(o *membership.Observation) { printAfterDefrag(c, o) },
 	})
 }
 
 // printAfterDefrag prints which failures the cluster survives, and what to type next.
-func printAfterDefrag(c *call, o *membership.Observation) {
+func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
 	next := nextAfter(membership.Findings(o))
 	if o.Alarmed(membership.NoSpace) {
@@ -59,7 +60,7 @@ func printAfterDefrag(c *call, o *membership.Observation) {
 	}
 }
 
-func printDefrag(c *call, p membership.DefragProgress) {
+func printDefrag(c *cmdline.Call, p membership.DefragProgress) {
 	switch {
 	case p.Warning != "":
 		fmt.Fprintf(console.Unheld(c.Stderr), "  %s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), p.Warning)
@@ -80,12 +81,12 @@ func etcdctlDefragCommand() *cli.Command {
 		Usage:     "defragment the members of --endpoints, as safely as member defrag",
 		UsageText: "etcdha defrag --cluster",
 		Flags:     append([]cli.Flag{o.everyMemberFlag(), unusedWriteOutFlag()}, o.etcd.flags()...),
-		Action:    action(defragEndpoints, o),
+		Action:    cmdline.Action(defragEndpoints, o),
 	}
 }
 
-func defragEndpoints(ctx context.Context, c *call, o *endpointOptions) error {
-	if err := c.noArgs(); err != nil {
+func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	config, err := o.connection(ctx, c)
@@ -106,17 +107,17 @@ func defragEndpoints(ctx context.Context, c *call, o *endpointOptions) error {
 	var began time.Time
 	var last *membership.Observation
 	err = membership.Defrag(ctx, membership.DefragOptions{
-		Client: m.client, Observe: m.options(), Who: operator(), Members: slices.Collect(maps.Keys(asked)),
+		Client: m.client, Observe: m.options(), Who: cmdline.Operator(), Members: slices.Collect(maps.Keys(asked)),
 		Progress: func(p membership.DefragProgress) {
 			if !p.Done {
-				began = now()
+				began = cmdline.Now()
 				printDefrag(c, p)
 				return
 			}
 			finished++
 			for id, endpoint := range asked {
 				if seen.Label(id) == p.Member {
-					console.Printf(c.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", endpoint, now().Sub(began))
+					console.Printf(c.Stdout, "Finished defragmenting etcd member[%s]. took %s\n", endpoint, cmdline.Now().Sub(began))
 				}
 			}
 		},

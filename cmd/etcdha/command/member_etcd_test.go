@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -24,7 +25,7 @@ func TestApplyWithRealEtcd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cluster, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{self, memberCommand}, Token: "real", Now: time.Now})
+	cluster, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{self, cmdline.ThrowawayMember}, Token: "real", Now: time.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func TestApplyWithRealEtcd(t *testing.T) {
 
 // The name of a lock holder identifies the user, the host and the process.
 func TestLockHolderName(t *testing.T) {
-	if who := userAndHost(); !regexp.MustCompile(`^\S+@\S+ \(pid \d+\)$`).MatchString(who) {
+	if who := cmdline.UserAndHost(); !regexp.MustCompile(`^\S+@\S+ \(pid \d+\)$`).MatchString(who) {
 		t.Errorf("the holder's name is %q", who)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -51,12 +52,12 @@ not become healthy, the old file is restored.`,
 			waitFlag(&o.wait, restartWait, "`TIME` for the etcd to become healthy again; after it, the old file is restored"),
 			o.kubeconfig.flag("to change kubeadm's configuration in the cluster"),
 		}, o.cluster.etcd.flags()...),
-		Action: action(guardMember, o),
+		Action: cmdline.Action(guardMember, o),
 	}
 }
 
-func guardMember(ctx context.Context, c *call, o *guardOptions) error {
-	if err := c.noArgs(); err != nil {
+func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	setup := etcdflags.OfHost("/")
@@ -69,7 +70,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 		return err
 	}
 	defer m.client.Close()
-	g := &guard{call: c, guardOptions: o, members: m, setup: setup}
+	g := &guard{Call: c, guardOptions: o, members: m, setup: setup}
 	if err := g.plan(ctx); err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func guardMember(ctx context.Context, c *call, o *guardOptions) error {
 
 // guard is one call of member guard.
 type guard struct {
-	*call
+	*cmdline.Call
 	*guardOptions
 	*members
 	setup  *etcdflags.Setup
@@ -160,7 +161,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 		return nil
 	}
 	report := g.NewStages()
-	for began := now(); ; {
+	for began := cmdline.Now(); ; {
 		_, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
 			after, err := host.GuardedByKubeadm(before)
 			if err == nil && after != before {
@@ -172,7 +173,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 		switch {
 		case err == nil, errors.Is(err, apiserver.ErrNoKubeadm):
 			return nil
-		case ctx.Err() != nil, fail.Hint(err) != "", now().Sub(began) >= apiPatience: // with a hint, somebody has to do something
+		case ctx.Err() != nil, fail.Hint(err) != "", cmdline.Now().Sub(began) >= apiPatience: // with a hint, somebody has to do something
 			return err
 		}
 		report.Waiting(err.Error())
@@ -209,7 +210,7 @@ func (g *guard) change(ctx context.Context) error {
 func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 	observe := g.options()
 	err := membership.Restart(ctx, membership.RestartOptions{
-		Client: g.client, Observe: observe, Who: operator(), Member: g.member.ID, Wait: g.wait,
+		Client: g.client, Observe: observe, Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
 		Change: func() error {
 			report.Doing("write " + g.path)
 			return g.write(g.old, g.new)

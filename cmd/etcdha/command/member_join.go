@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -43,18 +44,18 @@ gets the data of the others, and votes when it has caught up. Without a quorum, 
 is started on an empty disk: the command waits. It may be repeated at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the member, comma separated (default: as in its manifest or unit, or at the address with which this host reaches the others)"),
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: notEmpty("data-dir"), Usage: "`DIR` of the member (default: as in its manifest or unit, or " + datadir.Default + ")"},
-			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: notEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as in its manifest or unit)"},
+			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the member (default: as in its manifest or unit, or " + datadir.Default + ")"},
+			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: cmdline.NotEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as in its manifest or unit)"},
 			&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside, Usage: "rename data that are not those of the member, and get those of the cluster"},
 			waitFlag(&o.wait, membership.DefaultWait, "`TIME` for a quorum, and for the member to start and to catch up"),
 		}, o.start.flags())...),
-		Action: action(joinMember, o),
+		Action: cmdline.Action(joinMember, o),
 	}
 }
 
 // joiner makes the etcd of this host a member, one action at a time.
 type joiner struct {
-	*call
+	*cmdline.Call
 	*joinOptions
 	service host.Service
 	name    string
@@ -79,7 +80,7 @@ const joinPause = 5 * time.Second
 // startPauses are a minute in which an etcd may not run yet, or not again.
 const startPauses = 12
 
-func joinMember(ctx context.Context, c *call, o *joinOptions) error {
+func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 	j, err := newJoiner(c, o)
 	if err != nil {
 		return err
@@ -93,7 +94,7 @@ func joinMember(ctx context.Context, c *call, o *joinOptions) error {
 		if err == nil {
 			continue
 		}
-		if _, passes := errors.AsType[notYet](err); !passes || o.step.dryRun || !now().Before(j.until) {
+		if _, passes := errors.AsType[notYet](err); !passes || o.step.dryRun || !cmdline.Now().Before(j.until) {
 			return err
 		}
 		if why != err.Error() {
@@ -148,7 +149,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 			err = fmt.Errorf("%s: %w", d.Why, j.silence)
 		}
 		hint := "etcd is not started, since it would found an empty cluster: start the other members, and repeat the command"
-		if len(j.step.cluster.others) == 0 && !j.isSet("endpoints") {
+		if len(j.step.cluster.others) == 0 && !j.IsSet("endpoints") {
 			hint = "give the client URLs of the other members: --endpoints"
 		}
 		return true, notYet{fail.WithHint(err, "%s", hint)}
@@ -176,10 +177,10 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 	} else {
 		j.ended++
 	}
-	if j.ended <= max(startPauses, j.runs) && now().Add(joinPause).Before(j.until) {
+	if j.ended <= max(startPauses, j.runs) && cmdline.Now().Add(joinPause).Before(j.until) {
 		return true, notYet{errors.New("its etcd does not answer yet")}
 	}
-	j.until = now().Add(j.wait)
+	j.until = cmdline.Now().Add(j.wait)
 	return true, j.putAside(ctx, seen.Owner, "do not let etcd start; its log says why")
 }
 
@@ -190,7 +191,7 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 			"write %s as on another host; if the others have a quorum, this command writes it", j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
-	report := newStepReporter(&memberChange{call: j.call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
+	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
 	if err := report.install(seen.Cluster, m.ID, m.Label()); err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 // see looks at the cluster, and then at the data on this host: a member that runs has some.
 func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 	if j.members == nil {
-		if j.members, err = j.step.cluster.open(ctx, j.call); errors.Is(err, fail.ErrUsage) {
+		if j.members, err = j.step.cluster.open(ctx, j.Call); errors.Is(err, fail.ErrUsage) {
 			return seen, err
 		}
 		j.silence = err
@@ -261,7 +262,7 @@ func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 // change takes the steps to a goal. A refusal may pass, as while another host joins.
 func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quorum.Kind) error {
 	err := (&memberChange{
-		call: j.call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows,
+		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows,
 		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service,
 	}).run(ctx)
 	_, locked := errors.AsType[*membership.LockedError](err)
@@ -280,7 +281,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.commandLine.name}, j.args...), " ")+j.repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.call))
+			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Line.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.Call))
 	}
 	if j.step.dryRun {
 		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
@@ -289,7 +290,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	if err := j.service.Stop(ctx); err != nil {
 		return err
 	}
-	suffix := fmt.Sprintf("%x.%d", owner.Member, now().Unix())
+	suffix := fmt.Sprintf("%x.%d", owner.Member, cmdline.Now().Unix())
 	if err := membership.MoveAside(dir, suffix); err != nil {
 		return err
 	}

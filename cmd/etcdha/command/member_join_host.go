@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -16,13 +17,13 @@ import (
 )
 
 // newJoiner finds out how this host runs etcd, unless flags say it.
-func newJoiner(c *call, o *joinOptions) (*joiner, error) {
-	if len(c.args) > 1 {
-		return nil, fail.Usagef("%s takes one argument: NAME", c.name)
+func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
+	if len(c.Args) > 1 {
+		return nil, fail.Usagef("%s takes one argument: NAME", c.Name)
 	}
-	j := &joiner{call: c, joinOptions: o, urls: stringsOf(o.peerURLs), until: now().Add(o.wait)}
-	if len(c.args) == 1 {
-		j.name = c.args[0]
+	j := &joiner{Call: c, joinOptions: o, urls: cmdline.SplitLists(o.peerURLs), until: cmdline.Now().Add(o.wait)}
+	if len(c.Args) == 1 {
+		j.name = c.Args[0]
 	}
 	setup := new(etcdflags.Setup)
 	if o.start.render == "" {
@@ -37,14 +38,14 @@ func newJoiner(c *call, o *joinOptions) (*joiner, error) {
 		j.urls = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	}
 	o.step.cluster.joins = true
-	if !c.isSet("endpoints") && !c.isSet("discovery-srv") {
+	if !c.IsSet("endpoints") && !c.IsSet("discovery-srv") {
 		o.step.cluster.others = host.OtherClientURLs(setup.Flags)
 	}
 	if setup.Path != "" && o.dataDir == "" && value("data-dir") == "" {
 		return nil, fail.WithHint(fail.Usagef("%s does not say where etcd has its data", setup.Path), "give --data-dir")
 	}
 	j.service = host.Service{
-		Setup: setup, Wait: o.wait, Now: now,
+		Setup: setup, Wait: o.wait, Now: cmdline.Now,
 		DataDir: cmp.Or(o.dataDir, host.PathOnHost(setup, value("data-dir")), datadir.Default),
 		WALDir:  cmp.Or(o.walDir, host.PathOnHost(setup, value("wal-dir"))),
 		Say:     func(format string, args ...any) { console.Printf(c.Stderr, format, args...) },

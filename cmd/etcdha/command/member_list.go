@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -35,14 +36,14 @@ func memberListCommand() *cli.Command {
 Without quorum, it is the list of the members that answer, and stderr has a warning.`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.flag(),
-			&cli.StringFlag{Name: "consistency", Destination: &o.consistency, Value: "l", Action: oneOf("consistency", "l", "s"), Usage: "l: the list of the cluster; if you give it, a lost quorum is an error; s: the list of one member"},
+			&cli.StringFlag{Name: "consistency", Destination: &o.consistency, Value: "l", Action: cmdline.OneOf("consistency", "l", "s"), Usage: "l: the list of the cluster; if you give it, a lost quorum is an error; s: the list of one member"},
 		}, o.cluster.etcd.flags()),
-		Action: action(listMembers, o),
+		Action: cmdline.Action(listMembers, o),
 	}
 }
 
-func listMembers(ctx context.Context, c *call, o *memberListOptions) error {
-	if err := c.noArgs(); err != nil {
+func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	m, err := o.cluster.open(ctx, c)
@@ -54,7 +55,7 @@ func listMembers(ctx context.Context, c *call, o *memberListOptions) error {
 	if err == nil {
 		return o.print(ctx, c, m, list, endpoint)
 	}
-	if c.isTyped("consistency") || o.consistency == "s" {
+	if c.IsTyped("consistency") || o.consistency == "s" {
 		return err
 	}
 	return o.printSurvivors(ctx, c, m, err)
@@ -78,7 +79,7 @@ func listFromAny(ctx context.Context, m *members, linearizable bool, timeout tim
 
 // printSurvivors prints the lists of the members that answer. If they differ, the cluster has no
 // list, and each one is printed.
-func (o *memberListOptions) printSurvivors(ctx context.Context, c *call, m *members, why error) error {
+func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *members, why error) error {
 	seen, err := m.observe(ctx)
 	if errors.Is(err, etcdclient.ErrSearching) {
 		return err
@@ -117,7 +118,7 @@ func holders(o *membership.Observation, list membership.List) string {
 	return strings.Join(names, ", ")
 }
 
-func (o *memberListOptions) print(ctx context.Context, c *call, m *members, list membership.List, endpoint string) error {
+func (o *memberListOptions) print(ctx context.Context, c *cmdline.Call, m *members, list membership.List, endpoint string) error {
 	if o.format.forPeople() {
 		o.format.printRows(c.Stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
 		return nil

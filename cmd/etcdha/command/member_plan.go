@@ -29,7 +29,7 @@ func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan 
 
 func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), toType(ch.call, warning))
+		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), toType(ch.Call, warning))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -140,7 +141,7 @@ func (r *stepReporter) newWarnings(p membership.Planned) []string {
 // Waiting prints the reason for waiting when it changes, and from time to time. It prints once
 // what the user has to do.
 func (r *stepReporter) Waiting(_ membership.Step, why string) {
-	t := now()
+	t := cmdline.Now()
 	if why == r.why && t.Sub(r.at) < console.RepeatAfter {
 		return
 	}
@@ -148,7 +149,7 @@ func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
 		if !r.toDo[line] {
-			console.Printf(r.Stderr, "     %s\n", toType(r.call, strings.TrimSuffix(line, "\n")))
+			console.Printf(r.Stderr, "     %s\n", toType(r.Call, strings.TrimSuffix(line, "\n")))
 		}
 		r.toDo[line] = true
 	}
@@ -208,7 +209,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	w := r.Stderr
 	if r.plan == nil {
-		printNothingToDo(w, withFlags(r.call, membership.Findings(o)))
+		printNothingToDo(w, withFlags(r.Call, membership.Findings(o)))
 		for _, note := range membership.Notes(r.goal, o) {
 			fmt.Fprintln(w, console.Paint(w, console.Yellow, "  note  "+note))
 		}
@@ -218,7 +219,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	r.printCount(o)
 	first, command := r.next(o)
-	console.PrintThen(w, first, toType(r.call, command))
+	console.PrintThen(w, first, toType(r.Call, command))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -26,12 +27,12 @@ func (o *startOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		renderFlag(&o.render, "print what the new member's host needs as `FORM`: flags, static-pod or systemd"),
 		outFlag(&o.out),
-		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: notEmpty("on-step"), Usage: "`COMMAND` for sh -c, run after each step and when a new etcd has to be started, with the step as JSON on stdin"},
+		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "`COMMAND` for sh -c, run after each step and when a new etcd has to be started, with the step as JSON on stdin"},
 	}
 }
 
 func renderFlag(form *string, usage string) *cli.StringFlag {
-	return &cli.StringFlag{Name: "render", Destination: form, Action: oneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
+	return &cli.StringFlag{Name: "render", Destination: form, Action: cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
 }
 
 // printStart prints what the host of a new member needs, once: etcdctl's lines, or the form of

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -96,7 +97,7 @@ func TestOutHasEachMemberOnce(t *testing.T) {
 	}
 	out := filepath.Join(t.TempDir(), "etcd.service")
 	r := newStepReporter(&memberChange{
-		call: &call{Console: console.Console{Stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
+		Call: &cmdline.Call{Console: console.Console{Stderr: io.Discard}}, stepOptions: new(stepOptions), start: startOptions{render: membership.RenderSystemd, out: out},
 		dataDir: "/data/etcd", walDir: "/wal/etcd",
 	})
 	for range 2 {
@@ -117,7 +118,7 @@ func TestJoinEndsWhileAnotherEtcdRuns(t *testing.T) {
 	dir := t.TempDir()
 	tell.writeData(dir, "m1")
 	tell.openData(dir)
-	s := host.Service{Setup: new(etcdflags.Setup), DataDir: dir, Now: now}
+	s := host.Service{Setup: new(etcdflags.Setup), DataDir: dir, Now: cmdline.Now}
 	if err := s.Stop(t.Context()); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(fail.Hint(err), "stop that etcd") {
 		t.Errorf("%v: %s", err, fail.Hint(err))
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -39,12 +40,12 @@ otherwise 0, whatever the findings.`,
 			o.format.flag(), o.cluster.zoneFlag(),
 			&cli.BoolFlag{Name: "hash", Destination: &o.hash, Usage: "compare the data, one member at a time; each applies no writes for about half a second per GB"},
 		}, o.cluster.etcd.flags(), o.store.flags()),
-		Action: action(memberStatus, o),
+		Action: cmdline.Action(memberStatus, o),
 	}
 }
 
-func memberStatus(ctx context.Context, c *call, o *memberStatusOptions) error {
-	if err := c.noArgs(); err != nil {
+func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	m, err := o.cluster.open(ctx, c)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
@@ -14,7 +15,7 @@ import (
 
 // readStore returns the newest trusted backup of the store and those since, or nil. They are read before the members are
 // observed, so that they cannot be newer than what those say. A store that does not answer costs only [liveTimeout].
-func (o *memberStatusOptions) readStore(ctx context.Context, c *call) []clusterstatus.Store {
+func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []clusterstatus.Store {
 	if len(o.store.urls.Value()) == 0 {
 		return nil
 	}
@@ -31,7 +32,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *call) []clusters
 		if err != nil {
 			return nil, err
 		}
-		found := clusterstatus.Store{Name: catalog.Store.String(), Read: now()}
+		found := clusterstatus.Store{Name: catalog.Store.String(), Read: cmdline.Now()}
 		for _, b := range since {
 			found.Backups = append(found.Backups, backupStatus(b))
 		}

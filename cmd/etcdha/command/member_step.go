@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -42,7 +42,7 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 // forceFlag refuses to force anything without a reason.
 func forceFlag(reason *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "force-unsafe", Destination: reason, Usage: usage, Action: func(_ *cli.Context, reason string) error {
-		if empty(reason) {
+		if cmdline.IsBlank(reason) {
 			return fail.WithHint(fail.Usagef("--force-unsafe: its reason is empty"), "omit it, and do what the refusal says")
 		}
 		return nil
@@ -50,7 +50,7 @@ func forceFlag(reason *string, usage string) *cli.StringFlag {
 }
 
 func waitFlag(wait *time.Duration, value time.Duration, usage string) cli.Flag {
-	return &cli.DurationFlag{Name: "wait", Destination: wait, Value: value, Action: positive("wait"), Usage: usage}
+	return &cli.DurationFlag{Name: "wait", Destination: wait, Value: value, Action: cmdline.Positive("wait"), Usage: usage}
 }
 
 const waitForAll = "`TIME` for a new etcd to be started and to catch up, and for each kube-apiserver to do without a member that is removed"
@@ -69,8 +69,8 @@ const (
 
 func (o *removalOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: oneOf("apiservers", apiserversAuto, apiserversNone), Usage: "`auto`: if this etcd stores Kubernetes objects, remove a member only when no kube-apiserver uses it; none: do not check"},
-		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: noneEmpty("unconfirmed"), Usage: "do not wait for the kube-apiserver of this `HOST`, a name or an address; may be repeated"},
+		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers", apiserversAuto, apiserversNone), Usage: "`auto`: if this etcd stores Kubernetes objects, remove a member only when no kube-apiserver uses it; none: do not check"},
+		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"), Usage: "do not wait for the kube-apiserver of this `HOST`, a name or an address; may be repeated"},
 	}
 }
 
@@ -80,7 +80,7 @@ func (o *removalOptions) find(m *members, stderr io.Writer) (*controlplane.Apise
 	switch {
 	case o.apiservers == apiserversAuto:
 		return controlplane.NewApiservers(controlplane.Options{
-			Registry: m.client.Registry(m.endpoints), Excused: excused, Who: operator(), Now: now,
+			Registry: m.client.Registry(m.endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
 			Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
 		}), nil
 	case len(excused) > 0:
@@ -91,7 +91,7 @@ func (o *removalOptions) find(m *members, stderr io.Writer) (*controlplane.Apise
 
 // memberChange is a command that changes the membership.
 type memberChange struct {
-	*call
+	*cmdline.Call
 	*stepOptions
 	start   startOptions
 	removal *removalOptions // nil if the command removes no member
@@ -116,7 +116,7 @@ type memberChange struct {
 
 // run takes the steps to the goal, or with --dry-run shows them.
 func (ch *memberChange) run(ctx context.Context) error {
-	m, err := ch.cluster.open(ctx, ch.call)
+	m, err := ch.cluster.open(ctx, ch.Call)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func (ch *memberChange) run(ctx context.Context) error {
 	}
 	report := newStepReporter(ch)
 	e := membership.Executor{
-		Client: m.client, Endpoints: m.endpoints, Zones: m.zones, Who: operator(), Now: now, Sleep: sleep,
+		Client: m.client, Endpoints: m.endpoints, Zones: m.zones, Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
 		Wait: ch.wait, Backup: ch.backup, ForceUnsafe: ch.forceUnsafe,
 		Approve: func(plan []membership.Planned) error {
 			if err := ch.findWAL(report.seen); err != nil {
@@ -213,15 +213,8 @@ func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) e
 	if err != nil {
 		return err
 	}
-	if err := runShell(ctx, r.start.onStep, bytes.NewReader(append(data, '\n')), r.Stderr); err != nil {
+	if err := cmdline.RunShell(ctx, r.start.onStep, bytes.NewReader(append(data, '\n')), r.Stderr); err != nil {
 		return fmt.Errorf("--on-step: %w", err)
 	}
 	return nil
-}
-
-// runShell runs a command of the user. Its output goes to stderr, because stdout has only the results of etcdha.
-func runShell(ctx context.Context, command string, stdin io.Reader, stderr io.Writer) error {
-	cmd := exec.CommandContext(ctx, "sh", "-c", command)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, console.Unwrapped(stderr), console.Unwrapped(stderr)
-	return cmd.Run()
 }

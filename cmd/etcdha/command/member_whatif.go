@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -37,15 +38,15 @@ healthy voter, as after its promotion.`,
 			&cli.StringSliceFlag{Name: "remove", Destination: &o.remove, Usage: "`MEMBERS` that are removed, names or ids, comma separated"},
 			o.cluster.zoneFlag(), o.format.flag(),
 		}, o.cluster.etcd.flags()),
-		Action: action(whatIf, o),
+		Action: cmdline.Action(whatIf, o),
 	}
 }
 
-func whatIf(ctx context.Context, c *call, o *whatIfOptions) error {
-	if err := c.noArgs(); err != nil {
+func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	ask := whatIfQuestion{remove: stringsOf(o.remove.Value()...), add: stringsOf(o.add.Value()...), lose: stringsOf(o.lose.Value()...)}
+	ask := whatIfQuestion{remove: cmdline.SplitLists(o.remove.Value()...), add: cmdline.SplitLists(o.add.Value()...), lose: cmdline.SplitLists(o.lose.Value()...)}
 	if len(ask.remove)+len(ask.add)+len(ask.lose) == 0 {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -30,28 +31,28 @@ type momentOptions struct {
 
 func (o *momentOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "at", Destination: &o.at, Action: notEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + fileOrID + ", from the log or the backup that has it"},
+		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + fileOrID + ", from the log or the backup that has it"},
 		&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "the cluster as it was at revision `N`, likewise"},
 	}
 }
 
 // isGiven reports whether the user has chosen a moment.
-func (o *momentOptions) isGiven(c *call) bool { return c.isSet("at") || c.isSet("rev") }
+func (o *momentOptions) isGiven(c *cmdline.Call) bool { return c.IsSet("at") || c.IsSet("rev") }
 
 // repeat returns the flags that choose the same moment of src, for a command to type next. A log goes on growing.
-func (o *momentOptions) repeat(c *call, src *source.Source) string {
+func (o *momentOptions) repeat(c *cmdline.Call, src *source.Source) string {
 	if revision := src.LogRevision(); revision > 0 {
 		return fmt.Sprintf(" --rev %d", revision)
 	}
-	return c.repeat("at", "rev")
+	return c.Repeat("at", "rev")
 }
 
 // openOnly opens the only argument. With a moment, the argument can be omitted.
-func (o *momentOptions) openOnly(ctx context.Context, c *call, from *sourceOptions) (*source.Source, error) {
-	if o.isGiven(c) && len(c.args) == 0 {
+func (o *momentOptions) openOnly(ctx context.Context, c *cmdline.Call, from *sourceOptions) (*source.Source, error) {
+	if o.isGiven(c) && len(c.Args) == 0 {
 		return o.open(ctx, c, from, "")
 	}
-	arg, err := c.oneArg(fileOrID)
+	arg, err := c.OneArg(fileOrID)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func (o *momentOptions) openOnly(ctx context.Context, c *call, from *sourceOptio
 }
 
 // open opens the snapshot arg. If arg is empty, it finds the backup whose history has the moment.
-func (o *momentOptions) open(ctx context.Context, c *call, from *sourceOptions, arg string) (src *source.Source, err error) {
+func (o *momentOptions) open(ctx context.Context, c *cmdline.Call, from *sourceOptions, arg string) (src *source.Source, err error) {
 	if err := o.check(c); err != nil {
 		return nil, err
 	}
@@ -75,21 +76,21 @@ func (o *momentOptions) open(ctx context.Context, c *call, from *sourceOptions, 
 }
 
 // use cuts a snapshot at the moment, if the user has chosen one and no log leads there.
-func (o *momentOptions) use(c *call, src *source.Source) {
+func (o *momentOptions) use(c *cmdline.Call, src *source.Source) {
 	if o.isGiven(c) && src.LogRevision() == 0 {
 		src.Moment = o.choose
 	}
 }
 
-func (o *momentOptions) check(c *call) (err error) {
+func (o *momentOptions) check(c *cmdline.Call) (err error) {
 	switch {
 	case !o.isGiven(c):
 		return nil
-	case c.isSet("at") && c.isSet("rev"):
+	case c.IsSet("at") && c.IsSet("rev"):
 		return fail.Usagef("--at and --rev are two ways to choose a moment: give one")
-	case c.isSet("rev") && o.revision < 1:
+	case c.IsSet("rev") && o.revision < 1:
 		return fail.Usagef("--rev %d: revisions begin at 1", o.revision)
-	case c.isSet("rev"):
+	case c.IsSet("rev"):
 		return nil
 	}
 	if o.time, err = time.Parse(time.RFC3339, o.at); err != nil {
@@ -99,7 +100,7 @@ func (o *momentOptions) check(c *call) (err error) {
 }
 
 // find returns the moment from the log or, if that does not have it, the backup whose history has it.
-func (o *momentOptions) find(ctx context.Context, c *call, from *sourceOptions) (*source.Source, error) {
+func (o *momentOptions) find(ctx context.Context, c *cmdline.Call, from *sourceOptions) (*source.Source, error) {
 	catalog, err := from.store.openCatalogToRead(ctx, c)
 	if err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func (o *momentOptions) find(ctx context.Context, c *call, from *sourceOptions) 
 		return nil, err
 	}
 	c.Log.Info("using the first backup after that moment", "id", b.ID)
-	return source.FromBackup(catalog, b, now), nil
+	return source.FromBackup(catalog, b, cmdline.Now), nil
 }
 
 // choose is the restore.Moment.
@@ -183,11 +184,11 @@ func (o *stateOptions) flags() []cli.Flag {
 		&cli.Int64Flag{Name: "before", Destination: &o.before, Usage: "the cluster as it was before revision `N`, likewise"})
 }
 
-func (o *stateOptions) isGiven(c *call) bool { return c.isSet("before") || o.moment.isGiven(c) }
+func (o *stateOptions) isGiven(c *cmdline.Call) bool { return c.IsSet("before") || o.moment.isGiven(c) }
 
-func (o *stateOptions) check(c *call) error {
+func (o *stateOptions) check(c *cmdline.Call) error {
 	switch {
-	case !c.isSet("before"):
+	case !c.IsSet("before"):
 		if o.moment.isGiven(c) {
 			return o.moment.check(c)
 		}
@@ -202,7 +203,7 @@ func (o *stateOptions) check(c *call) error {
 }
 
 // revisionIn returns the revision of the state in a snapshot.
-func (o *stateOptions) revisionIn(ctx context.Context, c *call, in *looked) (int64, error) {
+func (o *stateOptions) revisionIn(ctx context.Context, c *cmdline.Call, in *looked) (int64, error) {
 	first, last := max(in.Report.CompactRevision, 1), in.Report.CurrentRevision()
 	if !o.isGiven(c) || in.atMoment {
 		return last, nil

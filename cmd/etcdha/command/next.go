@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -24,9 +25,9 @@ var (
 
 // toType adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
 // command, because a text does not show where the arguments end.
-func toType(c *call, text string) string {
+func toType(c *cmdline.Call, text string) string {
 	for flag, placeholder := range map[string]string{"identity": " --identity FILE", "store": " --store=URL"} {
-		if c.isSet(flag) {
+		if c.IsSet(flag) {
 			text = strings.ReplaceAll(text, placeholder, "")
 		}
 	}
@@ -52,13 +53,13 @@ func toType(c *call, text string) string {
 }
 
 // repeatStore returns the typed store flags that the next command lacks.
-func repeatStore(c *call, has func(flag string) bool) (flags string) {
-	if len(c.typed["store"]) > 1 || !slices.Contains(c.flags, "store") {
+func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
+	if len(c.Typed["store"]) > 1 || !slices.Contains(c.Flags, "store") {
 		return ""
 	}
 	for _, flag := range new(storeOptions).flags() {
 		if name := flag.Names()[0]; !has(name) {
-			flags += c.repeat(name)
+			flags += c.Repeat(name)
 		}
 	}
 	return flags
@@ -69,7 +70,7 @@ func retyped(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
 		hint := fail.Hint(err)
-		if typed := toType(newCall(c), hint); typed != hint {
+		if typed := toType(cmdline.NewCall(c), hint); typed != hint {
 			return fail.ReplaceHint(err, "%s", typed)
 		}
 		return err
@@ -77,7 +78,7 @@ func retyped(action cli.ActionFunc) cli.ActionFunc {
 }
 
 // withFlags adds the flags to the commands in remedies.
-func withFlags(c *call, findings []membership.Finding) []membership.Finding {
+func withFlags(c *cmdline.Call, findings []membership.Finding) []membership.Finding {
 	all := make([]membership.Finding, 0, len(findings))
 	for _, f := range findings {
 		f.Remedy = toType(c, f.Remedy)
@@ -98,9 +99,9 @@ func nextAfter(findings []membership.Finding) string {
 }
 
 // retype returns the command line with another argument, without passwords.
-func retype(c *call, arg string) string {
-	others := slices.DeleteFunc(slices.Clone(c.flags), func(flag string) bool {
+func retype(c *cmdline.Call, arg string) string {
+	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
 		return slices.ContainsFunc(connectionTable, func(row connectionFlag) bool { return row.name == flag })
 	})
-	return c.name + " " + text.Quote(arg) + c.repeat(others...) + repeatConnection(c)
+	return c.Name + " " + text.Quote(arg) + c.Repeat(others...) + repeatConnection(c)
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/urfave/cli/v2"
 	"mvdan.cc/sh/v3/expand"
 	"mvdan.cc/sh/v3/syntax"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
 // A printed line that begins with a command is copied into a shell as a whole, and so is what follows "next".
@@ -67,7 +69,7 @@ func parses(t *testing.T, where, line string) {
 func runNothing(t *testing.T, words []string) error {
 	app := newApp("")
 	app.Writer = io.Discard
-	each(app.Commands, func(c *cli.Command) {
+	cmdline.Walk(app.Commands, func(c *cli.Command) {
 		c.Action = checked(func(*cli.Context) error { return nil })
 	})
 	return runApp(t.Context(), app, words)

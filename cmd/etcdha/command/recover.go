@@ -14,6 +14,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -47,30 +48,27 @@ host, and asks once. The newest data win: those of members, also of a minority, 
 the newest backup with the changes that were captured after it. Nothing is deleted.
 If it is interrupted, type it again.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: noneEmpty("hosts"), Usage: "`HOST`s of the control plane as ssh takes them, comma separated (default: this one, and those that its data name)"},
-			&cli.StringFlag{Name: "target", Destination: &o.target, Action: notEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},
-			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: noneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
+			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: cmdline.NoneEmpty("hosts"), Usage: "`HOST`s of the control plane as ssh takes them, comma separated (default: this one, and those that its data name)"},
+			&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},
+			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
 			&cli.TimestampFlag{Name: "lose-after", Destination: &o.loseAfter, Layout: time.RFC3339, Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "ask nothing: --gone and --lose-after have the answers"},
 		}, o.store.flags(), o.seal.keyFlags()),
 		Subcommands: []*cli.Command{lookCommand()},
-		Action:      action(recoverAll, o),
+		Action:      cmdline.Action(recoverAll, o),
 	}
 }
 
-// hostCommand lets this program type on its host what another one sends; see package remote.
-const hostCommand = "recover-host"
-
-func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
-	if err := c.noArgs(); err != nil {
+func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	if c.isSet("rev") && o.revision < 1 {
+	if c.IsSet("rev") && o.revision < 1 {
 		return fail.Usagef("--rev %d: revisions begin at 1", o.revision)
 	}
-	began := now()
+	began := cmdline.Now()
 	hands, err := o.connect(ctx, c)
 	if err != nil {
 		return err
@@ -106,14 +104,14 @@ func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
 		}
 	}
 	console.Printf(c.Stdout, "\n")
-	r := recovery.Recovery{Hands: hands, Now: now, Sleep: timer.Sleep, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
+	r := recovery.Recovery{Hands: hands, Now: cmdline.Now, Sleep: timer.Sleep, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
 		printStep(c, step, took, err)
 		if step.Kind == recovery.Finish {
 			fmt.Fprintf(c.Stdout, "\n%s", printed) // of several lines
 		}
 	}}
 	if err := r.Run(ctx); err != nil {
-		return fail.WithHint(withAnswers(err), "fix the cause, and repeat: %s", c.retyped())
+		return fail.WithHint(withAnswers(err), "fix the cause, and repeat: %s", c.Retyped())
 	}
 	if v, err = hands.Look(ctx); err != nil {
 		return err
@@ -128,7 +126,7 @@ func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
 	if len(answer) > 0 {
 		console.Printf(c.Stdout, " Kubernetes answers on %s.", strings.Join(answer, ", "))
 	}
-	console.Printf(c.Stdout, " It took %s.\n", now().Sub(began).Round(time.Second))
+	console.Printf(c.Stdout, " It took %s.\n", cmdline.Now().Sub(began).Round(time.Second))
 	for _, s := range v.Silent {
 		console.PrintThen(c.Stdout, fmt.Sprintf("When %s is back:", s.Label()), "etcdha recover --hosts "+text.Quote(s.Address)+o.store.repeat(c))
 	}
@@ -136,7 +134,7 @@ func recoverAll(ctx context.Context, c *call, o *recoverOptions) error {
 }
 
 // try says what would prevent a recovery, or records that nothing does.
-func (o *recoverOptions) try(ctx context.Context, c *call, hands *recovery.SSH, v *recovery.View) error {
+func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, hands *recovery.SSH, v *recovery.View) error {
 	if len(o.store.urls.Value()) == 0 {
 		return fail.WithHint(fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived"), "give --store, or set ETCDHA_STORE")
 	}
@@ -159,11 +157,8 @@ func (o *recoverOptions) try(ctx context.Context, c *call, hands *recovery.SSH, 
 	return nil
 }
 
-// retyped returns the command line as it was typed.
-func (c *call) retyped() string { return c.name + c.repeat(c.flags...) }
-
 // connect connects to all hosts.
-func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, error) {
+func (o *recoverOptions) connect(ctx context.Context, c *cmdline.Call) (*recovery.SSH, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -181,8 +176,8 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 		return nil, err
 	}
 	s := &recovery.SSH{
-		Program:  remote.Program{File: self, Argument: hostCommand, Version: "etcdha " + c.version},
-		LookLine: "etcdha recover look", Settings: settings, Revision: o.revision, Gone: stringsOf(o.gone.Value()...),
+		Program:  remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
+		LookLine: "etcdha recover look", Settings: settings, Revision: o.revision, Gone: cmdline.SplitLists(o.gone.Value()...),
 		IsHere: func(destination string) bool {
 			name := destination[strings.LastIndexByte(destination, '@')+1:]
 			return name == hostname || host.IsAt(ctx, "ssh://"+name, own)
@@ -192,7 +187,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 	if at := o.loseAfter.Value(); at != nil {
 		s.LoseAfter = *at
 	}
-	hosts := stringsOf(o.hosts.Value()...)
+	hosts := cmdline.SplitLists(o.hosts.Value()...)
 	s.Named = hosts
 	if o.target != "" {
 		target, err := readTarget(o.target, c.Stdin)
@@ -216,7 +211,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *call) (*recovery.SSH, e
 }
 
 // settings returns the variables for the lines on the hosts: the store, and the keys, whose files may be only here.
-func (o *recoverOptions) settings(c *call) (s remote.Script, err error) {
+func (o *recoverOptions) settings(c *cmdline.Call) (s remote.Script, err error) {
 	s.Env, s.Files = make(map[string]string), make(map[string][]byte)
 	urls := o.store.urls.Value()
 	if len(urls) == 0 {
@@ -252,13 +247,13 @@ func (o *recoverOptions) settings(c *call) (s remote.Script, err error) {
 	for _, key := range []struct {
 		flag, variable string
 		files          []string
-	}{{"identity", "ETCDHA_IDENTITY", o.store.identities.Value()}, {"verify-key", "ETCDHA_VERIFY_KEY", o.store.verifyKeys.Value()}, {"sign-key", "ETCDHA_SIGN_KEY", stringsOf(o.seal.signKey)}} {
+	}{{"identity", "ETCDHA_IDENTITY", o.store.identities.Value()}, {"verify-key", "ETCDHA_VERIFY_KEY", o.store.verifyKeys.Value()}, {"sign-key", "ETCDHA_SIGN_KEY", cmdline.SplitLists(o.seal.signKey)}} {
 		switch len(key.files) {
 		case 0:
 			continue
 		case 1:
 		default:
-			return s, fail.Usagef("--%s is given %d times, and %s takes one", key.flag, len(key.files), c.name)
+			return s, fail.Usagef("--%s is given %d times, and %s takes one", key.flag, len(key.files), c.Name)
 		}
 		if s.Files[key.variable], err = os.ReadFile(key.files[0]); err != nil {
 			return s, fail.As(fail.ErrUsage, err)
@@ -268,7 +263,7 @@ func (o *recoverOptions) settings(c *call) (s remote.Script, err error) {
 }
 
 // plan returns the steps, and asks what only people know.
-func (o *recoverOptions) plan(ctx context.Context, c *call, hands *recovery.SSH, v *recovery.View) ([]recovery.Planned, error) {
+func (o *recoverOptions) plan(ctx context.Context, c *cmdline.Call, hands *recovery.SSH, v *recovery.View) ([]recovery.Planned, error) {
 	for {
 		v.Gone, v.LoseAfter = hands.Gone, hands.LoseAfter
 		plan, err := v.Plan()
@@ -313,7 +308,7 @@ func withAnswers(err error) error {
 
 func sentence(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
-func printHosts(c *call, v *recovery.View) {
+func printHosts(c *cmdline.Call, v *recovery.View) {
 	tab := console.NewColumns(c.Stdout)
 	console.PrintRow(tab, "HOST", "ETCD", "KUBE-APISERVER")
 	for _, h := range v.Hosts {
@@ -328,7 +323,7 @@ func printHosts(c *call, v *recovery.View) {
 }
 
 // printRecovery prints the lines of a plan. Lines that several hosts share are printed once.
-func printRecovery(c *call, plan []recovery.Planned) {
+func printRecovery(c *cmdline.Call, plan []recovery.Planned) {
 	for _, p := range plan {
 		for i, lines := range p.Lines {
 			var on []string
@@ -348,7 +343,7 @@ func printRecovery(c *call, plan []recovery.Planned) {
 	console.Printf(c.Stdout, "\n")
 }
 
-func printStep(c *call, step *recovery.Step, took time.Duration, err error) {
+func printStep(c *cmdline.Call, step *recovery.Step, took time.Duration, err error) {
 	mark := console.Paint(c.Stdout, console.Green, "ok  ")
 	if err != nil {
 		mark = console.Paint(c.Stdout, console.Red, "FAIL")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/source"
@@ -19,7 +20,7 @@ func lookCommand() *cli.Command {
 	return &cli.Command{
 		Name: "look", Hidden: true, Usage: "print what this host shows, for recover",
 		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"}}, o.store.flags()...),
-		Action: action(lookAtHost, o),
+		Action: cmdline.Action(lookAtHost, o),
 	}
 }
 
@@ -30,21 +31,21 @@ type lookAtHostOptions struct {
 }
 
 // recordTried adds the record for which the audit looks.
-func recordTried(ctx context.Context, c *call, o *storeOptions) error {
+func recordTried(ctx context.Context, c *cmdline.Call, o *storeOptions) error {
 	catalog, err := o.openCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
-	at := now().UTC().Truncate(time.Second)
+	at := cmdline.Now().UTC().Truncate(time.Second)
 	return catalog.AddJobRecord(ctx, snapshot.JobRecord{Job: string(clusterstatus.RecoveryTried), Slot: at},
-		clusterstatus.Record{Format: snapshot.Format, Cluster: catalog.Cluster, Job: clusterstatus.RecoveryTried, Slot: at, Started: at, Finished: at, Passed: true, Etcdha: c.version})
+		clusterstatus.Record{Format: snapshot.Format, Cluster: catalog.Cluster, Job: clusterstatus.RecoveryTried, Slot: at, Started: at, Finished: at, Passed: true, Etcdha: c.Version})
 }
 
-func lookAtHost(ctx context.Context, c *call, o *lookAtHostOptions) error {
+func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) error {
 	if o.tried {
 		return recordTried(ctx, c, &o.store)
 	}
-	h := &recovery.Host{Clock: now()}
+	h := &recovery.Host{Clock: cmdline.Now()}
 	var catalog *snapshot.Catalog
 	var backups []*snapshot.Backup
 	var err error
@@ -60,7 +61,7 @@ func lookAtHost(ctx context.Context, c *call, o *lookAtHostOptions) error {
 		return err
 	}
 	if h.LacksMembers() {
-		if in, err := new(lookOptions).openHistory(ctx, c, source.FromBackup(catalog, backups[0], now)); err == nil {
+		if in, err := new(lookOptions).openHistory(ctx, c, source.FromBackup(catalog, backups[0], cmdline.Now)); err == nil {
 			h.Others = append(h.Others, recovery.NeighboursIn(ctx, in.DB)...)
 			_ = in.close()
 		}
@@ -70,7 +71,7 @@ func lookAtHost(ctx context.Context, c *call, o *lookAtHostOptions) error {
 }
 
 // findBackups returns the newest trusted backup in the only store, and all later ones.
-func findBackups(ctx context.Context, c *call, o *storeOptions) (*snapshot.Catalog, []*snapshot.Backup, error) {
+func findBackups(ctx context.Context, c *cmdline.Call, o *storeOptions) (*snapshot.Catalog, []*snapshot.Backup, error) {
 	catalog, err := o.openCatalogToRead(ctx, c)
 	if err != nil {
 		return nil, nil, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
@@ -40,7 +41,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of its WAL (default: in --data-dir)"},
 		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
 		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
-		&cli.StringFlag{Name: "target", Destination: &o.target, Action: notEmpty("target"), Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; --name is needed only if no address is of this host"},
+		&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; --name is needed only if no address is of this host"},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token, Usage: "`TOKEN` of the new cluster (default: made from the snapshot, the members and the bump)"},
 		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes this restore from others of the same snapshot"},
@@ -53,7 +54,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "owner", Destination: &o.owner, Usage: "`USER[:GROUP]` of the result (default: the owner of --data-dir)"},
 		renderFlag(&o.render, "print what this host needs to run the member as `FORM`: flags, static-pod or systemd"),
 		outFlag(&o.out),
-		&cli.StringFlag{Name: "image", Destination: &o.image, Action: notEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
+		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
 		spoolFlag(&o.spoolDir),
 	}, o.moment.flags(), o.without.flags(), o.preview.flags(), o.source.flags())
 }
@@ -69,7 +70,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 		ArgsUsage:   fileIDOrDirs,
 		Flags:       o.flags(),
 		Subcommands: []*cli.Command{rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(), restoreFilesCommand(), runbookCommand()},
-		Action:      action(restoreMember, o),
+		Action:      cmdline.Action(restoreMember, o),
 	}
 }
 
@@ -78,11 +79,11 @@ func etcdctlRestoreCommand() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{
 		Name: "restore", Hidden: true, Usage: "the same as etcdha restore", ArgsUsage: fileIDOrDirs,
-		Flags: o.flags(), Action: action(restoreMember, o),
+		Flags: o.flags(), Action: cmdline.Action(restoreMember, o),
 	}
 }
 
-func restoreMember(ctx context.Context, c *call, o *restoreOptions) error {
+func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
 	if o.preview.wanted {
 		return previewRestore(ctx, c, o)
 	}
@@ -139,7 +140,7 @@ const notRaisedText = "this is data of Kubernetes: without --kubernetes its revi
 
 // kubernetesBump returns a bump that leads above every revision in the backups of the cluster. A backup can be restored a
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
-func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, error) {
+func kubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
 		c.Log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
@@ -155,18 +156,18 @@ func kubernetesBump(ctx context.Context, c *call, src *source.Source) (uint64, e
 }
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
-func (o *restoreOptions) complete(ctx context.Context, c *call) (err error) {
+func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {
 	m := &o.member
 	if o.target != "" {
 		if err := o.useTarget(ctx, c); err != nil {
 			return err
 		}
 	}
-	m.PeerURLs, m.InitialCluster = stringsOf(o.peerURLs), strings.Join(stringsOf(m.InitialCluster), ",")
+	m.PeerURLs, m.InitialCluster = cmdline.SplitLists(o.peerURLs), strings.Join(cmdline.SplitLists(m.InitialCluster), ",")
 	if m.Without, err = o.without.selection(); err != nil {
 		return err
 	}
-	if m.Token != "" && c.isSet("restore-id") {
+	if m.Token != "" && c.IsSet("restore-id") {
 		return fail.Usagef("--initial-cluster-token and --restore-id are two ways to choose the token: give one")
 	}
 	if o.owner != "" {
@@ -175,7 +176,7 @@ func (o *restoreOptions) complete(ctx context.Context, c *call) (err error) {
 		}
 	}
 	if !o.kubernetes {
-		if c.isSet("apiserver") || c.isSet("apiserver-stopped") {
+		if c.IsSet("apiserver") || c.IsSet("apiserver-stopped") {
 			return fail.Usagef("--apiserver and --apiserver-stopped go with --kubernetes")
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -31,12 +32,12 @@ func restoreCheckCommand() *cli.Command {
 		Description: `Run it when the restored cluster serves. It reads the cluster and changes nothing. The exit
 code is 10 if something is missing.`,
 		Flags:  slices.Concat([]cli.Flag{spoolFlag(&o.spoolDir)}, o.moment.flags(), o.source.flags()),
-		Action: action(checkRestored, o),
+		Action: cmdline.Action(checkRestored, o),
 	}
 }
 
-func checkRestored(ctx context.Context, c *call, o *restoreCheckOptions) error {
-	arg, err := c.oneArg(fileOrID) // after a restore, a moment alone could choose a backup of the new cluster
+func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions) error {
+	arg, err := c.OneArg(fileOrID) // after a restore, a moment alone could choose a backup of the new cluster
 	if err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func checkRestored(ctx context.Context, c *call, o *restoreCheckOptions) error {
 
 // refuseOwn refuses a backup of the restored cluster itself. After the first one, latest no longer means the backup that
 // was restored. An id is not refused: a cluster that etcdctl restored with the old token may look like the old one.
-func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *call, arg string, src *source.Source, is *check.Cluster) error {
+func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, arg string, src *source.Source, is *check.Cluster) error {
 	if src.Backup == nil || strings.HasPrefix(src.Backup.ID, arg) || is.Status == nil {
 		return nil
 	}

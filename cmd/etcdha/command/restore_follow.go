@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -32,17 +33,17 @@ func standbyCommand() *cli.Command {
 		Description: `It runs at a second site, and only reads the store. When the first site is gone,
 etcdha restore now with the same --data-dir takes this db, also without the store.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: notEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
+			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
 		}, o.store.flags()),
-		Action: action(followStore, o),
+		Action: cmdline.Action(followStore, o),
 	}
 }
 
 // reportEvery is how often a follower says where it is.
 const reportEvery = time.Minute
 
-func followStore(ctx context.Context, c *call, o *standbyOptions) error {
-	if err := c.noArgs(); err != nil {
+func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	if _, err := o.store.url(c); err != nil {
@@ -54,11 +55,11 @@ func followStore(ctx context.Context, c *call, o *standbyOptions) error {
 	var state replay.State
 	var reported time.Time
 	err := replay.Follow(ctx, replay.FollowOptions{
-		DataDir: o.dataDir, Now: now, Log: c.Log,
+		DataDir: o.dataDir, Now: cmdline.Now, Log: c.Log,
 		Open: func(ctx context.Context) (*snapshot.Catalog, error) { return o.store.openCatalogToRead(ctx, c) },
 		Report: func(s replay.State) {
-			if s.Backup != state.Backup || now().Sub(reported) >= reportEvery {
-				reported = now()
+			if s.Backup != state.Backup || cmdline.Now().Sub(reported) >= reportEvery {
+				reported = cmdline.Now()
 				c.Log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
 			}
 			state = s

@@ -15,6 +15,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -34,11 +35,11 @@ type previewOptions struct {
 func (o *previewOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.BoolFlag{Name: "preview", Destination: &o.wanted, Usage: "restore nothing: show what comes back, and what the cluster at --endpoints has that will be gone"},
-		&cli.StringFlag{Name: "against", Destination: &o.against, Action: notEmpty("against"), Usage: "`FILE|ID` of a newer snapshot to compare with, in place of the cluster, with --preview"},
+		&cli.StringFlag{Name: "against", Destination: &o.against, Action: cmdline.NotEmpty("against"), Usage: "`FILE|ID` of a newer snapshot to compare with, in place of the cluster, with --preview"},
 	}
 }
 
-func previewRestore(ctx context.Context, c *call, o *restoreOptions) error {
+func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
 	src, done, err := o.openSource(ctx, c)
 	if err != nil {
 		return err
@@ -88,7 +89,7 @@ func openDB(ctx context.Context, src *source.Source, spoolDir string) (*source.O
 
 // openPresent opens a snapshot of the present cluster: the one of --against, or a new one. Without endpoints on the command
 // line, a cluster that does not answer is not an error, and the result is nil. The caller calls done.
-func (o *restoreOptions) openPresent(ctx context.Context, c *call) (opened *source.Opened, name string, done func(), err error) {
+func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (opened *source.Opened, name string, done func(), err error) {
 	if o.preview.against != "" {
 		src, err := o.source.open(ctx, c, o.preview.against)
 		if err != nil {
@@ -108,13 +109,13 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *call) (opened *sour
 	name, err = o.savePresent(ctx, c, file)
 	if err != nil {
 		_ = dir.Close()
-		if ctx.Err() == nil && !c.isTyped("endpoints", "discovery-srv") {
+		if ctx.Err() == nil && !c.IsTyped("endpoints", "discovery-srv") {
 			c.Log.Info("the present cluster does not answer: only what comes back is shown", "error", err)
 			return nil, "", func() {}, nil
 		}
 		return nil, "", nil, fail.WithHint(fmt.Errorf("read the present cluster: %w", err), "omit the endpoints, and see only what comes back")
 	}
-	src, err := source.FromFile(file, nil, now)
+	src, err := source.FromFile(file, nil, cmdline.Now)
 	if err == nil {
 		opened, err = openDB(ctx, src, o.spoolDir)
 	}
@@ -125,7 +126,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *call) (opened *sour
 }
 
 // savePresent takes a snapshot of a member, which needs no quorum.
-func (o *restoreOptions) savePresent(ctx context.Context, c *call, file string) (member string, err error) {
+func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file string) (member string, err error) {
 	config, err := o.source.etcd.connection(ctx, c)
 	if err != nil {
 		return "", err
@@ -139,7 +140,7 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *call, file string) 
 	newest := cluster.Newest()
 	s := snapshot.SaveOptions{
 		Member: newest, File: file, Emergency: true, LiveHash: snapshot.LiveOff,
-		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("read the present cluster"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("read the present cluster"),
 	}
 	if _, err := snapshot.Save(ctx, s); err != nil {
 		return "", err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -88,7 +89,7 @@ func isRemote(rawURL string) bool {
 }
 
 // printStart prints how to start the members, and first what to type on the other hosts.
-func (o *restoreOptions) printStart(c *call, src *source.Source, r *restore.Result) error {
+func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *restore.Result) error {
 	if err := o.printOthers(c.Stdout, c, src); err != nil {
 		return err
 	}
@@ -137,7 +138,7 @@ func printFlags(w io.Writer, o restore.Options) error {
 }
 
 // printRendered prints how to run the member to --out or stdout, which is a file for this host, and the rest to stderr.
-func (o *restoreOptions) printRendered(c *call, src *source.Source, r *restore.Result) error {
+func (o *restoreOptions) printRendered(c *cmdline.Call, src *source.Source, r *restore.Result) error {
 	printRestored(c.Stderr, src, o, r)
 	if err := o.printOthers(c.Stderr, c, src); err != nil {
 		return err
@@ -205,7 +206,7 @@ func older(version, other string) bool {
 
 // settings returns the flags that all members have to share, from the old etcd of this host. If it has none, a db near etcd's
 // default quota gets 8 GiB, the most that etcd advises: otherwise the restored cluster would soon accept no writes.
-func (o *restoreOptions) settings(c *call, r *restore.Result) []string {
+func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 	host := etcdflags.OfHost("/").Flags
 	flags := etcdflags.SharedIn(host)
 	if _, known := etcdflags.Value(flags, etcdflags.Quota); !known && r.Report.TotalSize > nearQuota {

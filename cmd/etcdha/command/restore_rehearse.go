@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -54,12 +55,12 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted"},
 			o.format.flag(), spoolFlag(&o.spoolDir),
 		}, o.moment.flags(), o.source.flags()),
-		Action: action(rehearse, o),
+		Action: cmdline.Action(rehearse, o),
 	}
 }
 
-func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
-	etcd, err := etcdCommand(o.etcd)
+func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
+	etcd, err := cmdline.EtcdCommand(o.etcd)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
 	}
 	r := rehearsal.Options{
 		Members: o.members, Command: etcd, Dir: o.spoolDir, Kubernetes: o.kubernetes,
-		Now: now, Random: random, Log: c.Log,
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log,
 	}
 	if err := o.addAPIServer(&r); err != nil {
 		return err
@@ -97,7 +98,7 @@ func rehearse(ctx context.Context, c *call, o *rehearseOptions) error {
 		c.Log.Info("member log kept", "file", name)
 	}
 	// An interrupt that ended --keep comes after the rehearsal.
-	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: now(), Checks: checks, Etcdha: c.version})
+	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: c.Version})
 	if done, jsonErr := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
 		return errors.Join(err, jsonErr)
 	}
@@ -120,7 +121,7 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 		}
 		return nil
 	}
-	if r.KubeAPIServer, err = givenCommand("kube-apiserver", o.apiserver); err != nil || o.encryption == "" {
+	if r.KubeAPIServer, err = cmdline.GivenCommand("kube-apiserver", o.apiserver); err != nil || o.encryption == "" {
 		return err
 	}
 	if _, err := os.Stat(o.encryption); err != nil {
@@ -133,12 +134,12 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 // showRehearsal prints each stage when it ends. It sets recovered to the time until the
 // snapshot was restored and compared, without the bumped restore and the disasters of a drill.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
-	start := now()
+	start := cmdline.Now()
 	console.Printf(w, "Rehearsing %s with %d members\n", src.Name, r.Members)
 	r.OnCheck = func(check snapshot.Check) {
 		console.PrintCheck(w, check)
 		if !strings.HasPrefix(check.Name, "bumped") && !strings.HasPrefix(check.Name, "lost") {
-			*recovered = now().Sub(start)
+			*recovered = cmdline.Now().Sub(start)
 		}
 	}
 }

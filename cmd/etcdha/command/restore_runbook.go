@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -41,16 +42,16 @@ disaster does not reach it.
 With --check, the same commands are typed on a throwaway cluster with the newest backup.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "check", Destination: &o.check, Usage: "lose members of a throwaway cluster, and recover with the commands of the runbook"},
-			&cli.StringFlag{Name: "service", Destination: &o.service, Action: oneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},
+			&cli.StringFlag{Name: "service", Destination: &o.service, Action: cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},
 			etcdFlag(&o.etcd), spoolFlag(&o.spoolDir),
 		}, o.source.flags()),
-		Action: action(writeRunbook, o),
+		Action: cmdline.Action(writeRunbook, o),
 	}
 }
 
-func writeRunbook(ctx context.Context, c *call, o *runbookOptions) error {
-	if len(c.args) > 0 {
-		return fail.Usagef("%s takes no argument: the runbook is for the running cluster", c.name)
+func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error {
+	if len(c.Args) > 0 {
+		return fail.Usagef("%s takes no argument: the runbook is for the running cluster", c.Name)
 	}
 	book, err := o.observe(ctx, c)
 	if err != nil {
@@ -66,7 +67,7 @@ func writeRunbook(ctx context.Context, c *call, o *runbookOptions) error {
 }
 
 // writeStored writes the newest runbook that the daemon has stored, if the cluster does not answer because of lost.
-func (o *runbookOptions) writeStored(ctx context.Context, c *call, lost error) error {
+func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost error) error {
 	if o.check || len(o.source.store.urls.Value()) != 1 || errors.Is(lost, fail.ErrUsage) || ctx.Err() != nil {
 		return lost
 	}
@@ -87,7 +88,7 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *call, lost error) e
 	return err
 }
 
-func (o *runbookOptions) observe(ctx context.Context, c *call) (*runbook.Cluster, error) {
+func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook.Cluster, error) {
 	config, err := o.source.etcd.connection(ctx, c)
 	if err != nil {
 		return nil, err
@@ -105,13 +106,13 @@ func (o *runbookOptions) observe(ctx context.Context, c *call) (*runbook.Cluster
 	if err != nil {
 		return nil, err
 	}
-	book.Written, book.Version = now(), c.version
+	book.Written, book.Version = cmdline.Now(), c.Version
 	book.AddHosts(o.service, "", config)
 	return book, nil
 }
 
 // addStore adds the backups, if a store is given.
-func (o *runbookOptions) addStore(ctx context.Context, c *call, book *runbook.Cluster) error {
+func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if len(o.source.store.urls.Value()) == 0 {
 		c.Log.Warn("no store is given: the runbook cannot say how to restore a backup")
 		book.Name = fmt.Sprintf("%x", book.ID)
@@ -142,11 +143,11 @@ func storeSettings(o *storeOptions, catalog *snapshot.Catalog) ([]string, error)
 }
 
 // rehearse types the commands on a throwaway cluster.
-func (o *runbookOptions) rehearse(ctx context.Context, c *call, book *runbook.Cluster) error {
+func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Backup == nil {
 		return fail.WithHint(fail.Usagef("--check needs a backup"), "give --store, or set ETCDHA_STORE")
 	}
-	etcd, err := etcdCommand(o.etcd)
+	etcd, err := cmdline.EtcdCommand(o.etcd)
 	if err != nil {
 		return err
 	}
@@ -158,7 +159,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *call, book *runbook.Cl
 	if err != nil {
 		return err
 	}
-	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: now, Random: random, Log: c.Log}
+	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log}
 	book.AddCheck(&r, self)
 	console.Printf(c.Stdout, "Typing the runbook for %s with %d members\n", src.Name, r.Members)
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }

@@ -13,6 +13,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -45,15 +46,15 @@ command only shows what they have.`,
 			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "`FILE` that gets the snapshot"},
 			spoolFlag(&o.spoolDir), o.format.flag(),
 		}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets a backup; may be repeated")),
-		Action: action(salvageMembers, o),
+		Action: cmdline.Action(salvageMembers, o),
 	}
 }
 
-func salvageMembers(ctx context.Context, c *call, o *salvageOptions) error {
-	if len(c.args) == 0 {
+func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) error {
+	if len(c.Args) == 0 {
 		return fail.WithHint(fail.Usagef("no data directory given"), "name those of all members that are left, such as /var/lib/etcd")
 	}
-	plan, err := salvage.Open(ctx, c.args...)
+	plan, err := salvage.Open(ctx, c.Args...)
 	if err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func salvageMembers(ctx context.Context, c *call, o *salvageOptions) error {
 	}
 	switch {
 	case result == nil:
-		console.PrintNext(c.Stdout, "etcdha restore salvage%s --out FILE", quoteAll(c.args))
+		console.PrintNext(c.Stdout, "etcdha restore salvage%s --out FILE", quoteAll(c.Args))
 	case o.out != "":
 		fmt.Fprintf(c.Stdout, "\nSnapshot saved at %s\n", text.Line(o.out))
 		console.PrintNext(c.Stdout, "etcdha restore rehearse %s", text.Quote(o.out))
@@ -90,12 +91,12 @@ func salvageMembers(ctx context.Context, c *call, o *salvageOptions) error {
 
 // write writes the snapshot to --out, and to the stores that were typed: the one of the environment is for other commands.
 // Without any of them, it does nothing. If it fails, it returns a result only if the snapshot was kept somewhere.
-func (o *salvageOptions) write(ctx context.Context, c *call, plan *salvage.Plan) (*salvage.Result, *snapshot.Saved, error) {
-	stored := c.isTyped("store")
+func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *salvage.Plan) (*salvage.Result, *snapshot.Saved, error) {
+	stored := c.IsTyped("store")
 	if o.out == "" && !stored {
 		return nil, nil, nil
 	}
-	s := snapshot.SaveOptions{Emergency: !plan.Complete, SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.Log, Version: c.version}
+	s := snapshot.SaveOptions{Emergency: !plan.Complete, SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
 	var lost error
 	if stored { // before the work begins
 		if err := o.seal.apply(&s); err != nil {

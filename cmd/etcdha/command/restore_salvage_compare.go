@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -32,7 +33,7 @@ type comparedBackup struct {
 const compareTimeout = 5 * time.Second
 
 // newestBackup returns the newest trusted backup in the stores, or nil. A store that is lost must not prevent a salvage.
-func newestBackup(ctx context.Context, c *call, o *storeOptions) *snapshot.Backup {
+func newestBackup(ctx context.Context, c *cmdline.Call, o *storeOptions) *snapshot.Backup {
 	urls := o.urls.Value()
 	if len(urls) == 0 {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -18,11 +19,11 @@ import (
 )
 
 // openBesideStandby opens what is restored. If the data directory has a standby, that is used as far as it goes.
-func (o *restoreOptions) openBesideStandby(ctx context.Context, c *call) (*source.Source, error) {
+func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
 	if err := o.moment.check(c); err != nil {
 		return nil, err
 	}
-	isNow := slices.Equal(c.args, []string{source.Now}) || len(c.args) == 0 && c.isSet("rev")
+	isNow := slices.Equal(c.Args, []string{source.Now}) || len(c.Args) == 0 && c.IsSet("rev")
 	standby, err := replay.FindStandby(ctx, dataDirOf(o.member))
 	if err != nil {
 		if isNow && len(o.source.store.urls.Value()) == 0 {
@@ -39,8 +40,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *call) (*sourc
 }
 
 // storeOrStandby opens the moment in the store, or the standby as it is if the store is gone or has less.
-func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *replay.Standby) (*source.Source, error) {
-	store, alone := &o.source.store, source.FromStandby(standby, now)
+func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
+	store, alone := &o.source.store, source.FromStandby(standby, cmdline.Now)
 	name, lineage, _ := strings.Cut(store.cluster, "/")
 	fits := (!o.moment.isGiven(c) || o.moment.revision == standby.Revision) &&
 		(!store.hasCluster(c) || name == standby.Cluster && cmp.Or(lineage, standby.Lineage) == standby.Lineage)
@@ -76,7 +77,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *call, standby *r
 const standbyPatience = 10 * time.Second
 
 // pingStore returns an error unless the store can be listed soon.
-func pingStore(ctx context.Context, c *call, o *storeOptions) error {
+func pingStore(ctx context.Context, c *cmdline.Call, o *storeOptions) error {
 	limited, cancel := context.WithTimeout(ctx, standbyPatience)
 	defer cancel()
 	_, err := timer.Within(limited, c.Log, 0, func() (bool, error) {

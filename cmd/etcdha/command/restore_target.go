@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/types"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -25,8 +26,8 @@ import (
 
 // useTarget sets the member of this host and the new cluster from the file of --target. The members can have other
 // names and addresses than before. A learner joins the cluster later: a restore makes only voters.
-func (o *restoreOptions) useTarget(ctx context.Context, c *call) error {
-	if c.isTyped("initial-cluster", "initial-advertise-peer-urls") {
+func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
+	if c.IsTyped("initial-cluster", "initial-advertise-peer-urls") {
 		return fail.Usagef("--target has the names and peer URLs of all members: omit --initial-cluster and --initial-advertise-peer-urls")
 	}
 	target, err := readTarget(o.target, c.Stdin)
@@ -45,8 +46,8 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *call) error {
 }
 
 // memberHere returns the member that --name names or, without it, whose peer URLs have an address of this host.
-func (o *restoreOptions) memberHere(ctx context.Context, c *call, voters []membership.TargetMember) (membership.TargetMember, error) {
-	byName := c.isTyped("name")
+func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters []membership.TargetMember) (membership.TargetMember, error) {
+	byName := c.IsTyped("name")
 	var own []string
 	if !byName {
 		var err error
@@ -99,7 +100,7 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 }
 
 // printOthers prints what to type on the other hosts of the new cluster. They need no file of --target.
-func (o *restoreOptions) printOthers(w io.Writer, c *call, src *source.Source) error {
+func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
 	if err != nil || len(members) < 2 {
 		return err
@@ -134,8 +135,8 @@ func (o *restoreOptions) printOthers(w io.Writer, c *call, src *source.Source) e
 
 // fromVariable returns a flag whose values came from a variable, which other hosts may not have. It returns "" if the flag
 // is on the command line, and so repeated anyway, or not set.
-func fromVariable(c *call, flag string, values ...string) (s string) {
-	if c.isTyped(flag) || !c.isSet(flag) {
+func fromVariable(c *cmdline.Call, flag string, values ...string) (s string) {
+	if c.IsTyped(flag) || !c.IsSet(flag) {
 		return ""
 	}
 	for _, value := range values {
@@ -146,13 +147,13 @@ func fromVariable(c *call, flag string, values ...string) (s string) {
 
 // repeatElsewhere returns the flags that are the same on each host. The connection is only for this one, and each host has
 // to make sure for itself that no apiserver runs.
-func (o *restoreOptions) repeatElsewhere(c *call) string {
+func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	here := []string{"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev"}
 	for _, row := range connectionTable {
 		here = append(here, row.name)
 	}
-	again := c.repeat(slices.DeleteFunc(slices.Clone(c.flags), func(flag string) bool { return slices.Contains(here, flag) })...)
-	if o.kubernetes && !c.isTyped("bump-revision") { // a host that is restored after new backups would compute another one
+	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(here, flag) })...)
+	if o.kubernetes && !c.IsTyped("bump-revision") { // a host that is restored after new backups would compute another one
 		again += fmt.Sprintf(" --bump-revision %d", o.member.BumpRevision)
 	}
 	return again

@@ -3,6 +3,7 @@ package command
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
@@ -30,17 +31,17 @@ func (o *sealOptions) flags() []cli.Flag {
 // keyFlags are the flags without those of the compression.
 func (o *sealOptions) keyFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.recipients, Action: noneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: categoryKeys},
-		&cli.StringSliceFlag{Name: "recipients-file", Destination: &o.recipientFiles, Action: noneEmpty("recipients-file"), Usage: "`FILE` with one recipient on each line; may be repeated", EnvVars: []string{"ETCDHA_RECIPIENTS_FILE"}, Category: categoryKeys},
-		&cli.StringFlag{Name: "sign-key", Destination: &o.signKey, Action: notEmpty("sign-key"), Usage: "`FILE` with an Ed25519 private key (PEM) that signs the manifest", EnvVars: []string{"ETCDHA_SIGN_KEY"}, Category: categoryKeys},
+		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.recipients, Action: cmdline.NoneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: categoryKeys},
+		&cli.StringSliceFlag{Name: "recipients-file", Destination: &o.recipientFiles, Action: cmdline.NoneEmpty("recipients-file"), Usage: "`FILE` with one recipient on each line; may be repeated", EnvVars: []string{"ETCDHA_RECIPIENTS_FILE"}, Category: categoryKeys},
+		&cli.StringFlag{Name: "sign-key", Destination: &o.signKey, Action: cmdline.NotEmpty("sign-key"), Usage: "`FILE` with an Ed25519 private key (PEM) that signs the manifest", EnvVars: []string{"ETCDHA_SIGN_KEY"}, Category: categoryKeys},
 	}
 }
 
 // checkPlain refuses encryption and signatures on the command line, which a FILE does not support. Variables are
 // for stores: protects reports whether there are any.
-func (o *sealOptions) checkPlain(c *call) (protects bool, err error) {
+func (o *sealOptions) checkPlain(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
-		if c.isTyped(flag) {
+		if c.IsTyped(flag) {
 			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag), "--store keeps a backup that is")
 		}
 	}

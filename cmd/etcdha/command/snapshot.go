@@ -1,13 +1,17 @@
 package command
 
-import "github.com/urfave/cli/v2"
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+)
 
 // snapshotCommand returns etcdha snapshot. restore is its subcommand of that name, which etcdctl has in this group.
 func snapshotCommand(restore *cli.Command) *cli.Command {
 	return &cli.Command{
 		Name:   "snapshot",
 		Usage:  "take, verify and manage snapshots",
-		Action: group,
+		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			saveCommand(), captureCommand(), statusCommand(), verifyCommand(), listCommand(), getCommand(), copyCommand(),
 			extractCommand(), logCommand(), inspectCommand(), diffCommand(),

@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -24,16 +25,16 @@ func acceptCommand() *cli.Command {
 a new cluster with an older revision, or one with less than half of the keys. Later backups
 of the same cluster are accepted as well, unless they have lost more.`,
 		Flags:  o.flags("`TEXT` that is stored with the record"),
-		Action: action(accept, o),
+		Action: cmdline.Action(accept, o),
 	}
 }
 
-func accept(ctx context.Context, c *call, o *holdOptions) error {
+func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	catalog, b, err := o.backup(ctx, c)
 	if err != nil {
 		return err
 	}
-	accepted, err := catalog.Accept(ctx, b, o.record(c), random)
+	accepted, err := catalog.Accept(ctx, b, o.record(c), cmdline.Random)
 	if err != nil {
 		return err
 	}

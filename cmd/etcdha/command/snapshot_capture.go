@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/snapshot"
@@ -35,18 +36,18 @@ etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.
 After a failure of the cluster or the store it tries again. Afterwards, etcdha restore now
 restores the newest moment, and --at and --rev any other.`,
 		Flags:  slices.Concat([]cli.Flag{withFilesFlag(&o.files), spoolFlag(&o.spoolDir)}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets the changes"), o.etcd.flags()),
-		Action: action(captureChanges, o),
+		Action: cmdline.Action(captureChanges, o),
 	}
 }
 
-func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
-	if err := c.noArgs(); err != nil {
+func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	if _, err := o.store.url(c); err != nil {
 		return err
 	}
-	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: now, Random: random, Log: c.Log, Version: c.version}
+	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
 	if err := o.seal.apply(&s); err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
 	}
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
-		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Now: now, Log: c.Log,
+		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Now: cmdline.Now, Log: c.Log,
 		Save:   func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
 		Report: func(s capture.Status) { status = s },
 	})
@@ -79,7 +80,7 @@ func captureChanges(ctx context.Context, c *call, o *captureOptions) error {
 }
 
 // save takes the backup that a log continues.
-func (o *captureOptions) save(ctx context.Context, c *call, config etcdclient.Config, s snapshot.SaveOptions, newLineage bool) error {
+func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdclient.Config, s snapshot.SaveOptions, newLineage bool) error {
 	cluster, err := snapshot.Connect(ctx, config, c.Log)
 	if err != nil {
 		return err

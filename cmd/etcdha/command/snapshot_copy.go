@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -37,9 +38,9 @@ With --encrypt-to, backups are encrypted on their way. Those that are encrypted 
 recipients need an --identity. --sign-key signs the copy of a signed backup again.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
-			&cli.StringFlag{Name: "to", Destination: &o.to, Action: notEmpty("to"), Usage: "`URL` or directory of the target store"},
+			&cli.StringFlag{Name: "to", Destination: &o.to, Action: cmdline.NotEmpty("to"), Usage: "`URL` or directory of the target store"},
 		}, o.keyFlags(), o.source.flags()),
-		Action: action(copyToStore, o),
+		Action: cmdline.Action(copyToStore, o),
 	}
 }
 
@@ -55,8 +56,8 @@ func (o *copyOptions) keyFlags() []cli.Flag {
 	return flags
 }
 
-func copyToStore(ctx context.Context, c *call, o *copyOptions) error {
-	if o.all == (len(c.args) == 1) || len(c.args) > 1 || len(c.typed["to"]) != 1 {
+func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
+	if o.all == (len(c.Args) == 1) || len(c.Args) > 1 || len(c.Typed["to"]) != 1 {
 		return fail.WithHint(fail.Usagef("snapshot copy takes one ID, or --all, and --to URL"), "etcdha snapshot copy latest --to s3://bucket/prefix")
 	}
 	seal, err := o.encryption(c)
@@ -93,9 +94,9 @@ func copyToStore(ctx context.Context, c *call, o *copyOptions) error {
 }
 
 // encryption reads the keys with which backups are encrypted on their way.
-func (o *copyOptions) encryption(c *call) (snapshot.CopyOptions, error) {
+func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
 	if len(o.seal.recipients.Value())+len(o.seal.recipientFiles.Value()) == 0 {
-		if c.isTyped("sign-key") {
+		if c.IsTyped("sign-key") {
 			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: a copy without it keeps its signature")
 		}
 		return snapshot.CopyOptions{}, nil
@@ -117,9 +118,9 @@ func (e *problemsError) Error() string {
 func (e *problemsError) Unwrap() error { return e.problems[0].Err }
 
 // backups returns the backups to copy.
-func (o *copyOptions) backups(ctx context.Context, c *call, catalog *snapshot.Catalog) ([]*snapshot.Backup, error) {
+func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) ([]*snapshot.Backup, error) {
 	if !o.all {
-		b, err := o.source.resolve(ctx, c, catalog, c.args[0])
+		b, err := o.source.resolve(ctx, c, catalog, c.Args[0])
 		return []*snapshot.Backup{b}, err
 	}
 	backups, problems, err := catalog.List(ctx)
@@ -137,7 +138,7 @@ func (o *copyOptions) backups(ctx context.Context, c *call, catalog *snapshot.Ca
 
 // copyBackups copies one backup after the other. It continues after a damaged backup,
 // and stops if a store is unavailable.
-func copyBackups(ctx context.Context, c *call, catalog *snapshot.Catalog, backups []*snapshot.Backup, to storage.Store, seal snapshot.CopyOptions) error {
+func copyBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, backups []*snapshot.Backup, to storage.Store, seal snapshot.CopyOptions) error {
 	w := c.Stdout
 	var failed []error
 	for _, b := range backups {

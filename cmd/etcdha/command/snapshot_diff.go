@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -37,16 +38,16 @@ printed, only that it has changed.`,
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write"},
 			o.encryption.flag(), o.format.flag(),
 		}, o.look.flags()),
-		Action: action(compareSnapshots, o),
+		Action: cmdline.Action(compareSnapshots, o),
 	}
 }
 
-func compareSnapshots(ctx context.Context, c *call, o *diffOptions) error {
+func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) error {
 	want := 2
 	if o.look.now {
 		want = 1
 	}
-	if len(c.args) != want {
+	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"), "etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
 	}
 	d := kubernetes.DiffOptions{Prefix: o.look.prefix, All: o.all}
@@ -59,12 +60,12 @@ func compareSnapshots(ctx context.Context, c *call, o *diffOptions) error {
 	}
 	older, newer := o.look, o.look
 	older.now = false
-	before, err := older.open(ctx, c, c.args[0], new(stateOptions))
+	before, err := older.open(ctx, c, c.Args[0], new(stateOptions))
 	if err != nil {
 		return err
 	}
 	defer before.close()
-	after, err := newer.open(ctx, c, append(c.args, "")[1], new(stateOptions))
+	after, err := newer.open(ctx, c, append(c.Args, "")[1], new(stateOptions))
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func compareSnapshots(ctx context.Context, c *call, o *diffOptions) error {
 	return out.end()
 }
 
-func printDifference(c *call, d kubernetes.Difference) {
+func printDifference(c *cmdline.Call, d kubernetes.Difference) {
 	name := d.Type + "/" + d.Name
 	if d.Namespace != "" {
 		name += " -n " + d.Namespace

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -14,7 +15,7 @@ import (
 // joinBackups lets an emergency backup join those of its cluster, with their name and protection. It removes a store where that is not
 // possible: "latest" would find two clusters there, or the Secrets would be in plain text beside encrypted backups. lost has the reasons,
 // except if something else gets the snapshot and the command line names no store.
-func (o *saveOptions) joinBackups(ctx context.Context, c *call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
+func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, urls []string) (left []string, lost error) {
 	var joined []*snapshot.Catalog
 	for i, catalog := range s.Catalogs {
 		err := o.join(ctx, c, clusterID, s, catalog)
@@ -34,7 +35,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *call, clusterID uint64
 }
 
 // join sets the name of the cluster in a catalog, and returns an error if the new backup would not be protected like the others.
-func (o *saveOptions) join(ctx context.Context, c *call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog) error {
+func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog) error {
 	if !o.store.hasCluster(c) {
 		name, err := nameIn(ctx, catalog, clusterID)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -47,15 +48,15 @@ revision or time. Secrets are printed in plain text.`,
 			&cli.BoolFlag{Name: "changed", Destination: &o.changed, Usage: "only objects that the running cluster has with another content, for kubectl replace"},
 			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep the cluster addresses and node ports of Services"},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
-			&cli.StringFlag{Name: "prefix", Destination: &o.keys, Action: notEmpty("prefix"), Usage: "print the keys of etcd that begin with `KEY`, of any program, as lines for etcdctl txn"},
+			&cli.StringFlag{Name: "prefix", Destination: &o.keys, Action: cmdline.NotEmpty("prefix"), Usage: "print the keys of etcd that begin with `KEY`, of any program, as lines for etcdctl txn"},
 			o.encryption.flag(),
 		}, o.look.flags()),
-		Action: action(extract, o),
+		Action: cmdline.Action(extract, o),
 	}
 }
 
-func extract(ctx context.Context, c *call, o *extractOptions) error {
-	from, what, err := splitArguments(c.args)
+func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
+	from, what, err := splitArguments(c.Args)
 	if err != nil {
 		return err
 	}
@@ -117,7 +118,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 }
 
 // reportExtracted logs what was printed, and returns an error if something is missing.
-func reportExtracted(c *call, r *kubernetes.Extracted, revision int64) error {
+func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
 		c.Log.Warn("objects were deleted with their namespace: if any are missing, print them as they were with --before", "revision", r.Cascade)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
@@ -32,22 +33,22 @@ func getCommand() *cli.Command {
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
 		ArgsUsage: "ID FILE",
 		Flags:     slices.Concat(o.moment.flags(), o.source.flags()),
-		Action:    action(get, o),
+		Action:    cmdline.Action(get, o),
 	}
 }
 
-func get(ctx context.Context, c *call, o *getOptions) error {
-	if o.moment.isGiven(c) && len(c.args) == 1 {
-		if fi, err := os.Lstat(c.args[0]); err == nil && fi.Mode().IsRegular() {
-			return fail.WithHint(fail.Usagef("%s exists, and a single argument is the file to write", c.args[0]),
-				"to cut this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first", text.Quote(c.args[0]))
+func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
+	if o.moment.isGiven(c) && len(c.Args) == 1 {
+		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
+			return fail.WithHint(fail.Usagef("%s exists, and a single argument is the file to write", c.Args[0]),
+				"to cut this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first", text.Quote(c.Args[0]))
 		}
-		return getMoment(ctx, c, o, "", c.args[0])
+		return getMoment(ctx, c, o, "", c.Args[0])
 	}
-	if len(c.args) != 2 {
+	if len(c.Args) != 2 {
 		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
 	}
-	id, file := c.args[0], c.args[1]
+	id, file := c.Args[0], c.Args[1]
 	if o.moment.isGiven(c) || id == source.Now {
 		if sameFile(id, file) {
 			return fail.Usagef("%s would be replaced by a part of itself: name another FILE", file)
@@ -72,7 +73,7 @@ func get(ctx context.Context, c *call, o *getOptions) error {
 }
 
 // getMoment writes a backup as it was at another moment. Without an id, it is the backup that leads there.
-func getMoment(ctx context.Context, c *call, o *getOptions, id, file string) error {
+func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file string) error {
 	if fi, err := os.Lstat(file); err == nil && !fi.Mode().IsRegular() {
 		return fail.Usagef("%s is not a regular file", file)
 	}

@@ -8,13 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
 // listHistory lists the periods of which every moment can be restored. A damaged backup is not in backups.
-func listHistory(ctx context.Context, c *call, o *listOptions, catalog *snapshot.Catalog, backups []*snapshot.Backup) error {
+func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *snapshot.Catalog, backups []*snapshot.Backup) error {
 	lineages := make(map[string][]*snapshot.Backup)
 	for _, b := range backups {
 		if b.Kind == snapshot.KindOrdinary {
@@ -53,7 +54,7 @@ func listHistory(ctx context.Context, c *call, o *listOptions, catalog *snapshot
 	}
 	last := periods[len(periods)-1]
 	if !captured.IsZero() {
-		fmt.Fprintf(c.Stdout, "\nA restore of now would lose at most the last %s.\n", max(now().Sub(last.Until), 0).Round(100*time.Millisecond))
+		fmt.Fprintf(c.Stdout, "\nA restore of now would lose at most the last %s.\n", max(cmdline.Now().Sub(last.Until), 0).Round(100*time.Millisecond))
 	}
 	console.PrintNext(c.Stdout, "etcdha restore --at %s%s%s", inUTC(last.Since), o.store.repeat(c), o.store.missingIdentity(backups...))
 	return nil

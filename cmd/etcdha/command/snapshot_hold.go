@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -30,7 +31,7 @@ func holdCommand() *cli.Command {
 		UsageText: "etcdha snapshot hold latest --store /var/backups/etcd --reason upgrade",
 		ArgsUsage: "ID",
 		Flags:     o.flags("`TEXT` that is stored with the hold"),
-		Action:    action(hold, o),
+		Action:    cmdline.Action(hold, o),
 	}
 }
 
@@ -42,16 +43,16 @@ func releaseCommand() *cli.Command {
 		UsageText: "etcdha snapshot release latest --store /var/backups/etcd",
 		ArgsUsage: "ID",
 		Flags:     o.flags("`TEXT` that is stored with the release"),
-		Action:    action(release, o),
+		Action:    cmdline.Action(release, o),
 	}
 }
 
-func hold(ctx context.Context, c *call, o *holdOptions) error {
+func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	catalog, b, err := o.backup(ctx, c)
 	if err != nil {
 		return err
 	}
-	if err := catalog.Hold(ctx, b, o.record(c), random); err != nil {
+	if err := catalog.Hold(ctx, b, o.record(c), cmdline.Random); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.Stdout, "%s is held: no prune removes it until it is released\n", b.ID)
@@ -59,7 +60,7 @@ func hold(ctx context.Context, c *call, o *holdOptions) error {
 	return nil
 }
 
-func release(ctx context.Context, c *call, o *holdOptions) error {
+func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	catalog, b, err := o.backup(ctx, c)
 	if err != nil {
 		return err
@@ -75,8 +76,8 @@ func release(ctx context.Context, c *call, o *holdOptions) error {
 }
 
 // backup returns the backup in the arguments, and its catalog.
-func (o *holdOptions) backup(ctx context.Context, c *call) (*snapshot.Catalog, *snapshot.Backup, error) {
-	id, err := c.oneArg("ID")
+func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call) (*snapshot.Catalog, *snapshot.Backup, error) {
+	id, err := c.OneArg("ID")
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,6 +89,6 @@ func (o *holdOptions) backup(ctx context.Context, c *call) (*snapshot.Catalog, *
 	return catalog, b, err
 }
 
-func (o *holdOptions) record(c *call) snapshot.Hold {
-	return snapshot.Hold{Time: now(), Reason: o.reason, Etcdha: c.version}
+func (o *holdOptions) record(c *cmdline.Call) snapshot.Hold {
+	return snapshot.Hold{Time: cmdline.Now(), Reason: o.reason, Etcdha: c.Version}
 }

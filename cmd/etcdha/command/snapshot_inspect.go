@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/treemap"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -31,15 +32,15 @@ etcdha snapshot inspect backup.db -w svg > space.svg`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.flagOf("`FORM` of the output: simple, json, yaml, or svg, a drawing of the types and namespaces", formSimple, formTable, formJSON, formYAML, formSVG),
 		}, o.look.flags()),
-		Action: action(inspect, o),
+		Action: cmdline.Action(inspect, o),
 	}
 }
 
-func inspect(ctx context.Context, c *call, o *inspectOptions) error {
+func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 	from := ""
-	if len(c.args) > 0 {
+	if len(c.Args) > 0 {
 		var err error
-		if from, err = c.oneArg(fileOrID); err != nil {
+		if from, err = c.OneArg(fileOrID); err != nil {
 			return err
 		}
 	}
@@ -80,7 +81,7 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 // typeOf returns the type of a share, or what its keys are.
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
-func printUsage(c *call, u *kubernetes.Usage) {
+func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
 	console.Printf(c.Stdout, "%s: %s of objects, %s of history that a compaction frees, %s free\n\n", console.Size(u.Size), console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
 	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20

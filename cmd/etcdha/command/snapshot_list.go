@@ -14,6 +14,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -37,7 +38,7 @@ etcdha snapshot list --store /var/backups/etcd --history`,
 			&cli.BoolFlag{Name: "history", Destination: &o.history, Usage: "list the periods of which every moment can be restored, and the holes between them"},
 			o.format.flag(),
 		}, o.store.flags()...),
-		Action: action(list, o),
+		Action: cmdline.Action(list, o),
 	}
 }
 
@@ -72,7 +73,7 @@ type unreadable struct {
 // parallelReports limits the concurrent requests of a list.
 const parallelReports = 8
 
-func list(ctx context.Context, c *call, o *listOptions) error {
+func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 	catalog, err := o.store.openCatalogToRead(ctx, c)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -44,16 +45,16 @@ With --since and without FILE or ID, the changes come from all backups since tha
 and from the log of a capture. --at and --rev show the changes before that moment.`,
 		Flags: slices.Concat([]cli.Flag{
 			namespaceFlag(&o.namespace),
-			&cli.StringFlag{Name: "since", Destination: &o.since, Action: notEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
+			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write, changes of status, and each object of a deleted namespace"},
 			o.encryption.flag(), o.format.flag(),
 		}, o.moment.flags(), o.look.flags()),
-		Action: action(printLog, o),
+		Action: cmdline.Action(printLog, o),
 	}
 }
 
-func printLog(ctx context.Context, c *call, o *logOptions) error {
-	from, what, err := splitArguments(c.args)
+func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
+	from, what, err := splitArguments(c.Args)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func printLog(ctx context.Context, c *call, o *logOptions) error {
 }
 
 // print prints the changes in the snapshot that from names, or in a snapshot of now, or in all backups since a time.
-func (o *logOptions) print(ctx context.Context, c *call, from string, l kubernetes.LogOptions, out *changeList) error {
+func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions, out *changeList) error {
 	if o.moment.isGiven(c) && o.look.now {
 		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
 	}
@@ -115,7 +116,7 @@ func (o *logOptions) print(ctx context.Context, c *call, from string, l kubernet
 
 // span returns the snapshots whose histories have the changes since a time. Without a time, or with a snapshot or a moment
 // on the command line, that is a single one.
-func (o *logOptions) span(ctx context.Context, c *call, from string, since time.Time) ([]*source.Source, error) {
+func (o *logOptions) span(ctx context.Context, c *cmdline.Call, from string, since time.Time) ([]*source.Source, error) {
 	if o.moment.isGiven(c) {
 		src, err := o.moment.open(ctx, c, &o.look.source, from)
 		return []*source.Source{src}, err
@@ -151,7 +152,7 @@ func (o *logOptions) span(ctx context.Context, c *call, from string, since time.
 }
 
 // join returns the sources of backups and of parts of the log, in order. It leaves out the backups that add nothing to the log.
-func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapshot.Backup, moments []*replay.Moment) []*source.Source {
+func (o *logOptions) join(c *cmdline.Call, catalog *snapshot.Catalog, backups []*snapshot.Backup, moments []*replay.Moment) []*source.Source {
 	var all []*source.Source
 	for _, m := range moments {
 		all = append(all, o.look.source.fromMoment(c, catalog, m))
@@ -160,7 +161,7 @@ func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapsho
 		if !slices.ContainsFunc(moments, func(m *replay.Moment) bool { return m.Backup.Revision <= b.Revision && b.Revision <= m.Revision }) {
 			own := *catalog // all have the same keys, so that a passphrase is asked for once
 			own.Progress = c.Progress("fetch")
-			all = append(all, source.FromBackup(&own, b, now))
+			all = append(all, source.FromBackup(&own, b, cmdline.Now))
 		}
 	}
 	slices.SortStableFunc(all, func(a, b *source.Source) int { return cmp.Compare(a.LastRevision(), b.LastRevision()) })
@@ -177,7 +178,7 @@ func (o *logOptions) join(c *call, catalog *snapshot.Catalog, backups []*snapsho
 }
 
 // printChanges prints the changes in one snapshot, and closes it.
-func printChanges(ctx context.Context, c *call, in *looked, l kubernetes.LogOptions, out *changeList) error {
+func printChanges(ctx context.Context, c *cmdline.Call, in *looked, l kubernetes.LogOptions, out *changeList) error {
 	defer in.close()
 	changes, err := kubernetes.ReadLog(ctx, in.DB, l)
 	if err != nil {
@@ -190,7 +191,7 @@ func printChanges(ctx context.Context, c *call, in *looked, l kubernetes.LogOpti
 }
 
 // warnOfMissing warns of changes since a time that a snapshot does not have.
-func warnOfMissing(c *call, changes *kubernetes.Log, since time.Time) {
+func warnOfMissing(c *cmdline.Call, changes *kubernetes.Log, since time.Time) {
 	if since.After(changes.Last.Add(leaseGap)) {
 		c.Log.Warn("the snapshot ends before --since", "end", inUTC(changes.Last))
 	}
@@ -203,7 +204,7 @@ func warnOfMissing(c *call, changes *kubernetes.Log, since time.Time) {
 const leaseRenewal = 10 * time.Second
 
 // sayEnd says which changes are too new for a log of backups.
-func sayEnd(c *call, newest *snapshot.Backup, since time.Time) {
+func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
 		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", inUTC(since), "newest", newest.ID)
 		return
@@ -213,7 +214,7 @@ func sayEnd(c *call, newest *snapshot.Backup, since time.Time) {
 
 // changeList prints changes. It keeps none of them, because there can be more than fit into memory.
 type changeList struct {
-	*call
+	*cmdline.Call
 	form    format
 	long    *longList // for programs
 	widths  []int
@@ -221,8 +222,8 @@ type changeList struct {
 	started bool
 }
 
-func newChangeList(c *call, form format) *changeList {
-	return &changeList{call: c, form: form, long: &longList{form: form, stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
+func newChangeList(c *cmdline.Call, form format) *changeList {
+	return &changeList{Call: c, form: form, long: &longList{form: form, stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
 }
 
 var changeHeading = console.Heading("time", "revision", "change", "object", "by")
@@ -273,7 +274,7 @@ func (l *changeList) row(c kubernetes.Change) []console.Cell {
 // parseSince parses a time, or how long ago it was.
 func parseSince(s string) (time.Time, error) {
 	if ago, err := time.ParseDuration(s); err == nil && ago >= 0 {
-		return now().Add(-ago), nil
+		return cmdline.Now().Add(-ago), nil
 	}
 	at, err := time.Parse(time.RFC3339, s)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -61,12 +62,12 @@ a day. Without --keep-moments, captured changes are kept after the newest two ba
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
 			o.format.flag(),
 		}, o.keepFlags(), o.store.flags()),
-		Action: action(prune, o),
+		Action: cmdline.Action(prune, o),
 	}
 }
 
-func prune(ctx context.Context, c *call, o *pruneOptions) error {
-	if len(c.args) > 0 {
+func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
+	if len(c.Args) > 0 {
 		return fail.Usagef("snapshot prune takes no arguments: the --keep flags decide what it removes")
 	}
 	if err := o.complete(); err != nil {
@@ -76,7 +77,7 @@ func prune(ctx context.Context, c *call, o *pruneOptions) error {
 	if err != nil {
 		return err
 	}
-	plan, err := catalog.PlanPrune(ctx, o.policy, now())
+	plan, err := catalog.PlanPrune(ctx, o.policy, cmdline.Now())
 	if err != nil {
 		return err
 	}
@@ -99,7 +100,7 @@ func prune(ctx context.Context, c *call, o *pruneOptions) error {
 		for _, f := range o.keepFlags() {
 			keep = append(keep, f.Names()[0])
 		}
-		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.repeat(keep...), o.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.Repeat(keep...), o.store.repeat(c))
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -50,22 +51,22 @@ one stream; a failure of one store does not affect the others. With - as FILE, t
 snapshot goes to stdout after it is verified; if verification fails, nothing is written.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
-			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto), Action: oneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)), Usage: "compare with the live member: on, off, or auto (if a store is given and it takes less than a second)"},
+			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto), Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)), Usage: "compare with the live member: on, off, or auto (if a store is given and it takes less than a second)"},
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency, Usage: "save from one member without a leader; the backup is marked, and \"latest\" never selects it"},
-			&cli.StringFlag{Name: "from", Destination: &o.from, Value: string(snapshot.FromAuto), Action: oneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)), Usage: "host copies the db file of the member on this host, stream receives the db from a member, auto copies if it can"},
+			&cli.StringFlag{Name: "from", Destination: &o.from, Value: string(snapshot.FromAuto), Action: cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)), Usage: "host copies the db file of the member on this host, stream receives the db from a member, auto copies if it can"},
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Usage: "data `DIRECTORY` of the member on this host (default: that of the running etcd)"},
 			withFilesFlag(&o.files),
 			spoolFlag(&o.spoolDir),
 			unusedWriteOutFlag(),
 		}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets a backup; may be repeated"), o.etcd.flags()),
-		Action: action(save, o),
+		Action: cmdline.Action(save, o),
 	}
 }
 
-func save(ctx context.Context, c *call, o *saveOptions) error {
+func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	s := snapshot.SaveOptions{
 		NoClobber: o.noClobber, Emergency: o.emergency, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveHash(o.liveHash),
-		Now: now, Random: random, Log: c.Log, Version: c.version, Progress: c.Progress("snapshot"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
 	}
 	if err := o.chooseTarget(c, &s); err != nil {
 		return err
@@ -120,7 +121,7 @@ func save(ctx context.Context, c *call, o *saveOptions) error {
 		if s.Out != nil {
 			w = c.Stderr
 		}
-		printSaved(w, c.args, s, saved)
+		printSaved(w, c.Args, s, saved)
 		printAfterSave(w, c, o, s, saved, urls)
 	}
 	return errors.Join(err, lost)
@@ -128,20 +129,20 @@ func save(ctx context.Context, c *call, o *saveOptions) error {
 
 // chooseMember returns the member that gives the snapshot. This program guards the copy of a db on this host.
 func chooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
-	if host.Guard, err = ownGuard(); err != nil {
+	if host.Guard, err = cmdline.OwnGuard(); err != nil {
 		return nil, err
 	}
 	return cluster.ChooseOnHost(ctx, host, emergency)
 }
 
 // chooseTarget sets where the snapshot goes beside the stores, and how it is sealed.
-func (o *saveOptions) chooseTarget(c *call, s *snapshot.SaveOptions) error {
+func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) error {
 	switch {
-	case len(c.args) > 1:
-		return fail.Usagef("snapshot save takes one FILE, not %d", len(c.args))
-	case len(c.args) == 0:
-	case c.args[0] != "-":
-		s.File = c.args[0]
+	case len(c.Args) > 1:
+		return fail.Usagef("snapshot save takes one FILE, not %d", len(c.Args))
+	case len(c.Args) == 0:
+	case c.Args[0] != "-":
+		s.File = c.Args[0]
 	case console.IsTerminal(c.Stdout):
 		return fail.WithHint(fail.Usagef("a snapshot is not written to a terminal"), "redirect stdout to a file or a pipe")
 	default:
@@ -154,15 +155,15 @@ func (o *saveOptions) chooseTarget(c *call, s *snapshot.SaveOptions) error {
 	if err != nil {
 		return err
 	}
-	if protects && len(c.args) > 0 {
-		c.Log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.args[0])
+	if protects && len(c.Args) > 0 {
+		c.Log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.Args[0])
 	}
 	return o.seal.compress(s)
 }
 
 // openStores opens the stores that get a backup, and returns the URLs of the available ones. lost has the
 // errors of the unavailable ones, which are reported after the save if something else gets the snapshot.
-func openStores(ctx context.Context, c *call, o *storeOptions, s *snapshot.SaveOptions) (urls []string, lost, err error) {
+func openStores(ctx context.Context, c *cmdline.Call, o *storeOptions, s *snapshot.SaveOptions) (urls []string, lost, err error) {
 	wanted := o.urls.Value()
 	if len(wanted) == 0 { // a FILE needs no keys
 		return nil, nil, nil
@@ -200,7 +201,7 @@ const openTimeout = 30 * time.Second
 
 // openToSave opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
 // never return.
-func openToSave(ctx context.Context, c *call, o *storeOptions, url string) (storage.Store, error) {
+func openToSave(ctx context.Context, c *cmdline.Call, o *storeOptions, url string) (storage.Store, error) {
 	limited, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.open(ctx, c, url, true) })
@@ -245,7 +246,7 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 }
 
 // printAfterSave prints how to rehearse the first backup or, without one, the file.
-func printAfterSave(w io.Writer, c *call, o *saveOptions, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) {
+func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) {
 	first := slices.IndexFunc(saved.Stores, func(stored snapshot.Stored) bool { return stored.Err == nil })
 	if first < 0 {
 		if s.File != "" {

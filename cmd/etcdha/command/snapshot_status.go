@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -30,7 +31,7 @@ func statusCommand() *cli.Command {
 		UsageText: "etcdha snapshot status backup.db -w table",
 		ArgsUsage: "FILE|ID",
 		Flags:     append([]cli.Flag{o.format.flag(), spoolFlag(&o.spoolDir)}, o.source.flags()...),
-		Action:    action(status, o),
+		Action:    cmdline.Action(status, o),
 	}
 }
 
@@ -69,7 +70,7 @@ func newStatusOutput(r *dbfile.Report) statusOutput {
 	return o
 }
 
-func status(ctx context.Context, c *call, o *statusOptions) error {
+func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	src, err := o.source.openOnly(ctx, c)
 	if err != nil {
 		return err

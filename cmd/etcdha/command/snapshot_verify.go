@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -37,7 +38,7 @@ etcdha snapshot verify latest --store /var/backups/etcd --live`,
 			&cli.GenericFlag{Name: "live", Value: &o.live, Usage: "compare with the member that it was taken from; --live=all compares with every member"},
 			o.format.flag(), spoolFlag(&o.spoolDir),
 		}, o.moment.flags(), o.source.flags()),
-		Action: action(verify, o),
+		Action: cmdline.Action(verify, o),
 	}
 }
 
@@ -57,7 +58,7 @@ func (f *liveFlag) Set(s string) error {
 func (f *liveFlag) String() string   { return "" }
 func (f *liveFlag) IsBoolFlag() bool { return true }
 
-func verify(ctx context.Context, c *call, o *verifyOptions) error {
+func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 	src, err := o.moment.openOnly(ctx, c, &o.source)
 	if err != nil {
 		return err
@@ -85,7 +86,7 @@ func verify(ctx context.Context, c *call, o *verifyOptions) error {
 		console.Printf(c.Stdout, "%s\n", src.Name)
 		console.PrintChecks(c.Stdout, in.Checks)
 	}
-	if err := src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: now(), Checks: in.Checks, Etcdha: c.version}); err != nil || done {
+	if err := src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: cmdline.Now(), Checks: in.Checks, Etcdha: c.Version}); err != nil || done {
 		return err
 	}
 	if in.Report == nil {
@@ -98,7 +99,7 @@ func verify(ctx context.Context, c *call, o *verifyOptions) error {
 
 // compareLive compares the snapshot with the live cluster. If the cluster does not answer,
 // the result is neither pass nor fail.
-func (o *verifyOptions) compareLive(ctx context.Context, c *call, src *source.Source, in *source.Opened) (snapshot.Checks, error) {
+func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *source.Source, in *source.Opened) (snapshot.Checks, error) {
 	if in.Checks.Err() != nil && in.Report == nil {
 		return nil, nil // nothing to compare
 	}
@@ -117,11 +118,11 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *call, src *source.So
 		return nil, fail.WithHint(fail.Usagef("the endpoints are of cluster %x, which has none of the members in the snapshot", cluster.ID),
 			"give the endpoints of the cluster that the snapshot came from")
 	}
-	return cluster.Live(ctx, in.DB, in.Report, savedFrom(src.Backup), o.live.all, now), nil
+	return cluster.Live(ctx, in.DB, in.Report, savedFrom(src.Backup), o.live.all, cmdline.Now), nil
 }
 
 // connect connects to the live cluster, and refuses another cluster than the backup's.
-func (o *verifyOptions) connect(ctx context.Context, c *call, src *source.Source) (*snapshot.Cluster, error) {
+func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *source.Source) (*snapshot.Cluster, error) {
 	config, err := o.source.etcd.connection(ctx, c)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -40,8 +41,8 @@ const fileOrID = "FILE|ID"
 func (o *sourceOptions) flags() []cli.Flag { return slices.Concat(o.store.flags(), o.etcd.flags()) }
 
 // openOnly opens the only argument.
-func (o *sourceOptions) openOnly(ctx context.Context, c *call) (*source.Source, error) {
-	arg, err := c.oneArg(fileOrID)
+func (o *sourceOptions) openOnly(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
+	arg, err := c.OneArg(fileOrID)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +50,7 @@ func (o *sourceOptions) openOnly(ctx context.Context, c *call) (*source.Source, 
 }
 
 // open opens the file arg if it exists, and otherwise looks for a backup in the store.
-func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.Source, error) {
+func (o *sourceOptions) open(ctx context.Context, c *cmdline.Call, arg string) (*source.Source, error) {
 	urls := o.store.urls.Value()
 	if len(urls) > 1 {
 		_, err := o.store.url(c)
@@ -66,7 +67,7 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 		return source.FromFile(arg, func() (*seal.Identities, error) {
 			c.Log.Info("unpacking", "file", arg)
 			return o.store.readIdentities(ctx)
-		}, now)
+		}, cmdline.Now)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
 		// The working directory is closed to this user, as /root is after runuser.
 	case !errors.Is(err, fs.ErrNotExist):
@@ -87,7 +88,7 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 	} else {
 		src, err = o.openBackup(ctx, c, catalog, arg)
 	}
-	if several, ok := errors.AsType[*snapshot.LineagesError](err); ok && len(c.args) == 1 && c.args[0] == arg {
+	if several, ok := errors.AsType[*snapshot.LineagesError](err); ok && len(c.Args) == 1 && c.Args[0] == arg {
 		var lines []string
 		for _, b := range slices.Backward(several.Newest) {
 			line := retype(c, b.ID)
@@ -101,12 +102,12 @@ func (o *sourceOptions) open(ctx context.Context, c *call, arg string) (*source.
 	return src, err
 }
 
-func (o *sourceOptions) openBackup(ctx context.Context, c *call, catalog *snapshot.Catalog, arg string) (*source.Source, error) {
+func (o *sourceOptions) openBackup(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, arg string) (*source.Source, error) {
 	b, err := o.resolve(ctx, c, catalog, arg)
 	if err != nil {
 		return nil, err
 	}
-	return source.FromBackup(catalog, b, now), nil
+	return source.FromBackup(catalog, b, cmdline.Now), nil
 }
 
 // missingDir returns the first missing directory in the path of file, or "".
@@ -123,12 +124,12 @@ func missingDir(file string) string {
 const liveTimeout = 2 * time.Second
 
 // resolve finds the backup that an argument names, such as "latest".
-func (o *sourceOptions) resolve(ctx context.Context, c *call, catalog *snapshot.Catalog, arg string) (*snapshot.Backup, error) {
+func (o *sourceOptions) resolve(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, arg string) (*snapshot.Backup, error) {
 	return catalog.Resolve(ctx, arg, o.live(c))
 }
 
 // live returns a function that asks the live cluster for its status. It returns nil if the cluster does not answer.
-func (o *sourceOptions) live(c *call) func(context.Context) *pb.StatusResponse {
+func (o *sourceOptions) live(c *cmdline.Call) func(context.Context) *pb.StatusResponse {
 	return func(ctx context.Context) *pb.StatusResponse {
 		config, err := o.etcd.connection(ctx, c)
 		if err != nil {
@@ -150,8 +151,8 @@ func (o *sourceOptions) live(c *call) func(context.Context) *pb.StatusResponse {
 const fileIDOrDirs = fileOrID + "|DIR..."
 
 // openSource opens what is restored. The caller calls done, which removes temporary files.
-func (o *restoreOptions) openSource(ctx context.Context, c *call) (src *source.Source, done func(), err error) {
-	if len(c.args) == 0 || !isDir(c.args[0]) {
+func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
+	if len(c.Args) == 0 || !isDir(c.Args[0]) {
 		src, err = o.openBesideStandby(ctx, c)
 		return src, func() {}, err
 	}
@@ -179,10 +180,10 @@ func isDir(name string) bool {
 }
 
 // checkDirs refuses data directories from which this restore cannot be made.
-func (o *restoreOptions) checkDirs(c *call) error {
-	for _, dir := range c.args {
+func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
+	for _, dir := range c.Args {
 		if !isDir(dir) {
-			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.name)
+			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.Name)
 		}
 		if !sameFile(dir, dataDirOf(o.member)) {
 			continue
@@ -193,8 +194,8 @@ func (o *restoreOptions) checkDirs(c *call) error {
 			text.Quote(member), text.Quote(member), text.Quote(member), text.Quote(dir))
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
-		return fail.WithHint(fail.Usagef("the members of a new cluster need the same snapshot, and %s makes one for this host only", c.name),
-			"make it once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore that", quoteAll(c.args))
+		return fail.WithHint(fail.Usagef("the members of a new cluster need the same snapshot, and %s makes one for this host only", c.Name),
+			"make it once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore that", quoteAll(c.Args))
 	}
 	return nil
 }
@@ -209,8 +210,8 @@ func sameFile(a, b string) bool {
 }
 
 // salvage makes a temporary snapshot from data directories, logs included.
-func (o *restoreOptions) salvage(ctx context.Context, c *call) (src *source.Source, done func(), err error) {
-	plan, err := salvage.Open(ctx, c.args...)
+func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
+	plan, err := salvage.Open(ctx, c.Args...)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -238,6 +239,6 @@ func (o *restoreOptions) salvage(ctx context.Context, c *call) (src *source.Sour
 	if src, err = o.source.open(ctx, c, file); err != nil {
 		return nil, nil, err
 	}
-	src.Name = strings.Join(c.args, ", ")
+	src.Name = strings.Join(c.Args, ", ")
 	return src, func() { _ = dir.Close() }, nil
 }

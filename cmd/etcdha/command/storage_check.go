@@ -6,6 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -18,7 +19,7 @@ func storageCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "storage",
 		Usage:       "check a store of backups",
-		Action:      group,
+		Action:      cmdline.Group,
 		Subcommands: []*cli.Command{storageCheckCommand()},
 	}
 }
@@ -40,11 +41,11 @@ etcdha storage check s3://bucket/prefix --s3-region eu-central-1`,
 		Description: `Writes objects below storage-check/ and deletes them again. Fails if the store lacks
 something that you asked for, such as encryption or a lock.`,
 		Flags:  append([]cli.Flag{o.format.flag()}, o.store.flags()...),
-		Action: action(checkStorage, o),
+		Action: cmdline.Action(checkStorage, o),
 	}
 }
 
-func checkStorage(ctx context.Context, c *call, o *storageCheckOptions) error {
+func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) error {
 	url, err := o.url(c)
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func checkStorage(ctx context.Context, c *call, o *storageCheckOptions) error {
 		console.Printf(c.Stdout, "%s\n", store)
 	}
 	var checks snapshot.Checks
-	err = probe.Run(ctx, store, probe.Options{Now: now, Random: random, Found: func(f storage.Finding) {
+	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
 		check := daemon.StoreCheck(f)
 		checks = append(checks, check)
 		if o.format.forPeople() {
@@ -80,11 +81,11 @@ func checkStorage(ctx context.Context, c *call, o *storageCheckOptions) error {
 }
 
 // url returns the argument, or else the store of the flags.
-func (o *storageCheckOptions) url(c *call) (string, error) {
-	if len(c.args) == 1 && !empty(c.args[0]) && !o.store.isTyped(c) {
-		return c.args[0], nil
+func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
+	if len(c.Args) == 1 && !cmdline.IsBlank(c.Args[0]) && !o.store.isTyped(c) {
+		return c.Args[0], nil
 	}
-	if len(c.args) == 0 && len(o.store.urls.Value()) > 0 {
+	if len(c.Args) == 0 && len(o.store.urls.Value()) > 0 {
 		return o.store.url(c)
 	}
 	return "", fail.WithHint(fail.Usagef("storage check takes one store"), "etcdha storage check s3://bucket/prefix")

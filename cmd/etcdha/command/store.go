@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/exposed"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -37,7 +38,7 @@ func (o *storeOptions) flags() []cli.Flag { return o.flagsFor("`URL` or director
 // so that [storeOptions.url] can report a second store.
 func (o *storeOptions) flagsFor(usage string) []cli.Flag {
 	flags := []cli.Flag{
-		&cli.StringSliceFlag{Name: "store", Destination: &o.urls, Action: noneEmpty("store"), Usage: usage, EnvVars: []string{"ETCDHA_STORE"}},
+		&cli.StringSliceFlag{Name: "store", Destination: &o.urls, Action: cmdline.NoneEmpty("store"), Usage: usage, EnvVars: []string{"ETCDHA_STORE"}},
 		&cli.StringFlag{Name: "cluster", Destination: &o.cluster, Value: "default", Usage: "your `NAME` for the cluster, or NAME/LINEAGE for one lineage of it", EnvVars: []string{"ETCDHA_CLUSTER"}},
 	}
 	flags = append(flags, o.keyFlags()...)
@@ -51,31 +52,31 @@ func (o *storeOptions) flagsFor(usage string) []cli.Flag {
 // keyFlags are the flags for the keys that open and verify backups.
 func (o *storeOptions) keyFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "identity", Destination: &o.identities, Action: noneEmpty("identity"), Usage: "`FILE` with a private key, of age or ssh, that opens encrypted backups; may be repeated", EnvVars: []string{"ETCDHA_IDENTITY"}, Category: categoryKeys},
-		&cli.StringSliceFlag{Name: "verify-key", Destination: &o.verifyKeys, Action: noneEmpty("verify-key"), Usage: "`FILE` with an Ed25519 public key (PEM); a backup that none of the keys has signed is an error; may be repeated", EnvVars: []string{"ETCDHA_VERIFY_KEY"}, Category: categoryKeys},
+		&cli.StringSliceFlag{Name: "identity", Destination: &o.identities, Action: cmdline.NoneEmpty("identity"), Usage: "`FILE` with a private key, of age or ssh, that opens encrypted backups; may be repeated", EnvVars: []string{"ETCDHA_IDENTITY"}, Category: categoryKeys},
+		&cli.StringSliceFlag{Name: "verify-key", Destination: &o.verifyKeys, Action: cmdline.NoneEmpty("verify-key"), Usage: "`FILE` with an Ed25519 public key (PEM); a backup that none of the keys has signed is an error; may be repeated", EnvVars: []string{"ETCDHA_VERIFY_KEY"}, Category: categoryKeys},
 	}
 }
 
 // isTyped reports whether the command line names a store. A store of the environment is for every command.
-func (o *storeOptions) isTyped(c *call) bool { return c.isTyped("store") }
+func (o *storeOptions) isTyped(c *cmdline.Call) bool { return c.IsTyped("store") }
 
 // hasCluster reports whether the user has chosen a cluster.
-func (o *storeOptions) hasCluster(c *call) bool { return c.isSet("cluster") }
+func (o *storeOptions) hasCluster(c *cmdline.Call) bool { return c.IsSet("cluster") }
 
 // url returns the only store.
-func (o *storeOptions) url(c *call) (string, error) {
+func (o *storeOptions) url(c *cmdline.Call) (string, error) {
 	switch urls := o.urls.Value(); len(urls) {
 	case 0:
 		return "", fail.WithHint(fail.Usagef("no store given"), "give --store, or set ETCDHA_STORE")
 	case 1:
 		return urls[0], nil
 	default:
-		return "", fail.Usagef("--store is given %d times, and %s takes one", len(urls), c.name)
+		return "", fail.Usagef("--store is given %d times, and %s takes one", len(urls), c.Name)
 	}
 }
 
 // openCatalog opens the only store, for a command that may change the backups in it.
-func (o *storeOptions) openCatalog(ctx context.Context, c *call) (*snapshot.Catalog, error) {
+func (o *storeOptions) openCatalog(ctx context.Context, c *cmdline.Call) (*snapshot.Catalog, error) {
 	rawURL, err := o.url(c)
 	if err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func (o *storeOptions) openCatalog(ctx context.Context, c *call) (*snapshot.Cata
 }
 
 // openCatalogToRead is [storeOptions.openCatalog] for a command that removes nothing.
-func (o *storeOptions) openCatalogToRead(ctx context.Context, c *call) (*snapshot.Catalog, error) {
+func (o *storeOptions) openCatalogToRead(ctx context.Context, c *cmdline.Call) (*snapshot.Catalog, error) {
 	catalog, err := o.openCatalog(ctx, c)
 	if err != nil {
 		return catalog, err
@@ -100,7 +101,7 @@ func (o *storeOptions) openCatalogToRead(ctx context.Context, c *call) (*snapsho
 
 // findCluster chooses the cluster for a command that removes nothing. Without --cluster, a store that has no
 // backups under the default name and those of exactly one other cluster means that one.
-func (o *storeOptions) findCluster(ctx context.Context, c *call, catalog *snapshot.Catalog) error {
+func (o *storeOptions) findCluster(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	if o.hasCluster(c) {
 		return nil
 	}
@@ -122,7 +123,7 @@ func (o *storeOptions) newCatalog(ctx context.Context) (*snapshot.Catalog, error
 	if storage.CheckElement(cluster) != nil || lineage != "" && storage.CheckElement(lineage) != nil {
 		return nil, fail.Usagef("--cluster %q: letters, digits, dots, dashes and underscores only", o.cluster)
 	}
-	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: now}
+	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now}
 	var err error
 	if catalog.VerifyKeys, err = keys.Verify(o.verifyKeys.Value()); err != nil {
 		return nil, err
@@ -132,8 +133,8 @@ func (o *storeOptions) newCatalog(ctx context.Context) (*snapshot.Catalog, error
 }
 
 // open opens one store. With create, it creates a missing directory for a first backup.
-func (o *storeOptions) open(ctx context.Context, c *call, rawURL string, create bool) (storage.Store, error) {
-	store, err := kinds.Open(ctx, o.withParams(rawURL), create, storage.OpenOptions{Now: now, Random: random})
+func (o *storeOptions) open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
+	store, err := kinds.Open(ctx, o.withParams(rawURL), create, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random})
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
@@ -152,7 +153,7 @@ func (o *storeOptions) readIdentities(ctx context.Context) (*seal.Identities, er
 }
 
 // repeat returns the flags for the same backups, for a command to type next.
-func (o *storeOptions) repeat(c *call) string {
+func (o *storeOptions) repeat(c *cmdline.Call) string {
 	if urls := o.urls.Value(); len(urls) == 1 {
 		return o.repeatFor(c, urls[0])
 	}
@@ -160,17 +161,17 @@ func (o *storeOptions) repeat(c *call) string {
 }
 
 // repeatForSave is [storeOptions.repeat] for a command that adds a backup to a store.
-func (o *storeOptions) repeatForSave(c *call, rawURL string) string {
-	return " --store " + text.Quote(o.urlToType(c, rawURL)) + c.repeat("cluster")
+func (o *storeOptions) repeatForSave(c *cmdline.Call, rawURL string) string {
+	return " --store " + text.Quote(o.urlToType(c, rawURL)) + c.Repeat("cluster")
 }
 
 // repeatFor is [storeOptions.repeat] for another store. It omits a store that the environment selects.
-func (o *storeOptions) repeatFor(c *call, rawURL string) string {
+func (o *storeOptions) repeatFor(c *cmdline.Call, rawURL string) string {
 	s := ""
 	if url := o.urlToType(c, rawURL); url != os.Getenv("ETCDHA_STORE") {
 		s = " --store " + text.Quote(url)
 	}
-	return s + c.repeat("cluster", "identity", "verify-key")
+	return s + c.Repeat("cluster", "identity", "verify-key")
 }
 
 // missingIdentity returns the flag that a command needs to read one of the backups, if no identity is set.

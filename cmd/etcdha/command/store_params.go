@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/storage"
@@ -47,12 +48,12 @@ func (p *storeParam) flag() cli.Flag {
 	aliases := p.names()[1:]
 	var variables []string
 	for _, name := range p.names() {
-		variables = append(variables, env(name)[0])
+		variables = append(variables, cmdline.Env(name)[0])
 	}
 	if p.param.Bool {
 		return &cli.BoolFlag{Name: p.name(), Aliases: aliases, Destination: &p.on, Usage: p.param.Usage, EnvVars: variables, Category: p.kind.Scheme}
 	}
-	return &cli.StringFlag{Name: p.name(), Aliases: aliases, Destination: &p.text, Action: notEmpty(p.name()), Usage: p.param.Usage, EnvVars: variables, Category: p.kind.Scheme}
+	return &cli.StringFlag{Name: p.name(), Aliases: aliases, Destination: &p.text, Action: cmdline.NotEmpty(p.name()), Usage: p.param.Usage, EnvVars: variables, Category: p.kind.Scheme}
 }
 
 func (p *storeParam) value() string {
@@ -84,8 +85,8 @@ func (o *storeOptions) withParams(rawURL string) string {
 
 // urlToType returns the URL of a store for a command to type next. It includes the parameters
 // on this command line: without them, the next command would open another store.
-func (o *storeOptions) urlToType(c *call, rawURL string) string {
-	return o.urlIf(rawURL, func(p *storeParam) bool { return c.isTyped(p.name()) })
+func (o *storeOptions) urlToType(c *cmdline.Call, rawURL string) string {
+	return o.urlIf(rawURL, func(p *storeParam) bool { return c.IsTyped(p.name()) })
 }
 
 // urlElsewhere is [storeOptions.urlToType] for another host, which may not have the variables of this one.
@@ -111,7 +112,7 @@ func (o *storeOptions) urlIf(rawURL string, needed func(*storeParam) bool) strin
 func checkStoreParams(c *cli.Context) error {
 	for _, p := range storeParams() {
 		for _, name := range p.names() {
-			if len(given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
+			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
 				return kind.Scheme == p.kind.Scheme
 			}) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/audit/drawing"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
@@ -31,12 +32,12 @@ the common address, as audit sees them. What could not be observed is shown as "
 		Flags: slices.Concat([]cli.Flag{
 			o.form.flagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)", formSimple, formTable, formJSON, formYAML, formSVG),
 		}, o.sources.flags()),
-		Action: action(showTopology, o),
+		Action: cmdline.Action(showTopology, o),
 	}
 }
 
-func showTopology(ctx context.Context, c *call, o *topologyOptions) error {
-	if err := c.noArgs(); err != nil {
+func showTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) error {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	options, done, err := o.sources.open(ctx, c)
@@ -51,7 +52,7 @@ func showTopology(ctx context.Context, c *call, o *topologyOptions) error {
 	return printTopology(c, o.form, t)
 }
 
-func printTopology(c *call, form format, t *audit.Topology) error {
+func printTopology(c *cmdline.Call, form format, t *audit.Topology) error {
 	if form == formSVG {
 		_, err := console.DataWriter(c.Stdout).Write(drawing.SVG(t))
 		return err

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -30,7 +31,7 @@ func TestTopologyOnATerminal(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := printTopology(&call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, formSimple, &topology); err != nil {
+		if err := printTopology(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, formSimple, &topology); err != nil {
 			t.Fatal(err)
 		}
 		_, tables, _ := strings.Cut(out.String(), "\nHOST ")

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -93,10 +94,10 @@ type teller struct {
 func newTeller(t *testing.T) *teller {
 	tell := &teller{t: t}
 	swap(t, &connectMembers, func(etcdclient.Config) memberClient { return &world{tell.cluster, tell.foreign, tell.kubernetes} })
-	swap(t, &now, func() time.Time { return tell.cluster.Now() })
-	swap(t, &sleep, func(ctx context.Context, d time.Duration) error { return tell.cluster.Sleep(ctx, d) })
+	swap(t, &cmdline.Now, func() time.Time { return tell.cluster.Now() })
+	swap(t, &cmdline.Sleep, func(ctx context.Context, d time.Duration) error { return tell.cluster.Sleep(ctx, d) })
 	swap(t, &host.LookupHost, lookUp)
-	swap(t, &operator, func() string { return "ops@cp-1 (pid 4711)" })
+	swap(t, &cmdline.Operator, func() string { return "ops@cp-1 (pid 4711)" })
 	swap(t, &console.CanAsk, func() bool { return len(tell.answers) > 0 })
 	swap(t, &console.Ask, tell.answer)
 	swap(t, &takeBackup, func(context.Context, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {

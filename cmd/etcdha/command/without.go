@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -30,7 +31,7 @@ const webhooks = "webhooks"
 
 func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: noneEmpty("without"), Usage: "leave out the object `TYPE/NAME`, or all admission " + webhooks + ", and keep the values as files; may be repeated"},
+		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "leave out the object `TYPE/NAME`, or all admission " + webhooks + ", and keep the values as files; may be repeated"},
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace, Usage: "`NAMESPACE` of the objects of --without"},
 		etcdPrefixFlag(&o.prefix),
 	}

@@ -1,4 +1,4 @@
-package command
+package cmdline
 
 import (
 	"errors"
@@ -15,17 +15,17 @@ import (
 
 const categoryLog = "log"
 
-func logFlags() []cli.Flag {
+func LogFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "log-format", Category: categoryLog, Value: "text", Action: oneOf("log-format", "text", "json"),
+		&cli.StringFlag{Name: "log-format", Category: categoryLog, Value: "text", Action: OneOf("log-format", "text", "json"),
 			EnvVars: []string{"ETCDHA_LOG_FORMAT"}, Usage: "`FORM` of the log on stderr: text or json"},
-		&cli.StringFlag{Name: "log-level", Category: categoryLog, Action: oneOf("log-level", "debug", "info", "warn", "error"),
+		&cli.StringFlag{Name: "log-level", Category: categoryLog, Action: OneOf("log-level", "debug", "info", "warn", "error"),
 			EnvVars: []string{"ETCDHA_LOG_LEVEL"}, Usage: "lowest `LEVEL` that is logged: debug, info, warn or error (default: info)"},
 		&cli.BoolFlag{Name: "quiet", Category: categoryLog, Usage: "print text for people only if the command fails; for cron"},
 	}
 }
 
-func logTopic() *cli.Command {
+func LogTopic() *cli.Command {
 	return &cli.Command{
 		Name:  categoryLog,
 		Usage: "what is printed and logged: --quiet, --log-format, --log-level",
@@ -35,14 +35,14 @@ etcdha daemon --config etcdha.yaml --log-format json`,
 manifests. A command that fails also prints its text.
 
 The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set the other two flags.`,
-		Flags: logFlags(),
+		Flags: LogFlags(),
 	}
 }
 
-// newLog returns the log that the flags of a command ask for. On a terminal, its text has no timestamps.
-func newLog(c *cli.Context) *slog.Logger {
+// NewLog returns the log that the flags of a command ask for. On a terminal, its text has no timestamps.
+func NewLog(c *cli.Context) *slog.Logger {
 	level := slog.LevelInfo
-	if c.Bool("quiet") || c.IsSet(onceName) { // a single run prints its result
+	if c.Bool("quiet") || c.IsSet(OnceFlag) { // a single run prints its result
 		level = slog.LevelWarn
 	}
 	if name := c.String("log-level"); name != "" {
@@ -68,8 +68,8 @@ func logsJSON(c *cli.Context) bool { return c.String("log-format") == "json" }
 // ErrLogged marks an error that is in the log already, so that it must not be printed.
 var ErrLogged = errors.New("logged")
 
-// logged applies --quiet to an action. A log in JSON gets its error, so that no other text is among the lines.
-func logged(action cli.ActionFunc) cli.ActionFunc {
+// Logged applies --quiet to an action. A log in JSON gets its error, so that no other text is among the lines.
+func Logged(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		var held *console.HeldText
 		if asks := console.CanAsk() && hasFlag(c.Command, "yes") && !c.Bool("yes"); c.Bool("quiet") && !asks { // a question needs its plan
@@ -85,12 +85,15 @@ func logged(action cli.ActionFunc) cli.ActionFunc {
 		if !logsJSON(c) {
 			return err
 		}
-		newLog(c).Error("the command has failed", "error", err.Error(), "hint", fail.Hint(err))
+		NewLog(c).Error("the command has failed", "error", err.Error(), "hint", fail.Hint(err))
 		return fail.As(ErrLogged, err)
 	}
 }
 
 func hasFlag(c *cli.Command, name string) bool {
-	_, ok := flagsBelow(c)[name]
+	_, ok := FlagsBelow(c)[name]
 	return ok
 }
+
+// OnceFlag is the flag with which the daemon runs one job and ends.
+const OnceFlag = "once"

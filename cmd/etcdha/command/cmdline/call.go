@@ -1,0 +1,118 @@
+// Package cmdline gives a command what the user typed, as a [Call], and checks single values of flags. It also has what
+// all commands take from the process: the log, the clock, and the child processes that this binary can be.
+package cmdline
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// A Call is what a command gets besides its options: how the user typed it, and where it prints, logs and asks.
+type Call struct {
+	Line
+	console.Console
+	Version string // of etcdha
+}
+
+// Action returns the action of a command: a function and the options that its flags set.
+func Action[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
+	return func(c *cli.Context) error { return run(c.Context, NewCall(c), o) }
+}
+
+func NewCall(c *cli.Context) *Call {
+	return &Call{newCommandLine(c), newConsole(c), c.App.Version}
+}
+
+// A Line is what the user typed.
+type Line struct {
+	Name  string              // the command, such as "etcdha snapshot save"
+	Args  []string            // its arguments
+	Typed map[string][]string // the values that each flag has on the command line, by the name of the flag
+	set   []string            // the flags that are on the command line or have a variable
+
+	Flags    []string        // all flags of the command
+	switches map[string]bool // those without a value
+}
+
+func newCommandLine(c *cli.Context) Line {
+	l := Line{Name: c.Command.HelpName, Args: c.Args().Slice(), Typed: make(map[string][]string), switches: make(map[string]bool)}
+	for _, flag := range c.Command.Flags {
+		name := flag.Names()[0]
+		l.Flags = append(l.Flags, name)
+		l.switches[name] = !takesValue(flag)
+		for _, alias := range flag.Names() {
+			l.Typed[name] = append(l.Typed[name], Given(c, alias)...)
+		}
+		if c.IsSet(name) {
+			l.set = append(l.set, name)
+		}
+	}
+	return l
+}
+
+// IsTyped reports whether one of the flags is on the command line. Variables do not count: they apply to
+// every command, and the user may not think of them.
+func (l *Line) IsTyped(flags ...string) bool {
+	return slices.ContainsFunc(flags, func(flag string) bool { return len(l.Typed[flag]) > 0 })
+}
+
+// IsSet reports whether a flag is on the command line or has a variable. Options call it where the default
+// has another meaning than the same value from the user.
+func (l *Line) IsSet(flag string) bool { return slices.Contains(l.set, flag) }
+
+// Repeat returns flags as they are on the command line, for a command to type next.
+func (l *Line) Repeat(flags ...string) string {
+	s := ""
+	for _, flag := range flags {
+		for _, value := range l.Typed[flag] {
+			switch {
+			case !l.switches[flag]:
+				s += " --" + flag + " " + text.Quote(value)
+			case value == "true":
+				s += " --" + flag
+			default:
+				s += " --" + flag + "=" + value
+			}
+		}
+	}
+	return s
+}
+
+// OneArg returns the only argument.
+func (l *Line) OneArg(what string) (string, error) {
+	if len(l.Args) != 1 || l.Args[0] == "" {
+		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, what), "%s --help", l.Name)
+	}
+	return l.Args[0], nil
+}
+
+func (l *Line) NoArgs() error {
+	if len(l.Args) > 0 {
+		return fail.Usagef("%s takes no argument", l.Name)
+	}
+	return nil
+}
+
+// Given returns the values of a flag on the command line, by the name that was typed.
+func Given(c *cli.Context, name string) []string {
+	flags, _ := c.App.Metadata[GivenFlags].(map[string][]string)
+	return flags[name]
+}
+
+// GivenFlags is the key of the typed flags in the metadata of an app. The parser does not distinguish them
+// from variables.
+const GivenFlags = "given"
+
+func newConsole(c *cli.Context) console.Console {
+	return console.Console{Stdin: c.App.Reader, Stdout: c.App.Writer, Stderr: c.App.ErrWriter, Log: NewLog(c), Now: Now, Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
+}
+
+// Retyped returns the command line as it was typed.
+func (c *Call) Retyped() string { return c.Name + c.Repeat(c.Flags...) }

@@ -1,0 +1,68 @@
+package cmdline
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+	"github.com/xrash/smetrics"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// Group is the action of a command that has only subcommands. Without an argument, its help is shown.
+func Group(c *cli.Context) error {
+	return UnknownCommand(c.Command.HelpName, c.Command.Subcommands, c.Args().First())
+}
+
+// UnknownCommand returns the error for a word that is not one of the commands.
+func UnknownCommand(group string, commands []*cli.Command, word string) error {
+	hint := group + " --help lists the commands"
+	if c := nearest(commands, word); c != nil {
+		hint = fmt.Sprintf("did you mean %s? %s", cmp.Or(c.HelpName, group+" "+c.Name), hint) // topics have a HelpName
+	}
+	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
+}
+
+// nearest returns the command with the most similar name, or nil.
+func nearest(commands []*cli.Command, word string) *cli.Command {
+	best, found := max(1, len(word)/2), (*cli.Command)(nil) // the number of wrong letters; two swapped letters count twice
+	for _, c := range commands {
+		if d := smetrics.WagnerFischer(word, c.Name, 1, 1, 1); d <= best && (found == nil || d < best) {
+			best, found = d, c
+		}
+	}
+	return found
+}
+
+func Walk(commands []*cli.Command, f func(*cli.Command)) {
+	for _, c := range commands {
+		f(c)
+		Walk(c.Subcommands, f)
+	}
+}
+
+// FlagsBelow returns the flags of a command and of its subcommands, and whether the next argument
+// is the value of the flag. It is if it is for one of the commands: --cluster is a name in most
+// commands, and a switch in those of etcdctl.
+func FlagsBelow(c *cli.Command) map[string]bool {
+	flags := make(map[string]bool)
+	Walk([]*cli.Command{c}, func(c *cli.Command) {
+		for _, f := range c.Flags {
+			for _, name := range f.Names() {
+				flags[name] = flags[name] || takesValue(f)
+			}
+		}
+	})
+	return flags
+}
+
+// takesValue reports whether the next argument is the value of a flag. The parser does not ask a generic one.
+func takesValue(f cli.Flag) bool {
+	if g, ok := f.(*cli.GenericFlag); ok {
+		b, ok := g.Value.(interface{ IsBoolFlag() bool })
+		return !ok || !b.IsBoolFlag()
+	}
+	doc, ok := f.(cli.DocGenerationFlag)
+	return ok && doc.TakesValue()
+}

@@ -1,0 +1,73 @@
+package cmdline
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// Checks of one value. They are the Action of a flag, which runs before the command if the flag is set.
+
+// NotEmpty refuses an empty value, such as that of an unset variable of the shell. With it, the command would
+// do something else than the user wants.
+func NotEmpty(flag string) func(*cli.Context, string) error {
+	return func(_ *cli.Context, value string) error { return RefuseEmpty(flag, value) }
+}
+
+// NoneEmpty is [NotEmpty] for a flag that may be repeated.
+func NoneEmpty(flag string) func(*cli.Context, []string) error {
+	return func(_ *cli.Context, values []string) error { return RefuseEmpty(flag, values...) }
+}
+
+func RefuseEmpty(flag string, values ...string) error {
+	if slices.ContainsFunc(values, IsBlank) {
+		return fail.WithHint(fail.Usagef("--%s: its value is empty", flag), "omit the flag if you do not need it")
+	}
+	return nil
+}
+
+func IsBlank(value string) bool { return strings.TrimSpace(value) == "" }
+
+// OneOf refuses other values than these.
+func OneOf(flag string, values ...string) func(*cli.Context, string) error {
+	return func(_ *cli.Context, value string) error {
+		if slices.Contains(values, value) {
+			return nil
+		}
+		last := len(values) - 1
+		return fail.Usagef("--%s %q: %s or %s", flag, value, strings.Join(values[:last], ", "), values[last])
+	}
+}
+
+// Positive refuses a time of 0 and less.
+func Positive(flag string) func(*cli.Context, time.Duration) error {
+	return func(_ *cli.Context, value time.Duration) error {
+		if value <= 0 {
+			return fail.Usagef("--%s %s: a time such as 5m is needed", flag, value)
+		}
+		return nil
+	}
+}
+
+// SplitLists returns the values of comma-separated lists, without the spaces with which people type and paste them.
+func SplitLists(lists ...string) []string {
+	var all []string
+	for _, list := range lists {
+		for value := range strings.SplitSeq(list, ",") {
+			if value = strings.TrimSpace(value); value != "" {
+				all = append(all, value)
+			}
+		}
+	}
+	return all
+}
+
+// Env returns the variables of a flag. The first one that is set applies.
+func Env(flag string) []string {
+	name := strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+	return []string{"ETCDHA_" + name, "ETCDCTL_" + name}
+}
