@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -20,8 +21,8 @@ import (
 // alarmOptions are the flags of the alarm commands.
 type alarmOptions struct {
 	forceUnsafe string // the reason for ending a CORRUPT alarm, "" if it is not forced
-	format      format
-	cluster     memberOptions
+	format      option.Format
+	cluster     option.Members
 }
 
 func alarmCommand() *cli.Command {
@@ -35,7 +36,7 @@ func alarmCommand() *cli.Command {
 				Name:      "list",
 				Usage:     "list the alarms as etcdctl does, and explain them",
 				UsageText: "etcdha alarm list",
-				Flags:     append([]cli.Flag{list.format.flag()}, list.cluster.etcd.flags()...),
+				Flags:     append([]cli.Flag{list.format.Flag()}, list.cluster.Etcd.Flags()...),
 				Action:    cmdline.Action(listAlarms, list),
 			},
 			{
@@ -47,8 +48,8 @@ differs: etcdha alarm list says which. A NOSPACE alarm comes back with the next 
 space was made before.`,
 				Flags: slices.Concat([]cli.Flag{
 					forceFlag(&disarm.forceUnsafe, "end CORRUPT alarms too, for this `REASON`"),
-					disarm.format.flag(),
-				}, disarm.cluster.etcd.flags()),
+					disarm.format.Flag(),
+				}, disarm.cluster.Etcd.Flags()),
 				Action: cmdline.Action(disarmAlarms, disarm),
 			},
 		},
@@ -59,7 +60,7 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	seen, err := o.cluster.observe(ctx, c)
+	seen, err := o.cluster.Observe(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -68,7 +69,7 @@ func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	}
 	for _, a := range seen.Alarms { // what it means, and what ends it
 		f := seen.AlarmFinding(a)
-		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(toType(c, f.Remedy), "\n", "\n  "))
+		fmt.Fprintf(c.Stderr, "%s\n  %s\n", f.Text, strings.ReplaceAll(option.AddTypedFlags(c, f.Remedy), "\n", "\n  "))
 	}
 	return nil
 }
@@ -86,19 +87,19 @@ type etcdctlAlarm struct {
 
 // print prints etcdctl's lines, or its JSON.
 func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms []membership.Alarm) error {
-	id := func(n uint64) etcdctlID { return etcdctlID{n, o.cluster.etcd.hex} }
+	id := func(n uint64) etcdctlID { return etcdctlID{n, o.cluster.Etcd.Hex} }
 	var out etcdctlAlarms
 	out.Header = etcdctlHeader{ClusterID: id(seen.ClusterID), MemberID: id(uint64(seen.Leader))}
 	if leader := seen.Member(seen.Leader); leader != nil && leader.Status != nil {
 		out.Header.Revision, out.Header.RaftTerm = leader.Status.Revision, leader.Status.RaftTerm
 	}
 	for _, a := range alarms {
-		if o.format.forPeople() {
+		if o.format.ForPeople() {
 			fmt.Fprintf(w, "memberID:%d alarm:%s\n", uint64(a.MemberID), a.Type)
 		}
 		out.Alarms = append(out.Alarms, etcdctlAlarm{id(uint64(a.MemberID)), alarmNumbers[a.Type]})
 	}
-	_, err := o.format.print(w, out)
+	_, err := o.format.Print(w, out)
 	return err
 }
 
@@ -108,12 +109,12 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	m, err := o.cluster.open(ctx, c)
+	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
-	seen, leader, err := m.observeLeader(ctx)
+	defer m.Client.Close()
+	seen, leader, err := m.ObserveLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,7 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 			continue
 		}
 		o.warnForced(c, seen, a)
-		if err := m.client.Disarm(ctx, leader.Endpoint, a); err != nil {
+		if err := m.Client.Disarm(ctx, leader.Endpoint, a); err != nil {
 			return fmt.Errorf("disarm %s of %s: %w", a.Type, seen.Label(a.MemberID), err)
 		}
 		ended = append(ended, a)
@@ -155,7 +156,7 @@ func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation,
 // warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
 func warnFull(c *cmdline.Call, seen *membership.Observation) {
 	warn := func(format string, args ...any) {
-		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), toType(c, fmt.Sprintf(format, args...)))
+		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
 	}
 	for _, m := range seen.Members {
 		switch {

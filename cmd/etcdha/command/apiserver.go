@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -36,7 +37,7 @@ func fileFlag(file *string) cli.Flag {
 }
 
 // repeatApiserver returns the flags for the same apiserver and its etcd, for a command to type next.
-func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + repeatConnection(c) }
+func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + option.RepeatConnection(c) }
 
 // findFile returns the absolute path of --file, or of the file found on this host.
 func findFile(c *cmdline.Call, file string) (string, error) {
@@ -71,34 +72,6 @@ func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File
 	return name, f, err
 }
 
-// connectionOf returns the connection to the etcd behind servers. It uses the apiserver's own
-// certificates, unless flags override them. It ignores environment variables for the connection,
-// because they may be for another etcd, and lock and marks must be in that of the apiserver. Only
-// user and password may come from variables, so that the password is not on the command line.
-func (o *connectionOptions) connectionOf(ctx context.Context, c *cmdline.Call, f *etcdservers.File, servers []string) (etcdclient.Config, error) {
-	typed := *o
-	for _, flag := range connectionTable {
-		if !flag.anyCluster && !c.IsTyped(flag.name) {
-			flag.reset(&typed)
-		}
-	}
-	config := typed.client
-	ca, cert, key := apiserver.Certificates(f)
-	if !c.IsTyped("cacert") {
-		config.CACert = ca
-	}
-	if c.IsTyped("cert", "key") { // they belong together, even if one is in a variable
-		cert, key = o.client.Cert, o.client.Key
-	}
-	config.Cert, config.Key = cert, key
-	if config.Endpoints = servers; c.IsTyped("endpoints", "discovery-srv") {
-		if err := o.findEndpoints(ctx, c, &config); err != nil {
-			return config, err
-		}
-	}
-	return config, o.readPassword(ctx, c, &config)
-}
-
 // openEtcd returns the etcd of an apiserver. The caller closes it.
 func openEtcd(config etcdclient.Config, f *etcdservers.File) *controlplane.Etcd {
 	prefix, _ := f.Value("--etcd-prefix") // "" for the default
@@ -111,15 +84,15 @@ type siteOptions struct {
 	timeout        time.Duration
 	restartCommand string
 	copies         string // a directory
-	kubeconfig     kubeconfigOption
-	etcd           connectionOptions
+	kubeconfig     option.Kubeconfig
+	etcd           option.Connection
 
 	canBeOffline bool // the command has --offline, for hints
 }
 
 // flags returns own and the flags of every command that changes the file of an apiserver.
 func (o *siteOptions) flags(own ...cli.Flag) []cli.Flag {
-	return slices.Concat(own, o.restartFlags(), o.etcd.flags())
+	return slices.Concat(own, o.restartFlags(), o.etcd.Flags())
 }
 
 func (o *siteOptions) restartFlags() []cli.Flag {
@@ -127,7 +100,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: apiserver.DefaultTimeout, Action: cmdline.Positive("timeout"), Usage: "`TIME` in which the apiserver must become ready; after it, the old file is restored"},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
 		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},
-		o.kubeconfig.flag("used to update kubeadm's configuration in the cluster too"),
+		o.kubeconfig.Flag("used to update kubeadm's configuration in the cluster too"),
 	}
 }
 
@@ -143,7 +116,7 @@ func (o *siteOptions) newSite(ctx context.Context, c *cmdline.Call, f *etcdserve
 	}
 	s := &apiserver.Site{
 		Host: apiserver.NewHost(), Prober: apiserver.NewProber(f),
-		Dialer: apiserver.NewDialer(f, o.etcd.client.CommandTimeout), Cluster: etcd,
+		Dialer: apiserver.NewDialer(f, o.etcd.Client.CommandTimeout), Cluster: etcd,
 		Own: apiserver.OwnAddress(f), Restart: restart,
 		Copies: copies, Timeout: o.timeout,
 		Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,

@@ -104,13 +104,13 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 	if err != nil {
 		return nil, err
 	}
-	config, err := o.etcd.connectionOf(ctx, c, f, controlplane.Servers(f, copies))
+	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, controlplane.Servers(f, copies))
 	if err != nil {
 		return nil, err
 	}
 	etcd := openEtcd(config, f)
 	return &apiserver.Local{
-		Cluster: etcd, Registry: etcd.Registry, Dialer: apiserver.NewDialer(f, o.etcd.client.CommandTimeout),
+		Cluster: etcd, Registry: etcd.Registry, Dialer: apiserver.NewDialer(f, o.etcd.Client.CommandTimeout),
 		Addresses: own, Announced: announced, Secure: apiserver.Secure(f),
 		Left: func() (bool, error) {
 			_, left, err := (&apiserver.Site{Copies: copies}).Interrupted(f)
@@ -196,7 +196,7 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 	if a.Copies, err = filepath.Abs(site.copies); err != nil {
 		return nil, err
 	}
-	if kubeconfig := site.kubeconfig.find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
+	if kubeconfig := site.kubeconfig.Find(); kubeconfig != "" && (site.kubeconfig != "" || o.render == renderPod) {
 		// A pod needs kubeadm's as a volume, but a unit finds it without a flag.
 		if a.Kubeconfig, err = filepath.Abs(kubeconfig); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -24,7 +25,7 @@ type rewireOptions struct {
 	topology    string
 	offline     bool
 	dryRun, yes bool
-	format      format
+	format      option.Format
 	site        siteOptions
 }
 
@@ -47,7 +48,7 @@ With --offline, only the file is changed.`,
 			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "only change the file, without cluster, lock and restart"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the new servers, but change nothing"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
-			o.format.flag(),
+			o.format.Flag(),
 		),
 		Action: cmdline.Action(rewire, o),
 	}
@@ -66,7 +67,7 @@ does not become ready, it gets its present list again.`,
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the servers, but change nothing"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
-			o.format.flag(),
+			o.format.Flag(),
 		),
 		Action: cmdline.Action(rollback, o),
 	}
@@ -139,7 +140,7 @@ func newRewiring(c *cmdline.Call, o *rewireOptions) (*rewiring, error) {
 		return nil, err
 	}
 	return &rewiring{Call: c, rewireOptions: o, name: name, Rewiring: controlplane.Rewiring{
-		File: f, Dialer: apiserver.NewDialer(f, o.site.etcd.client.CommandTimeout), Topology: apiserver.Topology(o.topology), Now: cmdline.Now,
+		File: f, Dialer: apiserver.NewDialer(f, o.site.etcd.Client.CommandTimeout), Topology: apiserver.Topology(o.topology), Now: cmdline.Now,
 	}}, nil
 }
 
@@ -157,7 +158,7 @@ func (r *rewiring) changeOffline() error {
 	if err := (&apiserver.Site{}).Write(r.File, r.Choice.Servers); err != nil {
 		return host.WithRemedy(err)
 	}
-	_, err := r.format.print(r.Stdout, r.output(true))
+	_, err := r.format.Print(r.Stdout, r.output(true))
 	return err
 }
 
@@ -171,7 +172,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 		}
 		servers = controlplane.Servers(r.File, copies)
 	}
-	config, err := r.site.etcd.connectionOf(ctx, r.Call, r.File, servers)
+	config, err := r.site.etcd.ConfigOfAPIServer(ctx, r.Call, r.File, servers)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (r *rewiring) output(changed bool) rewired {
 
 // printNothing reports that the list is already correct.
 func (r *rewiring) printNothing() error {
-	if done, err := r.format.print(r.Stdout, r.output(false)); done {
+	if done, err := r.format.Print(r.Stdout, r.output(false)); done {
 		return err
 	}
 	console.Printf(r.Stdout, "nothing to do: %s has these servers\n", r.File.Path)
@@ -45,12 +45,12 @@ func (r *rewiring) printNothing() error {
 func (r *rewiring) printWouldChange() error {
 	out := r.output(false)
 	out.WouldChange = true
-	_, err := r.format.print(r.Stdout, out)
+	_, err := r.format.Print(r.Stdout, out)
 	return err
 }
 
 func (r *rewiring) printChanged() error {
-	if done, err := r.format.print(r.Stdout, r.output(true)); done {
+	if done, err := r.format.Print(r.Stdout, r.output(true)); done {
 		return err
 	}
 	console.PrintNext(r.Stdout, "etcdha apiserver show%s", repeatApiserver(r.Call))
@@ -80,7 +80,7 @@ func (r *rewiring) printChange() error {
 	if err != nil {
 		return host.WithRemedy(err)
 	}
-	if r.format.forPeople() {
+	if r.format.ForPeople() {
 		console.Printf(r.Stdout, "%s, %s\n", r.File.Path, r.File.Where)
 		printDiff(r.Stdout, r.File, r.Choice.Servers, after)
 	}

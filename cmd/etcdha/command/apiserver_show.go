@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -23,8 +24,8 @@ import (
 // showOptions are the flags of apiserver show.
 type showOptions struct {
 	file   string
-	format format
-	etcd   connectionOptions
+	format option.Format
+	etcd   option.Connection
 }
 
 func apiserverShowCommand() *cli.Command {
@@ -34,7 +35,7 @@ func apiserverShowCommand() *cli.Command {
 		Usage:       "show the etcd servers of an apiserver, their health, and whether the list is up to date",
 		UsageText:   "etcdha apiserver show",
 		Description: `The command connects with the certificates that the file names. It changes nothing.`,
-		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.flag()}, o.etcd.flags()...),
+		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.Flag()}, o.etcd.Flags()...),
 		Action:      cmdline.Action(showApiserver, o),
 	}
 }
@@ -81,7 +82,7 @@ func showApiserver(ctx context.Context, c *cmdline.Call, o *showOptions) error {
 	if err != nil {
 		return err
 	}
-	if done, err := o.format.print(c.Stdout, shown); done {
+	if done, err := o.format.Print(c.Stdout, shown); done {
 		return err
 	}
 	printShown(c, shown)
@@ -98,11 +99,11 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 		File: f.Path, Form: f.Form, Flag: f.Flag, Where: f.Where, Unit: f.Unit,
 		Topology: apiserver.TopologyOf(f.Servers, addresses), Servers: f.Servers,
 	}
-	config, err := o.etcd.connectionOf(ctx, c, f, f.Servers)
+	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, f.Servers)
 	if err != nil {
 		return nil, err
 	}
-	dialer := apiserver.NewDialer(f, o.etcd.client.CommandTimeout)
+	dialer := apiserver.NewDialer(f, o.etcd.Client.CommandTimeout)
 	shown.Health = askServers(ctx, dialer, f.Servers)
 	if !slices.ContainsFunc(shown.Health, func(s shownServer) bool { return s.Healthy }) {
 		shown.Trouble = "none of the servers answers"

@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -109,7 +110,7 @@ func HideSecrets(args []string) []string {
 	}
 	for i, arg := range kept {
 		name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
-		row := slices.IndexFunc(connectionTable, func(f connectionFlag) bool { return f.name == name && f.secret != nil })
+		row := slices.IndexFunc(option.ConnectionTable, func(f option.ConnectionFlag) bool { return f.Name == name && f.Secret != nil })
 		if !strings.HasPrefix(arg, "-") || row < 0 {
 			continue
 		}
@@ -120,7 +121,7 @@ func HideSecrets(args []string) []string {
 			}
 			value = kept[at]
 		}
-		blank(args[at], len(args[at])-len(connectionTable[row].secret(value)))
+		blank(args[at], len(args[at])-len(option.ConnectionTable[row].Secret(value)))
 	}
 	return kept
 }
@@ -143,9 +144,9 @@ var protecting = append([]string{"encrypt-to", "recipients-file", "sign-key", "v
 
 func protectingParams() []string {
 	var names []string
-	for _, p := range storeParams() {
-		if p.param.Protects {
-			names = append(names, p.name())
+	for _, p := range option.StoreParams() {
+		if p.Param.Protects {
+			names = append(names, p.Name())
 		}
 	}
 	return names

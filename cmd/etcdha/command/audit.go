@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -21,7 +22,7 @@ type auditOptions struct {
 	only, skip cli.StringSlice // ids; skip has ID=REASON
 	failOn     string
 	all        bool
-	form       format
+	form       option.Format
 	sources    auditSources
 }
 
@@ -41,7 +42,7 @@ it says what it needs. Then it says what stops if a node fails.`,
 			&cli.StringSliceFlag{Name: "skip", Destination: &o.skip, Usage: "`ID=REASON`: skip a check; may be repeated"},
 			&cli.StringFlag{Name: "fail-on", Destination: &o.failOn, Action: cmdline.OneOf("fail-on", audit.Warning.String(), audit.Failed.String()), Usage: "exit with 13 if a check has this `VERDICT` or a worse one, warn or fail, or if no check could be made"},
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "show the checks that passed, too"},
-			o.form.flagOf("`FORM` of the output: simple, json, yaml, markdown, junit", formSimple, formTable, formJSON, formYAML, formMarkdown, formJUnit),
+			o.form.FlagOf("`FORM` of the output: simple, json, yaml, markdown, junit", option.Simple, option.Table, option.JSON, option.YAML, formMarkdown, formJUnit),
 		}, o.sources.flags()),
 		Action:      cmdline.Action(runAudit, o),
 		Subcommands: []*cli.Command{explainCommand()},
@@ -68,7 +69,7 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 	}
 	for _, r := range report.Results {
 		for i := range r.Findings {
-			r.Findings[i].Remedy = toType(c, r.Findings[i].Remedy)
+			r.Findings[i].Remedy = option.AddTypedFlags(c, r.Findings[i].Remedy)
 		}
 	}
 	if err := printAudit(c, o, report); err != nil {

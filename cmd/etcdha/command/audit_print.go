@@ -12,12 +12,13 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
 const (
-	formMarkdown format = "markdown"
-	formJUnit    format = "junit"
+	formMarkdown option.Format = "markdown"
+	formJUnit    option.Format = "junit"
 )
 
 func printAudit(c *cmdline.Call, o *auditOptions, report *audit.Report) error {
@@ -27,7 +28,7 @@ func printAudit(c *cmdline.Call, o *auditOptions, report *audit.Report) error {
 	case formJUnit:
 		return writeJUnit(console.DataWriter(c.Stdout), report)
 	}
-	if done, err := o.form.print(c.Stdout, report); done {
+	if done, err := o.form.Print(c.Stdout, report); done {
 		return err
 	}
 	printReport(c.Stdout, report, o.all)

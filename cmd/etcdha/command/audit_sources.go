@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -17,53 +18,53 @@ import (
 type auditSources struct {
 	kubeconfig string
 	timeout    time.Duration
-	etcd       connectionOptions
-	store      storeOptions
+	etcd       option.Connection
+	store      option.Store
 }
 
 func (o *auditSources) flags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		kubeconfigFlag(&o.kubeconfig),
 		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: 30 * time.Second, Action: cmdline.Positive("timeout"), Usage: "`TIME` limit for all observations"},
-	}, o.store.flags(), o.etcd.flags())
+	}, o.store.Flags(), o.etcd.Flags())
 }
 
 // open returns the options of an observation. The caller has to call done after it.
 func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
 	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
-	if len(o.store.urls.Value()) > 0 {
+	if len(o.store.URLs.Value()) > 0 {
 		store, err := o.openStore(ctx, c)
 		if err != nil {
 			return options, nil, err
 		}
 		options.Stores = []audit.Store{store}
 	}
-	config, err := o.etcd.connection(ctx, c)
+	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return options, nil, err
 	}
-	members := connectMembers(config)
+	members := option.ConnectMembers(config)
 	options.Etcd, options.Endpoints = members, config.Endpoints
 	return options, func() { members.Close() }, nil
 }
 
 // openStore returns the only store. A malformed URL is an error here, and a store that cannot be read is a finding.
 func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call) (audit.Store, error) {
-	rawURL, err := o.store.url(c)
+	rawURL, err := o.store.URL(c)
 	if err != nil {
 		return audit.Store{}, err
 	}
-	catalog, err := o.store.newCatalog(ctx)
+	catalog, err := o.store.NewCatalog(ctx)
 	if err != nil {
 		return audit.Store{}, err
 	}
 	open := func(ctx context.Context) (_ *snapshot.Catalog, err error) {
-		if catalog.Store, err = o.store.open(ctx, c, rawURL, false); err != nil {
+		if catalog.Store, err = o.store.Open(ctx, c, rawURL, false); err != nil {
 			return nil, err
 		}
-		return catalog, o.store.findCluster(ctx, c, catalog)
+		return catalog, o.store.FindCluster(ctx, c, catalog)
 	}
-	kind, u, ok := kinds.Find(o.store.withParams(rawURL))
+	kind, u, ok := kinds.Find(o.store.WithParams(rawURL))
 	if !ok { // opening it says why
 		_, err := open(ctx)
 		return audit.Store{}, err

@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -48,10 +49,10 @@ spec:
 		swap[fs.FS](t, &host.Root, c.host)
 		var got etcdclient.Config
 		var remedy string
-		o := new(sourceOptions)
-		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *sourceOptions) (err error) {
-			got, err = o.etcd.connection(ctx, c)
-			remedy = toType(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
+		o := new(option.Source)
+		app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Source) (err error) {
+			got, err = o.Etcd.Config(ctx, c)
+			remedy = option.AddTypedFlags(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 			return err
 		}, o)}}}
 		err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, c.flags...))

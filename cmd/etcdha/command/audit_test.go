@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -47,7 +48,7 @@ func TestAuditForms(t *testing.T) {
 			{Part: audit.PartBackups, Effect: audit.EffectUnknown},
 		}}},
 	}
-	for _, form := range []format{formSimple, formMarkdown, formJUnit, formJSON} {
+	for _, form := range []option.Format{option.Simple, formMarkdown, formJUnit, option.JSON} {
 		var out bytes.Buffer
 		c := &cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}
 		if err := printAudit(c, &auditOptions{form: form}, report); err != nil {

@@ -33,8 +33,8 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -131,7 +131,7 @@ etcdha audit`,
 		},
 	}
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
-		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(retyped(c.Action)))
+		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(option.AddToHints(c.Action)))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)
 		}
@@ -148,25 +148,11 @@ func usageError(c *cli.Context, err error, _ bool) error {
 func checked(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) (err error) {
 		defer fail.Recover(cmdline.NewLog(c), &err) // a panic would exit with 2, the code of a usage error
-		if err := cmp.Or(checkStoreParams(c), checkFiles(c)); err != nil {
+		if err := cmp.Or(option.CheckStoreParams(c), option.CheckFiles(c)); err != nil {
 			return err
 		}
 		return action(c)
 	}
-}
-
-func etcdFlag(etcd *string) cli.Flag {
-	return &cli.StringFlag{Name: "etcd", Destination: etcd, Usage: "etcd `BINARY` to run (default: the etcd built into etcdha)"}
-}
-
-func spoolFlag(dir *string) cli.Flag {
-	return &cli.StringFlag{Name: "spool-dir", Destination: dir, Usage: "`DIR` for temporary files as large as the db (default: the temporary directory)", EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
-}
-
-// newSpoolDir returns a new directory for temporary files, and removes those of killed processes.
-func newSpoolDir(parent string) (*throwaway.Dir, error) {
-	throwaway.Sweep(cmp.Or(parent, os.TempDir()))
-	return throwaway.NewDir(parent)
 }
 
 func versionCommand() *cli.Command {

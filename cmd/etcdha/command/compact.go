@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -21,7 +22,7 @@ import (
 // compactOptions are the flags of compact.
 type compactOptions struct {
 	physical bool
-	etcd     connectionOptions
+	etcd     option.Connection
 }
 
 func compactCommand() *cli.Command {
@@ -38,7 +39,7 @@ removed, so that member defrag can make the dbs smaller. Objects stay as they ar
 watch from an older revision read everything again.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "physical", Destination: &o.physical, Usage: "with REVISION: wait until the history is removed from the db"},
-		}, o.etcd.flags()...),
+		}, o.etcd.Flags()...),
 		Action: cmdline.Action(compact, o),
 	}
 }
@@ -48,13 +49,13 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	if err != nil {
 		return err
 	}
-	config, err := o.etcd.connection(ctx, c)
+	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
-	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
-	defer m.client.Close()
-	seen, leader, err := m.observeLeader(ctx)
+	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	defer m.Client.Close()
+	seen, leader, err := m.ObserveLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 		}
 	}
 	fmt.Fprintln(c.Stdout, "compacted revision", cmp.Or(revision, newest))
-	console.PrintNext(c.Stderr, "%s", toType(c, "etcdha member defrag"))
+	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member defrag"))
 	return nil
 }
 

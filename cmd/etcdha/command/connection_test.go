@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
@@ -88,9 +89,9 @@ func TestConnectionToType(t *testing.T) {
 	line := "-d etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify --user root:hunter2 --password hunter3 --command-timeout 9s"
 	want := " --discovery-srv etcd.example --insecure-discovery=false --cacert ca.crt --insecure-skip-tls-verify=true --user root --command-timeout 9s"
 	for _, args := range []string{line, want} {
-		o := new(connectionOptions)
-		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(_ context.Context, c *cmdline.Call, _ *connectionOptions) error {
-			if got := repeatConnection(c); got != want {
+		o := new(option.Connection)
+		app := &cli.App{Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(_ context.Context, c *cmdline.Call, _ *option.Connection) error {
+			if got := option.RepeatConnection(c); got != want {
 				t.Errorf("%s, expected\n%s", got, want)
 			}
 			return nil
@@ -104,9 +105,9 @@ func TestConnectionToType(t *testing.T) {
 // connectionOf reads the connection flags of a command line.
 func connectionOf(t *testing.T, args ...string) (config etcdclient.Config, err error) {
 	t.Helper()
-	o := new(connectionOptions)
-	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *connectionOptions) error {
-		config, err = o.connection(ctx, c)
+	o := new(option.Connection)
+	app := &cli.App{ErrWriter: io.Discard, Commands: []*cli.Command{{Name: "look", Flags: o.Flags(), Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *option.Connection) error {
+		config, err = o.Config(ctx, c)
 		return nil
 	}, o)}}}
 	if err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, args...)); err != nil {

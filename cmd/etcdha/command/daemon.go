@@ -160,17 +160,6 @@ func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service) error {
 	})
 }
 
-// Reloads reports whether a command line starts a long-running daemon. There, SIGHUP reloads the configuration. It ends
-// any other command.
-func Reloads(args []string) bool {
-	if !slices.Contains(args, daemonName) { // saves most commands the parsing of all flags
-		return false
-	}
-	line, err := takeApart(newApp(""), args[1:])
-	_, once := line.given[cmdline.OnceFlag]
-	return err == nil && slices.Equal(line.path, []string{daemonName}) && !once
-}
-
 // hangups returns a channel with the SIGHUPs of the process from now on. One pending signal is enough. They are caught
 // until the process ends: otherwise, a SIGHUP would kill it while the last jobs finish.
 func hangups() <-chan os.Signal {

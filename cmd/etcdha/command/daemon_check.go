@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -21,7 +22,7 @@ import (
 
 // daemonCheckOptions are the flags of daemon check.
 type daemonCheckOptions struct {
-	format  format
+	format  option.Format
 	offline bool
 	service serviceOptions
 }
@@ -39,7 +40,7 @@ does, and shows the runs of the next week. It leaves no changes.`,
 		Flags: append([]cli.Flag{
 			configFlag(&o.service.config),
 			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "check only the file, without variables, secrets, clusters and stores; for CI"},
-			o.format.flag(), o.service.instanceFlag(),
+			o.format.Flag(), o.service.instanceFlag(),
 		}, o.service.electionFlags()...),
 		Action: cmdline.Action(checkDaemon, o),
 	}
@@ -71,7 +72,7 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 	}
 	file := s.File().Path
 	passed := !slices.ContainsFunc(things, func(t daemon.Checked) bool { return t.Checks.Err() != nil })
-	done, err := o.format.print(c.Stdout, checkedFile{file, passed, things})
+	done, err := o.format.Print(c.Stdout, checkedFile{file, passed, things})
 	if !done {
 		printChecked(c.Stdout, s.File(), things)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/source"
@@ -28,7 +29,7 @@ func demoCommand() *cli.Command {
 		Name:      "demo",
 		Usage:     "run a demonstration on a throwaway cluster: backup, rehearsal, disaster",
 		UsageText: "etcdha demo",
-		Flags:     []cli.Flag{etcdFlag(etcd)},
+		Flags:     []cli.Flag{option.EtcdFlag(etcd)},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdline.Group(c)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -28,15 +29,15 @@ import (
 type endpointOptions struct {
 	everyMember bool
 	revision    int64
-	format      format
-	etcd        connectionOptions
+	format      option.Format
+	etcd        option.Connection
 }
 
 func (o *endpointOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		o.everyMemberFlag(),
-		o.format.flagOf("`FORM` of the output: simple, table, json, yaml, fields", formSimple, formTable, formJSON, formYAML, formFields),
-	}, o.etcd.flags())
+		o.format.FlagOf("`FORM` of the output: simple, table, json, yaml, fields", option.Simple, option.Table, option.JSON, option.YAML, option.Fields),
+	}, o.etcd.Flags())
 }
 
 // everyMemberFlag is --cluster of etcdctl. In other commands, that is the name of a cluster in a store.
@@ -64,15 +65,15 @@ func endpointCommand() *cli.Command {
 // connection returns how to connect. With --cluster, the endpoints are those of
 // the member list. Without quorum, the list of any member is used.
 func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
-	config, err := o.etcd.connection(ctx, c)
+	config, err := o.etcd.Config(ctx, c)
 	if err == nil {
 		err = config.Check()
 	}
 	if err != nil || !o.everyMember {
 		return config, err
 	}
-	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
-	defer m.client.Close()
+	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	defer m.Client.Close()
 	list, _, err := listFromAny(ctx, m, true, config.CommandTimeout)
 	if err != nil {
 		var from string
@@ -158,7 +159,7 @@ const membersAtOnce = 8
 
 func endpointHealth(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
 	all, err := askEndpoints(ctx, c, o, membersAtOnce, func(ctx context.Context, client *clientv3.Client) (*pb.AlarmResponse, error) {
-		ctx, cancel := context.WithTimeout(ctx, o.etcd.client.CommandTimeout)
+		ctx, cancel := context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 		defer cancel()
 		conn := client.ActiveConnection()
 		// A linearizable read needs quorum, even to be refused.
@@ -183,7 +184,7 @@ func endpointStatus(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 }
 
 func (o *endpointOptions) askStatus(ctx context.Context, client *clientv3.Client) (*pb.StatusResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, o.etcd.client.CommandTimeout)
+	ctx, cancel := context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 	defer cancel()
 	return pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 }
@@ -200,9 +201,9 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 		if _, err := o.askStatus(ctx, client); err != nil {
 			return nil, err // it does not hash, either
 		}
-		if o.etcd.hasTimeout(c) {
+		if o.etcd.HasTimeout(c) {
 			var cancel func()
-			ctx, cancel = context.WithTimeout(ctx, o.etcd.client.CommandTimeout)
+			ctx, cancel = context.WithTimeout(ctx, o.etcd.Client.CommandTimeout)
 			defer cancel()
 		}
 		answer, err := pb.NewMaintenanceClient(client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: o.revision})

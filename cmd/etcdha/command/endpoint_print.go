@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -21,10 +22,10 @@ import (
 
 // print prints the answers of endpoints in any format of etcdctl.
 func (o *endpointOptions) print(w io.Writer, data any, header []string, rows [][]string, fields [][]field) error {
-	if o.format != formFields {
-		done, err := o.format.print(w, data)
+	if o.format != option.Fields {
+		done, err := o.format.Print(w, data)
 		if !done {
-			o.format.printRows(w, header, rows)
+			o.format.PrintRows(w, header, rows)
 		}
 		return err
 	}
@@ -45,7 +46,7 @@ type field struct {
 
 func (o *endpointOptions) headerFields(h *pb.ResponseHeader) []field {
 	return []field{
-		{"ClusterID", etcdctlID{h.GetClusterId(), o.etcd.hex}}, {"MemberID", etcdctlID{h.GetMemberId(), o.etcd.hex}},
+		{"ClusterID", etcdctlID{h.GetClusterId(), o.etcd.Hex}}, {"MemberID", etcdctlID{h.GetMemberId(), o.etcd.Hex}},
 		{"Revision", h.GetRevision()}, {"RaftTerm", h.GetRaftTerm()},
 	}
 }
@@ -72,7 +73,7 @@ func (o *endpointOptions) printHealth(c *cmdline.Call, all []reply[*pb.AlarmResp
 		rows = append(rows, []string{h.Endpoint, strconv.FormatBool(h.Health), h.Took, h.Error})
 		fields = append(fields, []field{{"Endpoint", strconv.Quote(h.Endpoint)}, {"Health", h.Health}, {"Took", h.Took}, {"Error", h.Error}})
 	}
-	if o.format == formSimple {
+	if o.format == option.Simple {
 		printHealthLines(c, out)
 		return unhealthy
 	}

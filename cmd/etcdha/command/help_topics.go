@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -13,7 +14,7 @@ import (
 func helpTopics() []*cli.Command {
 	topics := []*cli.Command{
 		{
-			Name:  categoryConnection,
+			Name:  option.CategoryConnection,
 			Usage: "how to reach etcd: --endpoints, --cacert, --cert, --key, --user and others",
 			UsageText: `etcdha member status
 etcdha member status --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \
@@ -22,10 +23,10 @@ etcdha member status --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \
 the host does, or else to the etcd that runs there.
 
 Each flag has two variables: --cacert has ETCDHA_CACERT, and ETCDCTL_CACERT as in etcdctl.`,
-			Flags: new(connectionOptions).flags(),
+			Flags: new(option.Connection).Flags(),
 		},
 		{
-			Name:  categoryKeys,
+			Name:  option.CategoryKeys,
 			Usage: "encrypted and signed backups: --identity, --verify-key and others",
 			UsageText: `age-keygen -o key.txt
 etcdha snapshot save --store /var/backups/etcd --encrypt-to age1...
@@ -35,13 +36,13 @@ public key that age-keygen prints, --recipients-file and --sign-key. Commands th
 --identity and --verify-key. Keep the private key where a disaster of the cluster does not reach it.
 
 Each flag has a variable: --identity has ETCDHA_IDENTITY.`,
-			Flags: slices.Concat(new(sealOptions).keyFlags(), new(storeOptions).keyFlags()),
+			Flags: slices.Concat(new(option.Seal).KeyFlags(), new(option.Store).KeyFlags()),
 		},
 	}
 	for _, kind := range kinds.All {
 		topic := &cli.Command{Name: kind.Scheme, Usage: kind.Help.Summary, UsageText: kind.Help.Examples, Description: kind.Help.Text}
 		for _, param := range kind.Params {
-			topic.Flags = append(topic.Flags, (&storeParam{kind: &kind, param: param}).flag())
+			topic.Flags = append(topic.Flags, (&option.StoreParam{Kind: &kind, Param: param}).Flag())
 		}
 		if len(topic.Flags) > 0 {
 			topics = append(topics, topic)

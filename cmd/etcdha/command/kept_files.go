@@ -13,55 +13,16 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadm"
-	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/snapshot"
 )
-
-// Files of a host that are kept in backups: snapshot save --with-files, and restore files.
-
-func withFilesFlag(files *cli.StringSlice) cli.Flag {
-	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
-		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; may be repeated"}
-}
-
-// readKeptFiles reads the files that the flag names; nil if there are none.
-func readKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
-	names, omitted, err := kubeadm.Resolve(values)
-	if err != nil {
-		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
-	}
-	if len(names) == 0 {
-		return nil, nil
-	}
-	for _, name := range names {
-		c.Log.Info("keeping in the backup", "file", name)
-	}
-	for _, name := range omitted {
-		c.Log.Warn("not kept in the backup, but named by a static pod", "file", name)
-	}
-	return snapshot.ReadFiles(names...)
-}
-
-// checkKeptFiles refuses the files of a host whose control plane uses another etcd.
-func checkKeptFiles(ctx context.Context, values []string, cluster *snapshot.Cluster) error {
-	var endpoints []string
-	for _, m := range cluster.Members {
-		endpoints = append(endpoints, m.Endpoint)
-	}
-	err := controlplane.CheckKeptFiles(ctx, values, cluster.ID, endpoints)
-	if err != nil {
-		return fmt.Errorf("--with-files: %w", err)
-	}
-	return nil
-}
 
 // restoreFilesOptions are the flags of restore files.
 type restoreFilesOptions struct {
 	apply  bool
-	source sourceOptions
+	source option.Source
 }
 
 func restoreFilesCommand() *cli.Command {
@@ -74,7 +35,7 @@ etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply
 		ArgsUsage: "ID",
 		Description: `snapshot save --with-files keeps them. Without --apply, the command only shows what it
 would do. It never replaces a file.`,
-		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}}, o.source.flags()...),
+		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}}, o.source.Flags()...),
 		Action: cmdline.Action(restoreFiles, o),
 	}
 }
@@ -84,11 +45,11 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if err != nil {
 		return err
 	}
-	catalog, err := o.source.store.openCatalogToRead(ctx, c)
+	catalog, err := o.source.Store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
-	b, err := o.source.resolve(ctx, c, catalog, id)
+	b, err := o.source.Resolve(ctx, c, catalog, id)
 	if err != nil {
 		return err
 	}
@@ -116,7 +77,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	}
 	_ = tab.Flush()
 	if missing > 0 {
-		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", b.ID, o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", b.ID, o.source.Store.Repeat(c))
 	}
 	if differ > 0 && o.apply {
 		return fail.WithHint(fmt.Errorf("not restored, because this host has other files with these names: %d", differ), "move the existing files to another place if you do not need them, and repeat the command")

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
@@ -129,7 +130,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 func serversInEtcd(ctx context.Context, c *cmdline.Call) (found []audit.APIServer) {
 	config := etcdclient.Config{Endpoints: []string{host.DefaultEndpoint}}
 	host.Connection(ctx, c.Log, &config)
-	client := connectMembers(config)
+	client := option.ConnectMembers(config)
 	defer client.Close()
 	endpoints, err := client.Registry(config.Endpoints).Endpoints(ctx)
 	if err != nil {

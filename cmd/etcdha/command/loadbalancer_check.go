@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/loadbalancer"
@@ -21,7 +22,7 @@ import (
 )
 
 func loadbalancerCheckCommand() *cli.Command {
-	form := new(format)
+	form := new(option.Format)
 	return &cli.Command{
 		Name:      "check",
 		Usage:     "say which apiservers answer at an address, and whether they are ready",
@@ -29,7 +30,7 @@ func loadbalancerCheckCommand() *cli.Command {
 		ArgsUsage: "ADDRESS",
 		Description: `ADDRESS is HOST[:PORT], or the server in a kubeconfig. The command makes several connections
 as a client without credentials. It tells apiservers apart by their certificates.`,
-		Flags:  []cli.Flag{form.flagOf("`FORM` of the output: simple, json, yaml", formSimple, formTable, formJSON, formYAML)},
+		Flags:  []cli.Flag{form.FlagOf("`FORM` of the output: simple, json, yaml", option.Simple, option.Table, option.JSON, option.YAML)},
 		Action: cmdline.Action(checkLoadbalancer, form),
 	}
 }
@@ -56,7 +57,7 @@ type checkedBackend struct {
 // balancer takes turns.
 const checkConnections = 21
 
-func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *format) error {
+func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *option.Format) error {
 	typed, err := c.OneArg("the address of the load balancer")
 	if err != nil {
 		return err
@@ -68,7 +69,7 @@ func checkLoadbalancer(ctx context.Context, c *cmdline.Call, form *format) error
 		return err
 	}
 	checked.Address = address
-	if done, err := form.print(c.Stdout, checked); err != nil {
+	if done, err := form.Print(c.Stdout, checked); err != nil {
 		return err
 	} else if !done {
 		printFront(c, checked)

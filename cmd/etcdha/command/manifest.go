@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
@@ -21,7 +22,7 @@ type manifestOptions struct {
 	config  string
 	dbSize  string
 	kind    string
-	format  format
+	format  option.Format
 	objects manifest.Options
 }
 
@@ -69,7 +70,7 @@ docs/kubernetes.md explains where files have to be, and the reasons for the sett
 }
 
 func (o *manifestOptions) flags() []cli.Flag {
-	format := o.format.flagOf("`FORM` of the output: yaml, json", formYAML, formJSON)
+	format := o.format.FlagOf("`FORM` of the output: yaml, json", option.YAML, option.JSON)
 	format.EnvVars = nil // for people, ETCDHA_WRITE_OUT may select a table
 	return []cli.Flag{
 		configFlag(&o.config),
@@ -106,7 +107,7 @@ func printObjects(c *cmdline.Call, o *manifestOptions, render func(*config.File,
 		return err
 	}
 	data, err := m.YAML()
-	if o.format == formJSON {
+	if o.format == option.JSON {
 		data, err = m.JSON()
 	}
 	if err != nil {

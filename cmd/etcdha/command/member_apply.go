@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -26,8 +25,8 @@ type applyOptions struct {
 	wait     time.Duration
 	start    startOptions
 	removal  removalOptions
-	seal     sealOptions
-	store    storeOptions
+	seal     option.Seal
+	store    option.Store
 	step     stepOptions
 }
 
@@ -45,8 +44,8 @@ continues from the present state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "target", Destination: &o.target, Usage: "`FILE` with the members that the cluster should have; - is stdin"},
 			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "take no backup before the first step"},
-			spoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
-		}, o.start.flags(), o.removal.flags(), o.seal.flags(), o.store.flagsFor("`URL` or directory that gets the backup; may be repeated"))...),
+			option.SpoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
+		}, o.start.flags(), o.removal.flags(), o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the backup; may be repeated"))...),
 		Action: cmdline.Action(applyTarget, o),
 	}
 }
@@ -55,7 +54,7 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	target, err := readTarget(o.target, c.Stdin)
+	target, err := option.ReadTarget(o.target, c.Stdin)
 	if err != nil {
 		return err
 	}
@@ -71,36 +70,16 @@ func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	return ch.run(ctx)
 }
 
-// readTarget reads the file of --target; - is stdin.
-func readTarget(name string, stdin io.Reader) (membership.Target, error) {
-	if name == "" {
-		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "docs/membership.md shows such a file")
-	}
-	read := func() ([]byte, error) { return os.ReadFile(name) }
-	if name == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(stdin) }
-	}
-	data, err := read()
-	if err != nil {
-		return membership.Target{}, fail.As(fail.ErrUsage, fmt.Errorf("read --target: %w", err))
-	}
-	target, err := membership.ParseTarget(data)
-	if err != nil {
-		return target, fmt.Errorf("--target %s: %w", name, err)
-	}
-	return target, nil
-}
-
 // prepareBackup returns the function that takes a verified backup before the first step, or
 // nil if none is taken. It opens the stores and reads the keys, so that their errors come before the plan.
 func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func(context.Context) error, error) {
 	if o.noBackup {
-		if o.store.isTyped(c) {
+		if o.store.IsTyped(c) {
 			return nil, fail.Usagef("--store and --no-backup contradict each other")
 		}
 		return nil, nil
 	}
-	if len(o.store.urls.Value()) == 0 {
+	if len(o.store.URLs.Value()) == 0 {
 		return func(context.Context) error {
 			fmt.Fprintln(c.Stderr, "no backup is taken first: no store is configured (--store or ETCDHA_STORE)")
 			return nil
@@ -110,13 +89,13 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func
 		SpoolDir: o.spoolDir, LiveHash: snapshot.LiveAuto,
 		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("backup"),
 	}
-	if err := o.seal.apply(&s); err != nil {
+	if err := o.seal.Apply(&s); err != nil {
 		return nil, err
 	}
-	if _, lost, err := openStores(ctx, c, &o.store, &s); err != nil || lost != nil {
+	if _, lost, err := option.OpenStores(ctx, c, &o.store, &s); err != nil || lost != nil {
 		return nil, errors.Join(err, lost)
 	}
-	config, err := o.step.cluster.etcd.connection(ctx, c)
+	config, err := o.step.cluster.Etcd.Config(ctx, c)
 	if err != nil {
 		return nil, err
 	}

@@ -12,13 +12,14 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 func defragCommand() *cli.Command {
-	o := new(memberOptions)
+	o := new(option.Members)
 	return &cli.Command{
 		Name:      "defrag",
 		Usage:     "defragment every voter, one at a time, the leader last",
@@ -26,22 +27,22 @@ func defragCommand() *cli.Command {
 		Description: `A member serves no requests while its db is rewritten, which takes about as long as
 writing it to the disk. Before each member, the others are checked again: all must be
 healthy. The leader is moved before its turn. etcd does not defragment learners.`,
-		Flags:  append([]cli.Flag{o.zoneFlag()}, o.etcd.flags()...),
+		Flags:  append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...),
 		Action: cmdline.Action(defrag, o),
 	}
 }
 
-func defrag(ctx context.Context, c *cmdline.Call, o *memberOptions) error {
+func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	m, err := o.open(ctx, c)
+	m, err := o.Open(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
+	defer m.Client.Close()
 	return membership.Defrag(ctx, membership.DefragOptions{
-		Client: m.client, Observe: m.options(), Who: cmdline.Operator(),
+		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(),
 		Progress: func(p membership.DefragProgress) { printDefrag(c, p) },
 		Observed: func(o *membership.Observation) { printAfterDefrag(c, o) },
 	})
@@ -50,13 +51,13 @@ func defrag(ctx context.Context, c *cmdline.Call, o *memberOptions) error {
 // printAfterDefrag prints which failures the cluster survives, and what to type next.
 func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
-	next := nextAfter(membership.Findings(o))
+	next := option.NextAfter(membership.Findings(o))
 	if o.Alarmed(membership.NoSpace) {
 		warnFull(c, o)
 		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
 	}
 	if next != "" {
-		console.PrintNext(c.Stderr, "%s", toType(c, next))
+		console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, next))
 	}
 }
 
@@ -80,7 +81,7 @@ func etcdctlDefragCommand() *cli.Command {
 		Name:      "defrag",
 		Usage:     "defragment the members of --endpoints, as safely as member defrag",
 		UsageText: "etcdha defrag --cluster",
-		Flags:     append([]cli.Flag{o.everyMemberFlag(), unusedWriteOutFlag()}, o.etcd.flags()...),
+		Flags:     append([]cli.Flag{o.everyMemberFlag(), option.UnusedWriteOutFlag()}, o.etcd.Flags()...),
 		Action:    cmdline.Action(defragEndpoints, o),
 	}
 }
@@ -93,9 +94,9 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	if err != nil {
 		return err
 	}
-	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
-	defer m.client.Close()
-	seen, err := membership.Observe(ctx, m.client, m.options()) // for the names
+	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	defer m.Client.Close()
+	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions()) // for the names
 	if err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	var began time.Time
 	var last *membership.Observation
 	err = membership.Defrag(ctx, membership.DefragOptions{
-		Client: m.client, Observe: m.options(), Who: cmdline.Operator(), Members: slices.Collect(maps.Keys(asked)),
+		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(), Members: slices.Collect(maps.Keys(asked)),
 		Progress: func(p membership.DefragProgress) {
 			if !p.Done {
 				began = cmdline.Now()
@@ -135,12 +136,12 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 
 // endpointsByID maps the ID of each member to its endpoint. The error joins the failures of
 // all endpoints that do not answer.
-func endpointsByID(ctx context.Context, m *members, timeout time.Duration) (map[quorum.ID]string, error) {
+func endpointsByID(ctx context.Context, m *option.Cluster, timeout time.Duration) (map[quorum.ID]string, error) {
 	var failed []error
 	endpoints := make(map[quorum.ID]string)
-	for _, endpoint := range m.endpoints {
+	for _, endpoint := range m.Endpoints {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
-		status, err := m.client.Status(ctx, endpoint)
+		status, err := m.Client.Status(ctx, endpoint)
 		cancel()
 		if err != nil {
 			failed = append(failed, fmt.Errorf("defragment %w", err))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -30,8 +31,8 @@ const apiPatience = time.Minute
 type guardOptions struct {
 	dryRun, yes bool
 	wait        time.Duration
-	kubeconfig  kubeconfigOption
-	cluster     memberOptions
+	kubeconfig  option.Kubeconfig
+	cluster     option.Members
 }
 
 func memberGuardCommand() *cli.Command {
@@ -50,8 +51,8 @@ not become healthy, the old file is restored.`,
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
 			waitFlag(&o.wait, restartWait, "`TIME` for the etcd to become healthy again; after it, the old file is restored"),
-			o.kubeconfig.flag("to change kubeadm's configuration in the cluster"),
-		}, o.cluster.etcd.flags()...),
+			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
+		}, o.cluster.Etcd.Flags()...),
 		Action: cmdline.Action(guardMember, o),
 	}
 }
@@ -65,12 +66,12 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 		return fail.WithHint(errors.New("this host has no manifest and no unit of etcd"),
 			"type it on the host of a member; an etcd that something else starts needs --initial-cluster-state=existing there")
 	}
-	m, err := o.cluster.open(ctx, c)
+	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
-	g := &guard{Call: c, guardOptions: o, members: m, setup: setup}
+	defer m.Client.Close()
+	g := &guard{Call: c, guardOptions: o, Cluster: m, setup: setup}
 	if err := g.plan(ctx); err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 type guard struct {
 	*cmdline.Call
 	*guardOptions
-	*members
+	*option.Cluster
 	setup  *etcdflags.Setup
 	member *membership.Member // on this host
 
@@ -114,7 +115,7 @@ func (g *guard) restarts() bool { return g.path != "" && g.setup.Image != "" }
 
 // plan finds out what has to change, and prints it. It refuses what [membership.Restart] would refuse.
 func (g *guard) plan(ctx context.Context) error {
-	o, _, err := g.observeLeader(ctx)
+	o, _, err := g.ObserveLeader(ctx)
 	if err != nil {
 		return err
 	}
@@ -150,7 +151,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 	if g.setup.Image == "" {
 		return nil
 	}
-	client, err := g.kubeconfig.client()
+	client, err := g.kubeconfig.Client()
 	if err != nil {
 		return err
 	}
@@ -208,9 +209,9 @@ func (g *guard) change(ctx context.Context) error {
 
 // restart writes the manifest, and waits for the etcd that kubelet starts with it.
 func (g *guard) restart(ctx context.Context, report *console.Stages) error {
-	observe := g.options()
+	observe := g.ObserveOptions()
 	err := membership.Restart(ctx, membership.RestartOptions{
-		Client: g.client, Observe: observe, Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
+		Client: g.Client, Observe: observe, Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
 		Change: func() error {
 			report.Doing("write " + g.path)
 			return g.write(g.old, g.new)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -59,11 +60,11 @@ type joiner struct {
 	*joinOptions
 	service host.Service
 	name    string
-	urls    []string // peer URLs
-	members *members // nil: not connected yet
-	silence error    // why no member answers
-	started bool     // the etcd that has its data
-	stopped bool     // the etcd that has none
+	urls    []string        // peer URLs
+	members *option.Cluster // nil: not connected yet
+	silence error           // why no member answers
+	started bool            // the etcd that has its data
+	stopped bool            // the etcd that has none
 	until   time.Time
 
 	runs, ended int // how often a started etcd was seen to have its data open, and not
@@ -109,7 +110,7 @@ func joinMember(ctx context.Context, c *cmdline.Call, o *joinOptions) error {
 
 func (j *joiner) close() {
 	if j.members != nil {
-		j.members.client.Close()
+		j.members.Client.Close()
 	}
 }
 
@@ -149,7 +150,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 			err = fmt.Errorf("%s: %w", d.Why, j.silence)
 		}
 		hint := "etcd is not started, since it would found an empty cluster: start the other members, and repeat the command"
-		if len(j.step.cluster.others) == 0 && !j.IsSet("endpoints") {
+		if len(j.step.cluster.Others) == 0 && !j.IsSet("endpoints") {
 			hint = "give the client URLs of the other members: --endpoints"
 		}
 		return true, notYet{fail.WithHint(err, "%s", hint)}
@@ -201,7 +202,7 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 // see looks at the cluster, and then at the data on this host: a member that runs has some.
 func (j *joiner) see(ctx context.Context) (seen host.Seen, err error) {
 	if j.members == nil {
-		if j.members, err = j.step.cluster.open(ctx, j.Call); errors.Is(err, fail.ErrUsage) {
+		if j.members, err = j.step.cluster.Open(ctx, j.Call); errors.Is(err, fail.ErrUsage) {
 			return seen, err
 		}
 		j.silence = err
@@ -247,13 +248,13 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 // then another cluster with a quorum counts.
 func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 	owner, _ := j.service.Files().Owner() // zero without data
-	j.members.cluster = owner.Cluster
-	o, err := j.members.observe(ctx)
+	j.members.ID = owner.Cluster
+	o, err := j.members.Observe(ctx)
 	if owner.Cluster == 0 || err == nil && o.HasQuorum && len(o.Listed()) > 1 {
 		return o, err
 	}
-	j.members.cluster = 0
-	if other, err := j.members.observe(ctx); err == nil && other.HasQuorum {
+	j.members.ID = 0
+	if other, err := j.members.Observe(ctx); err == nil && other.HasQuorum {
 		return other, nil
 	}
 	return o, err
@@ -281,7 +282,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Line.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+repeatConnection(j.Call))
+			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Line.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+option.RepeatConnection(j.Call))
 	}
 	if j.step.dryRun {
 		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)

@@ -37,9 +37,9 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	if len(j.urls) == 0 {
 		j.urls = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	}
-	o.step.cluster.joins = true
+	o.step.cluster.Joins = true
 	if !c.IsSet("endpoints") && !c.IsSet("discovery-srv") {
-		o.step.cluster.others = host.OtherClientURLs(setup.Flags)
+		o.step.cluster.Others = host.OtherClientURLs(setup.Flags)
 	}
 	if setup.Path != "" && o.dataDir == "" && value("data-dir") == "" {
 		return nil, fail.WithHint(fail.Usagef("%s does not say where etcd has its data", setup.Path), "give --data-dir")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -21,9 +22,9 @@ import (
 
 // memberListOptions are the flags of member list.
 type memberListOptions struct {
-	format      format
+	format      option.Format
 	consistency string // l: linearizable, s: serializable
-	cluster     memberOptions
+	cluster     option.Members
 }
 
 func memberListCommand() *cli.Command {
@@ -35,9 +36,9 @@ func memberListCommand() *cli.Command {
 		Description: `The fields are: id, status, name, peer URLs, client URLs, whether it is a learner.
 Without quorum, it is the list of the members that answer, and stderr has a warning.`,
 		Flags: slices.Concat([]cli.Flag{
-			o.format.flag(),
+			o.format.Flag(),
 			&cli.StringFlag{Name: "consistency", Destination: &o.consistency, Value: "l", Action: cmdline.OneOf("consistency", "l", "s"), Usage: "l: the list of the cluster; if you give it, a lost quorum is an error; s: the list of one member"},
-		}, o.cluster.etcd.flags()),
+		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(listMembers, o),
 	}
 }
@@ -46,12 +47,12 @@ func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) err
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	m, err := o.cluster.open(ctx, c)
+	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
-	list, endpoint, err := listFromAny(ctx, m, o.consistency == "l", o.cluster.etcd.client.CommandTimeout)
+	defer m.Client.Close()
+	list, endpoint, err := listFromAny(ctx, m, o.consistency == "l", o.cluster.Etcd.Client.CommandTimeout)
 	if err == nil {
 		return o.print(ctx, c, m, list, endpoint)
 	}
@@ -62,16 +63,16 @@ func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) err
 }
 
 // listFromAny returns the member list of the first endpoint that has one, and that endpoint.
-func listFromAny(ctx context.Context, m *members, linearizable bool, timeout time.Duration) (membership.List, string, error) {
+func listFromAny(ctx context.Context, m *option.Cluster, linearizable bool, timeout time.Duration) (membership.List, string, error) {
 	var (
 		list  membership.List
 		first string
 	)
-	err := etcdclient.NewEndpoints(m.endpoints).Try(ctx, func(endpoint string) (err error) {
+	err := etcdclient.NewEndpoints(m.Endpoints).Try(ctx, func(endpoint string) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		first = endpoint
-		list, err = m.client.Members(ctx, endpoint, linearizable)
+		list, err = m.Client.Members(ctx, endpoint, linearizable)
 		return err
 	})
 	return list, first, err
@@ -79,8 +80,8 @@ func listFromAny(ctx context.Context, m *members, linearizable bool, timeout tim
 
 // printSurvivors prints the lists of the members that answer. If they differ, the cluster has no
 // list, and each one is printed.
-func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *members, why error) error {
-	seen, err := m.observe(ctx)
+func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call, m *option.Cluster, why error) error {
+	seen, err := m.Observe(ctx)
 	if errors.Is(err, etcdclient.ErrSearching) {
 		return err
 	}
@@ -118,19 +119,19 @@ func holders(o *membership.Observation, list membership.List) string {
 	return strings.Join(names, ", ")
 }
 
-func (o *memberListOptions) print(ctx context.Context, c *cmdline.Call, m *members, list membership.List, endpoint string) error {
-	if o.format.forPeople() {
-		o.format.printRows(c.Stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
+func (o *memberListOptions) print(ctx context.Context, c *cmdline.Call, m *option.Cluster, list membership.List, endpoint string) error {
+	if o.format.ForPeople() {
+		o.format.PrintRows(c.Stdout, []string{"ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"}, memberRows(list.Members))
 		return nil
 	}
 	var status membership.Status // for the term only
 	var err error
 	if slices.ContainsFunc(list.Members, func(m membership.Listed) bool { return m.ID == list.MemberID }) { // else it was removed, and would panic
-		if status, err = m.client.Status(ctx, endpoint); err != nil {
+		if status, err = m.Client.Status(ctx, endpoint); err != nil {
 			return err
 		}
 	}
-	_, err = o.format.print(c.Stdout, membersOutput(o.cluster.etcd.hex, list.ClusterID, list.MemberID, status.RaftTerm, list.Members))
+	_, err = o.format.Print(c.Stdout, membersOutput(o.cluster.Etcd.Hex, list.ClusterID, list.MemberID, status.RaftTerm, list.Members))
 	return err
 }
 

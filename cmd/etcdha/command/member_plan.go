@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -29,7 +30,7 @@ func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan 
 
 func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
-		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), toType(ch.Call, warning))
+		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), option.AddTypedFlags(ch.Call, warning))
 	}
 }
 

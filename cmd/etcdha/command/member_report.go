@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -54,7 +55,7 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 	}
 	w := r.Stderr
 	if r.dryRun {
-		if !r.format.forPeople() {
+		if !r.format.ForPeople() {
 			return // it is printed in the end
 		}
 		w = r.Stdout
@@ -78,9 +79,9 @@ func (r *stepReporter) unknownZones(o *membership.Observation, plan []membership
 	for _, p := range plan {
 		names = append(names, p.Step.Name) // of a new member
 	}
-	zones, err := parseZones(r.cluster.zones.Value())
+	zones, err := option.ParseZones(r.cluster.Zones.Value())
 	if err == nil {
-		err = checkZones(o, zones, names)
+		err = option.CheckZones(o, zones, names)
 	}
 	if err == nil {
 		return nil
@@ -149,7 +150,7 @@ func (r *stepReporter) Waiting(_ membership.Step, why string) {
 	console.Printf(r.Stderr, "   waiting: %s\n", what)
 	for line := range strings.Lines(toDo) {
 		if !r.toDo[line] {
-			console.Printf(r.Stderr, "     %s\n", toType(r.Call, strings.TrimSuffix(line, "\n")))
+			console.Printf(r.Stderr, "     %s\n", option.AddTypedFlags(r.Call, strings.TrimSuffix(line, "\n")))
 		}
 		r.toDo[line] = true
 	}
@@ -171,7 +172,7 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	}
 	line := stepLine(o, s, leader, r.learner)
 	switch {
-	case line == "" || !r.format.forPeople():
+	case line == "" || !r.format.ForPeople():
 	case slices.Contains(r.shows, s.Kind) && r.start.render != "" && r.start.out == "":
 		fmt.Fprintln(r.Stdout, "# "+line) // stdout is a file for the new host
 	case slices.Contains(r.shows, s.Kind):
@@ -204,12 +205,12 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 			return err
 		}
 	}
-	if !r.format.forPeople() {
+	if !r.format.ForPeople() {
 		return r.printResult(o)
 	}
 	w := r.Stderr
 	if r.plan == nil {
-		printNothingToDo(w, withFlags(r.Call, membership.Findings(o)))
+		printNothingToDo(w, option.AddToRemedies(r.Call, membership.Findings(o)))
 		for _, note := range membership.Notes(r.goal, o) {
 			fmt.Fprintln(w, console.Paint(w, console.Yellow, "  note  "+note))
 		}
@@ -219,7 +220,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	}
 	r.printCount(o)
 	first, command := r.next(o)
-	console.PrintThen(w, first, toType(r.Call, command))
+	console.PrintThen(w, first, option.AddTypedFlags(r.Call, command))
 	return nil
 }
 
@@ -236,7 +237,7 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 	findings := slices.DeleteFunc(membership.Findings(o), func(f membership.Finding) bool {
 		return r.target && f.Code == "learner-ready"
 	})
-	return "", cmp.Or(nextAfter(findings), "etcdha member status")
+	return "", cmp.Or(option.NextAfter(findings), "etcdha member status")
 }
 
 // finishDryRun ends a run that was not to act. If a later step of the plan would be
@@ -251,8 +252,8 @@ func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observati
 	switch {
 	case r.plan == nil && err != nil:
 		return err
-	case !r.format.forPeople():
-		_, jsonErr := r.format.print(r.Stdout, stepsOutput(o, r.plan))
+	case !r.format.ForPeople():
+		_, jsonErr := r.format.Print(r.Stdout, stepsOutput(o, r.plan))
 		return errors.Join(err, jsonErr)
 	case r.plan == nil:
 		return r.finish(o)
@@ -309,12 +310,12 @@ func (r *stepReporter) printResult(o *membership.Observation) error {
 			term = max(term, m.Status.RaftTerm)
 		}
 	}
-	out := membersOutput(r.cluster.etcd.hex, o.ClusterID, o.Leader, term, members)
+	out := membersOutput(r.cluster.Etcd.Hex, o.ClusterID, o.Leader, term, members)
 	for i, m := range members {
 		if m.ID == r.added {
 			out.Member = &out.Members[i]
 		}
 	}
-	_, err := r.format.print(r.Stdout, out)
+	_, err := r.format.Print(r.Stdout, out)
 	return err
 }

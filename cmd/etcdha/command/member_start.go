@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -25,14 +26,10 @@ type startOptions struct{ render, out, onStep string }
 
 func (o *startOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		renderFlag(&o.render, "print what the new member's host needs as `FORM`: flags, static-pod or systemd"),
-		outFlag(&o.out),
+		option.RenderFlag(&o.render, "print what the new member's host needs as `FORM`: flags, static-pod or systemd"),
+		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "`COMMAND` for sh -c, run after each step and when a new etcd has to be started, with the step as JSON on stdin"},
 	}
-}
-
-func renderFlag(form *string, usage string) *cli.StringFlag {
-	return &cli.StringFlag{Name: "render", Destination: form, Action: cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
 }
 
 // printStart prints what the host of a new member needs, once: etcdctl's lines, or the form of
@@ -54,7 +51,7 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 		r.printOldHost(n)
 	}
 	w := r.Stdout
-	if !r.format.forPeople() {
+	if !r.format.ForPeople() {
 		w = r.Stderr
 	}
 	if r.start.render == membership.RenderStaticPod && len(r.started) > 0 {
@@ -122,7 +119,7 @@ func (r *stepReporter) render(n membership.StartedMember) (string, error) {
 // keepFile prints how the new member runs, unless the command has printed how to start it. In earlier runbooks, stdout is the file
 // with which the host starts it, and the shell has emptied that.
 func (r *stepReporter) keepFile(o *membership.Observation) {
-	if r.start.render == "" || r.start.out != "" || r.dryRun || !r.format.forPeople() || len(r.started) > 0 || o == nil || r.name == "" {
+	if r.start.render == "" || r.start.out != "" || r.dryRun || !r.format.ForPeople() || len(r.started) > 0 || o == nil || r.name == "" {
 		return
 	}
 	m, err := o.Named(r.name)

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -20,9 +18,9 @@ import (
 // memberStatusOptions are the flags of member status.
 type memberStatusOptions struct {
 	hash    bool
-	format  format
-	cluster memberOptions
-	store   storeOptions
+	format  option.Format
+	cluster option.Members
+	store   option.Store
 }
 
 func memberStatusCommand() *cli.Command {
@@ -37,9 +35,9 @@ quorum, and then shows what is left to recover from. If a store is known, the da
 compared with the newest backup in it. The exit code is 1 if quorum is lost, and
 otherwise 0, whatever the findings.`,
 		Flags: slices.Concat([]cli.Flag{
-			o.format.flag(), o.cluster.zoneFlag(),
+			o.format.Flag(), o.cluster.ZoneFlag(),
 			&cli.BoolFlag{Name: "hash", Destination: &o.hash, Usage: "compare the data, one member at a time; each applies no writes for about half a second per GB"},
-		}, o.cluster.etcd.flags(), o.store.flags()),
+		}, o.cluster.Etcd.Flags(), o.store.Flags()),
 		Action: cmdline.Action(memberStatus, o),
 	}
 }
@@ -48,29 +46,29 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	m, err := o.cluster.open(ctx, c)
+	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
+	defer m.Client.Close()
 	before := o.readStore(ctx, c)
-	seen, err := membership.Observe(ctx, m.client, m.options())
+	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	if err != nil {
-		return withOrder(err)
+		return option.WithRecoveryOrder(err)
 	}
-	if err := checkZones(seen, m.zones, nil); err != nil {
+	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
 	}
 	var differing []membership.Finding
 	var hashErr error
 	if o.hash || seen.Alarmed(membership.Corrupt) {
-		differing, hashErr = membership.AgreeHash(ctx, m.client, seen)
+		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
-	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, m.client.Registry(m.endpoints), seen), differing, findLost(seen, before))
+	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, m.Client.Registry(m.Endpoints), seen), differing, findLost(seen, before))
 	membership.SortFindings(findings)
-	next := toType(c, nextAfter(findings))
-	findings = withFlags(c, findings)
-	if done, err := o.format.print(c.Stdout, statusOf(seen, findings)); !done {
+	next := option.AddTypedFlags(c, option.NextAfter(findings))
+	findings = option.AddToRemedies(c, findings)
+	if done, err := o.format.Print(c.Stdout, statusOf(seen, findings)); !done {
 		printMemberStatus(c.Stdout, seen, findings, next)
 	} else if err != nil {
 		return err
@@ -79,22 +77,6 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		return errors.Join(errors.New("quorum is lost"), hashErr)
 	}
 	return hashErr
-}
-
-// orderOfRecovery is the order in which nothing is lost that could be kept.
-const orderOfRecovery = `If no member runs, recover in this order (docs/disasters.md):
-1. start every etcd whose data directory is there; with a majority of them, nothing is lost
-2. then replace a member that does not start: etcdha member replace --help
-3. only if a majority will never start: etcdha restore salvage DIR... with all data directories that are left
-4. only if no data directory is left: etcdha restore latest --kubernetes`
-
-// withOrder adds the order to the hint of an error, if nothing runs at any endpoint. A member that refuses a password or a
-// certificate is not lost.
-func withOrder(err error) error {
-	if !etcdclient.Down(err) {
-		return err
-	}
-	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+orderOfRecovery, "\n"))
 }
 
 // JSON of the member commands. Ids are hexadecimal strings, as in all text: many readers round JSON numbers of

@@ -6,6 +6,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
@@ -14,17 +15,17 @@ import (
 )
 
 // readStore returns the newest trusted backup of the store and those since, or nil. They are read before the members are
-// observed, so that they cannot be newer than what those say. A store that does not answer costs only [liveTimeout].
+// observed, so that they cannot be newer than what those say. A store that does not answer costs only [option.LiveTimeout].
 func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []clusterstatus.Store {
-	if len(o.store.urls.Value()) == 0 {
+	if len(o.store.URLs.Value()) == 0 {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, liveTimeout)
+	limited, cancel := context.WithTimeout(ctx, option.LiveTimeout)
 	defer cancel()
 	store := o.store
-	store.identities = cli.StringSlice{} // a manifest is not encrypted, and a passphrase would be asked for
+	store.Identities = cli.StringSlice{} // a manifest is not encrypted, and a passphrase would be asked for
 	found, err := timer.Within(limited, c.Log, 0, func() ([]clusterstatus.Store, error) {
-		catalog, err := store.openCatalogToRead(limited, c)
+		catalog, err := store.OpenCatalogToRead(limited, c)
 		if err != nil {
 			return nil, err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -26,8 +27,8 @@ import (
 type stepOptions struct {
 	dryRun, yes bool
 	forceUnsafe string // the reason, "" if nothing is forced
-	format      format
-	cluster     memberOptions
+	format      option.Format
+	cluster     option.Members
 }
 
 // flags returns own and the flags of every command that changes the membership.
@@ -35,8 +36,8 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
 		&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
-		forceFlag(&o.forceUnsafe, "continue although it is unsafe, for this `REASON`"), o.cluster.zoneFlag(), o.format.flag(),
-	}, o.cluster.etcd.flags())
+		forceFlag(&o.forceUnsafe, "continue although it is unsafe, for this `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
+	}, o.cluster.Etcd.Flags())
 }
 
 // forceFlag refuses to force anything without a reason.
@@ -75,12 +76,12 @@ func (o *removalOptions) flags() []cli.Flag {
 }
 
 // find returns the apiservers that a removal waits for, or nil with none.
-func (o *removalOptions) find(m *members, stderr io.Writer) (*controlplane.Apiservers, error) {
+func (o *removalOptions) find(m *option.Cluster, stderr io.Writer) (*controlplane.Apiservers, error) {
 	excused := o.unconfirmed.Value()
 	switch {
 	case o.apiservers == apiserversAuto:
 		return controlplane.NewApiservers(controlplane.Options{
-			Registry: m.client.Registry(m.endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
+			Registry: m.Client.Registry(m.Endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
 			Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
 		}), nil
 	case len(excused) > 0:
@@ -116,19 +117,19 @@ type memberChange struct {
 
 // run takes the steps to the goal, or with --dry-run shows them.
 func (ch *memberChange) run(ctx context.Context) error {
-	m, err := ch.cluster.open(ctx, ch.Call)
+	m, err := ch.cluster.Open(ctx, ch.Call)
 	if err != nil {
 		return err
 	}
-	defer m.client.Close()
+	defer m.Client.Close()
 	for name, zone := range ch.zones {
-		if _, given := m.zones[name]; !given {
-			m.zones[name] = zone
+		if _, given := m.Zones[name]; !given {
+			m.Zones[name] = zone
 		}
 	}
 	report := newStepReporter(ch)
 	e := membership.Executor{
-		Client: m.client, Endpoints: m.endpoints, Zones: m.zones, Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
+		Client: m.Client, Endpoints: m.Endpoints, Zones: m.Zones, Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
 		Wait: ch.wait, Backup: ch.backup, ForceUnsafe: ch.forceUnsafe,
 		Approve: func(plan []membership.Planned) error {
 			if err := ch.findWAL(report.seen); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -19,8 +20,8 @@ import (
 // whatIfOptions are the flags of member what-if. Each list has commas between its names.
 type whatIfOptions struct {
 	lose, add, remove cli.StringSlice
-	format            format
-	cluster           memberOptions
+	format            option.Format
+	cluster           option.Members
 }
 
 func whatIfCommand() *cli.Command {
@@ -36,8 +37,8 @@ healthy voter, as after its promotion.`,
 			&cli.StringSliceFlag{Name: "lose", Destination: &o.lose, Usage: "`MEMBERS` that fail, names or ids, comma separated"},
 			&cli.StringSliceFlag{Name: "add", Destination: &o.add, Usage: "`NAMES` of new members, comma separated"},
 			&cli.StringSliceFlag{Name: "remove", Destination: &o.remove, Usage: "`MEMBERS` that are removed, names or ids, comma separated"},
-			o.cluster.zoneFlag(), o.format.flag(),
-		}, o.cluster.etcd.flags()),
+			o.cluster.ZoneFlag(), o.format.Flag(),
+		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(whatIf, o),
 	}
 }
@@ -51,10 +52,10 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")
 	}
 	var err error
-	if ask.zones, err = parseZones(o.cluster.zones.Value()); err != nil {
+	if ask.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
 		return err
 	}
-	seen, err := o.cluster.observe(ctx, c, ask.add...)
+	seen, err := o.cluster.Observe(ctx, c, ask.add...)
 	if err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	if err != nil {
 		return err
 	}
-	if done, err := o.format.print(c.Stdout, momentsOutput(moments)); done {
+	if done, err := o.format.Print(c.Stdout, momentsOutput(moments)); done {
 		return err
 	}
 	printMoments(c.Stdout, seen, moments)

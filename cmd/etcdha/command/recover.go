@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -32,8 +33,8 @@ type recoverOptions struct {
 	loseAfter   cli.Timestamp
 	revision    int64
 	dryRun, yes bool
-	seal        sealOptions
-	store       storeOptions
+	seal        option.Seal
+	store       option.Store
 }
 
 func recoverCommand() *cli.Command {
@@ -55,7 +56,7 @@ If it is interrupted, type it again.`,
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "ask nothing: --gone and --lose-after have the answers"},
-		}, o.store.flags(), o.seal.keyFlags()),
+		}, o.store.Flags(), o.seal.KeyFlags()),
 		Subcommands: []*cli.Command{lookCommand()},
 		Action:      cmdline.Action(recoverAll, o),
 	}
@@ -79,7 +80,7 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		return err
 	}
 	printHosts(c, v)
-	if why := v.Unread(); why != "" && len(o.store.urls.Value()) > 0 && !o.dryRun { // an old disk, or an empty cluster, could be taken for the newest data
+	if why := v.Unread(); why != "" && len(o.store.URLs.Value()) > 0 && !o.dryRun { // an old disk, or an empty cluster, could be taken for the newest data
 		return fail.WithHint(fail.Unsafef("no host can read a backup: %s", why), "mend that, or omit --store, if only the data on the hosts should count")
 	}
 	plan, err := o.plan(ctx, c, hands, v)
@@ -128,14 +129,14 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	console.Printf(c.Stdout, " It took %s.\n", cmdline.Now().Sub(began).Round(time.Second))
 	for _, s := range v.Silent {
-		console.PrintThen(c.Stdout, fmt.Sprintf("When %s is back:", s.Label()), "etcdha recover --hosts "+text.Quote(s.Address)+o.store.repeat(c))
+		console.PrintThen(c.Stdout, fmt.Sprintf("When %s is back:", s.Label()), "etcdha recover --hosts "+text.Quote(s.Address)+o.store.Repeat(c))
 	}
 	return nil
 }
 
 // try says what would prevent a recovery, or records that nothing does.
 func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, hands *recovery.SSH, v *recovery.View) error {
-	if len(o.store.urls.Value()) == 0 {
+	if len(o.store.URLs.Value()) == 0 {
 		return fail.WithHint(fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived"), "give --store, or set ETCDHA_STORE")
 	}
 	if obstacles := v.Obstacles(); len(obstacles) > 0 || v.Backup == nil {
@@ -190,7 +191,7 @@ func (o *recoverOptions) connect(ctx context.Context, c *cmdline.Call) (*recover
 	hosts := cmdline.SplitLists(o.hosts.Value()...)
 	s.Named = hosts
 	if o.target != "" {
-		target, err := readTarget(o.target, c.Stdin)
+		target, err := option.ReadTarget(o.target, c.Stdin)
 		if err != nil {
 			return nil, err
 		}
@@ -213,11 +214,11 @@ func (o *recoverOptions) connect(ctx context.Context, c *cmdline.Call) (*recover
 // settings returns the variables for the lines on the hosts: the store, and the keys, whose files may be only here.
 func (o *recoverOptions) settings(c *cmdline.Call) (s remote.Script, err error) {
 	s.Env, s.Files = make(map[string]string), make(map[string][]byte)
-	urls := o.store.urls.Value()
+	urls := o.store.URLs.Value()
 	if len(urls) == 0 {
 		return s, nil
 	}
-	url, err := o.store.url(c)
+	url, err := o.store.URL(c)
 	if err != nil {
 		return s, err
 	}
@@ -226,15 +227,15 @@ func (o *recoverOptions) settings(c *cmdline.Call) (s remote.Script, err error) 
 			return s, err
 		}
 	}
-	s.Env["ETCDHA_STORE"] = o.store.withParams(url)
-	if o.store.hasCluster(c) {
-		s.Env["ETCDHA_CLUSTER"] = o.store.cluster
+	s.Env["ETCDHA_STORE"] = o.store.WithParams(url)
+	if o.store.HasCluster(c) {
+		s.Env["ETCDHA_CLUSTER"] = o.store.Cluster
 	}
-	if err := addCredentials(s, url); err != nil {
+	if err := option.AddCredentials(s, url); err != nil {
 		return s, err
 	}
-	recipients := []byte(strings.Join(o.seal.recipients.Value(), "\n") + "\n")
-	for _, file := range o.seal.recipientFiles.Value() {
+	recipients := []byte(strings.Join(o.seal.Recipients.Value(), "\n") + "\n")
+	for _, file := range o.seal.RecipientFiles.Value() {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			return s, fail.As(fail.ErrUsage, err)
@@ -247,7 +248,7 @@ func (o *recoverOptions) settings(c *cmdline.Call) (s remote.Script, err error) 
 	for _, key := range []struct {
 		flag, variable string
 		files          []string
-	}{{"identity", "ETCDHA_IDENTITY", o.store.identities.Value()}, {"verify-key", "ETCDHA_VERIFY_KEY", o.store.verifyKeys.Value()}, {"sign-key", "ETCDHA_SIGN_KEY", cmdline.SplitLists(o.seal.signKey)}} {
+	}{{"identity", "ETCDHA_IDENTITY", o.store.Identities.Value()}, {"verify-key", "ETCDHA_VERIFY_KEY", o.store.VerifyKeys.Value()}, {"sign-key", "ETCDHA_SIGN_KEY", cmdline.SplitLists(o.seal.SignKey)}} {
 		switch len(key.files) {
 		case 0:
 			continue

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/source"
@@ -19,7 +20,7 @@ func lookCommand() *cli.Command {
 	o := new(lookAtHostOptions)
 	return &cli.Command{
 		Name: "look", Hidden: true, Usage: "print what this host shows, for recover",
-		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"}}, o.store.flags()...),
+		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"}}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
 	}
 }
@@ -27,12 +28,12 @@ func lookCommand() *cli.Command {
 // lookAtHostOptions are the flags of recover look.
 type lookAtHostOptions struct {
 	tried bool
-	store storeOptions
+	store option.Store
 }
 
 // recordTried adds the record for which the audit looks.
-func recordTried(ctx context.Context, c *cmdline.Call, o *storeOptions) error {
-	catalog, err := o.openCatalogToRead(ctx, c)
+func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
+	catalog, err := o.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	var catalog *snapshot.Catalog
 	var backups []*snapshot.Backup
 	var err error
-	if len(o.store.urls.Value()) > 0 { // before the members, which can then not be older
+	if len(o.store.URLs.Value()) > 0 { // before the members, which can then not be older
 		if catalog, backups, err = findBackups(ctx, c, &o.store); err == nil {
 			h.Backup, err = recovery.ObserveBackup(ctx, catalog, backups)
 		}
@@ -61,18 +62,18 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		return err
 	}
 	if h.LacksMembers() {
-		if in, err := new(lookOptions).openHistory(ctx, c, source.FromBackup(catalog, backups[0], cmdline.Now)); err == nil {
+		if in, err := new(option.DB).OpenHistory(ctx, c, source.FromBackup(catalog, backups[0], cmdline.Now)); err == nil {
 			h.Others = append(h.Others, recovery.NeighboursIn(ctx, in.DB)...)
-			_ = in.close()
+			_ = in.Close()
 		}
 	}
-	_, err = formJSON.print(c.Stdout, h)
+	_, err = option.JSON.Print(c.Stdout, h)
 	return err
 }
 
 // findBackups returns the newest trusted backup in the only store, and all later ones.
-func findBackups(ctx context.Context, c *cmdline.Call, o *storeOptions) (*snapshot.Catalog, []*snapshot.Backup, error) {
-	catalog, err := o.openCatalogToRead(ctx, c)
+func findBackups(ctx context.Context, c *cmdline.Call, o *option.Store) (*snapshot.Catalog, []*snapshot.Backup, error) {
+	catalog, err := o.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return nil, nil, err
 	}

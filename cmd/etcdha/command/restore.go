@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
@@ -22,7 +23,7 @@ type restoreOptions struct {
 	kubernetes       bool
 	apiserver        string // a URL
 	apiserverStopped bool
-	moment           momentOptions
+	moment           option.Moment
 	without          withoutOptions
 	target           string // a file, or -
 	joinLater        bool   // the target has a learner
@@ -31,7 +32,7 @@ type restoreOptions struct {
 	image            string // of etcd
 	preview          previewOptions
 	spoolDir         string
-	source           sourceOptions
+	source           option.Source
 }
 
 func (o *restoreOptions) flags() []cli.Flag {
@@ -52,11 +53,11 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver, Usage: "`URL` of a kube-apiserver that must not answer, with --kubernetes"},
 		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped, Usage: "continue although a kube-apiserver seems to run"},
 		&cli.StringFlag{Name: "owner", Destination: &o.owner, Usage: "`USER[:GROUP]` of the result (default: the owner of --data-dir)"},
-		renderFlag(&o.render, "print what this host needs to run the member as `FORM`: flags, static-pod or systemd"),
-		outFlag(&o.out),
+		option.RenderFlag(&o.render, "print what this host needs to run the member as `FORM`: flags, static-pod or systemd"),
+		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
-		spoolFlag(&o.spoolDir),
-	}, o.moment.flags(), o.without.flags(), o.preview.flags(), o.source.flags())
+		option.SpoolFlag(&o.spoolDir),
+	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())
 }
 
 func restoreCommand() *cli.Command {
@@ -101,7 +102,7 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	if err := o.findImage(src); err != nil {
 		return err
 	}
-	sayLater(ctx, c, src)
+	option.WarnOfLaterChanges(ctx, c, src)
 	o.member.Moment = src.Moment
 	if o.kubernetes && o.member.BumpRevision == 0 {
 		if o.member.BumpRevision, err = kubernetesBump(ctx, c, src); err != nil {
@@ -118,13 +119,13 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 		c.Log.Warn(notRaisedText)
 	}
 	if o.member.SkipHashCheck {
-		if err := checkBare(ctx, c, src); err != nil {
+		if err := option.CheckBareDB(ctx, c, src); err != nil {
 			return err
 		}
 	}
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
-		return withoutKey(withWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
+		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
 	if notRaised && !warned && result.Report.Values.HasKubernetes() {
 		c.Log.Warn(notRaisedText)

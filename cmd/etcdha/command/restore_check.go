@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/check"
@@ -18,8 +19,8 @@ import (
 // restoreCheckOptions are the flags of restore check.
 type restoreCheckOptions struct {
 	spoolDir string
-	moment   momentOptions
-	source   sourceOptions
+	moment   option.Moment
+	source   option.Source
 }
 
 func restoreCheckCommand() *cli.Command {
@@ -28,20 +29,20 @@ func restoreCheckCommand() *cli.Command {
 		Name:      "check",
 		Usage:     "compare the restored cluster with the snapshot, and show what remains to be done",
 		UsageText: "etcdha restore check backup.db",
-		ArgsUsage: fileOrID,
+		ArgsUsage: option.FileOrID,
 		Description: `Run it when the restored cluster serves. It reads the cluster and changes nothing. The exit
 code is 10 if something is missing.`,
-		Flags:  slices.Concat([]cli.Flag{spoolFlag(&o.spoolDir)}, o.moment.flags(), o.source.flags()),
+		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(checkRestored, o),
 	}
 }
 
 func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions) error {
-	arg, err := c.OneArg(fileOrID) // after a restore, a moment alone could choose a backup of the new cluster
+	arg, err := c.OneArg(option.FileOrID) // after a restore, a moment alone could choose a backup of the new cluster
 	if err != nil {
 		return err
 	}
-	src, err := o.moment.open(ctx, c, &o.source, arg)
+	src, err := o.moment.Open(ctx, c, &o.source, arg)
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
-	config, err := o.source.etcd.connection(ctx, c)
+	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -64,7 +65,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	checks := was.Compare(is)
 	console.PrintChecks(c.Stdout, checks)
 	if was.Kubernetes {
-		printRemaining(ctx, c, src, is, o.source.etcd)
+		printRemaining(ctx, c, src, is, o.source.Etcd)
 	}
 	return checks.Err()
 }
@@ -84,11 +85,11 @@ func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, ar
 }
 
 func seeRestored(ctx context.Context, config etcdclient.Config) (*check.Cluster, error) {
-	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
-	defer m.client.Close()
-	seen, err := m.observe(ctx)
+	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	defer m.Client.Close()
+	seen, err := m.Observe(ctx)
 	if err != nil {
-		return nil, withOrder(err)
+		return nil, option.WithRecoveryOrder(err)
 	}
 	return check.ReadCluster(ctx, config, seen)
 }

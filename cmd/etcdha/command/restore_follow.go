@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -21,7 +22,7 @@ import (
 // standbyOptions are the flags of restore follow.
 type standbyOptions struct {
 	dataDir string
-	store   storeOptions
+	store   option.Store
 }
 
 func standbyCommand() *cli.Command {
@@ -34,7 +35,7 @@ func standbyCommand() *cli.Command {
 etcdha restore now with the same --data-dir takes this db, also without the store.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
-		}, o.store.flags()),
+		}, o.store.Flags()),
 		Action: cmdline.Action(followStore, o),
 	}
 }
@@ -46,7 +47,7 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	if _, err := o.store.url(c); err != nil {
+	if _, err := o.store.URL(c); err != nil {
 		return err
 	}
 	if o.dataDir == "" {
@@ -56,7 +57,7 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	var reported time.Time
 	err := replay.Follow(ctx, replay.FollowOptions{
 		DataDir: o.dataDir, Now: cmdline.Now, Log: c.Log,
-		Open: func(ctx context.Context) (*snapshot.Catalog, error) { return o.store.openCatalogToRead(ctx, c) },
+		Open: func(ctx context.Context) (*snapshot.Catalog, error) { return o.store.OpenCatalogToRead(ctx, c) },
 		Report: func(s replay.State) {
 			if s.Backup != state.Backup || cmdline.Now().Sub(reported) >= reportEvery {
 				reported = cmdline.Now()
@@ -72,7 +73,7 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 		return err
 	default:
 		console.Printf(c.Stdout, "The standby in %s is at revision %d\n", o.dataDir, state.Revision)
-		console.PrintNext(c.Stdout, "etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore now --kubernetes --target FILE --data-dir %s%s", text.Quote(o.dataDir), o.store.Repeat(c))
 	}
 	return nil
 }

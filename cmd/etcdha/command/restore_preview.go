@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/preview"
@@ -91,7 +92,7 @@ func openDB(ctx context.Context, src *source.Source, spoolDir string) (*source.O
 // line, a cluster that does not answer is not an error, and the result is nil. The caller calls done.
 func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (opened *source.Opened, name string, done func(), err error) {
 	if o.preview.against != "" {
-		src, err := o.source.open(ctx, c, o.preview.against)
+		src, err := o.source.Open(ctx, c, o.preview.against)
 		if err != nil {
 			return nil, "", nil, fmt.Errorf("--against: %w", err)
 		}
@@ -101,7 +102,7 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 		}
 		return opened, src.Name, func() { _ = opened.Close() }, nil
 	}
-	dir, err := newSpoolDir(o.spoolDir)
+	dir, err := option.NewSpoolDir(o.spoolDir)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -127,11 +128,11 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 
 // savePresent takes a snapshot of a member, which needs no quorum.
 func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file string) (member string, err error) {
-	config, err := o.source.etcd.connection(ctx, c)
+	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return "", err
 	}
-	config.CommandTimeout = min(config.CommandTimeout, liveTimeout)
+	config.CommandTimeout = min(config.CommandTimeout, option.LiveTimeout)
 	cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return "", err

@@ -43,7 +43,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Replayed != nil {
 		fmt.Fprintf(w, "  changes    %s\n", src.DescribeChanges())
 	}
-	all.moment.print(w)
+	all.moment.Print(w)
 	all.without.print(w, dataDirOf(o))
 	if o.BumpRevision > 0 {
 		fmt.Fprintf(w, "  bumped     to revision %d, all before it marked as compacted\n", r.Revision)
@@ -180,7 +180,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	if src.Backup != nil {
 		version = src.Backup.Member.Version
 	} else if src.LogRevision() > 0 {
-		version = o.source.standby.Version
+		version = o.source.Standby.Version
 	}
 	if image := etcdflags.OfHost("/").Image; o.image == "" && !older(host.ImageVersion(image), version) {
 		o.image = image

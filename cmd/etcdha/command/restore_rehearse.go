@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -31,10 +32,10 @@ type rehearseOptions struct {
 	drill            bool
 	apiserver        string
 	encryption       string
-	format           format
+	format           option.Format
 	spoolDir         string
-	moment           momentOptions
-	source           sourceOptions
+	moment           option.Moment
+	source           option.Source
 }
 
 func rehearseCommand() *cli.Command {
@@ -44,17 +45,17 @@ func rehearseCommand() *cli.Command {
 		Usage: "restore into a throwaway cluster, compare every member, discard it",
 		UsageText: `etcdha restore rehearse backup.db
 etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
-		ArgsUsage: fileOrID,
+		ArgsUsage: option.FileOrID,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.IntFlag{Name: "members", Destination: &o.members, Value: 3, Usage: "`N` members: 1, 3 or 5"},
-			etcdFlag(&o.etcd),
+			option.EtcdFlag(&o.etcd),
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "rehearse the restore with a bumped revision too"},
 			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run on the cluster; it has to serve every object of the snapshot"},
 			&cli.StringFlag{Name: "encryption-provider-config", Destination: &o.encryption, Usage: "`FILE` with the keys for --kube-apiserver, as the real ones have it"},
 			&cli.BoolFlag{Name: "drill", Destination: &o.drill, Usage: "then lose a follower, the leader and a majority of that cluster, and recover each time"},
 			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted"},
-			o.format.flag(), spoolFlag(&o.spoolDir),
-		}, o.moment.flags(), o.source.flags()),
+			o.format.Flag(), option.SpoolFlag(&o.spoolDir),
+		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(rehearse, o),
 	}
 }
@@ -64,7 +65,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	if err != nil {
 		return err
 	}
-	src, err := o.moment.openOnly(ctx, c, &o.source)
+	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		}
 	}
 	var recovered time.Duration
-	if o.format.forPeople() {
+	if o.format.ForPeople() {
 		showRehearsal(c.Stdout, src, &r, &recovered)
 	}
 	if o.keep {
@@ -99,7 +100,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 	// An interrupt that ended --keep comes after the rehearsal.
 	err = src.Record(context.WithoutCancel(ctx), snapshot.Report{Kind: snapshot.ReportRehearsal, Time: cmdline.Now(), Checks: checks, Etcdha: c.Version})
-	if done, jsonErr := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
+	if done, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: checks.Err() == nil, Checks: checks}); done {
 		return errors.Join(err, jsonErr)
 	}
 	if checks.ContentErr() == nil {
@@ -108,7 +109,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		if src.HasKubernetes(ctx) {
 			raise = " --kubernetes"
 		}
-		console.PrintNext(c.Stdout, "etcdha restore %s%s --target FILE --data-dir DIR%s", text.Quote(src.Name), raise, o.moment.repeat(c, src)+o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore %s%s --target FILE --data-dir DIR%s", text.Quote(src.Name), raise, o.moment.Repeat(c, src)+o.source.Store.Repeat(c))
 	}
 	return err
 }

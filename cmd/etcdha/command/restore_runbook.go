@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -25,7 +26,7 @@ type runbookOptions struct {
 	service  string
 	etcd     string
 	spoolDir string
-	source   sourceOptions
+	source   option.Source
 }
 
 func runbookCommand() *cli.Command {
@@ -43,8 +44,8 @@ With --check, the same commands are typed on a throwaway cluster with the newest
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "check", Destination: &o.check, Usage: "lose members of a throwaway cluster, and recover with the commands of the runbook"},
 			&cli.StringFlag{Name: "service", Destination: &o.service, Action: cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},
-			etcdFlag(&o.etcd), spoolFlag(&o.spoolDir),
-		}, o.source.flags()),
+			option.EtcdFlag(&o.etcd), option.SpoolFlag(&o.spoolDir),
+		}, o.source.Flags()),
 		Action: cmdline.Action(writeRunbook, o),
 	}
 }
@@ -68,10 +69,10 @@ func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error
 
 // writeStored writes the newest runbook that the daemon has stored, if the cluster does not answer because of lost.
 func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost error) error {
-	if o.check || len(o.source.store.urls.Value()) != 1 || errors.Is(lost, fail.ErrUsage) || ctx.Err() != nil {
+	if o.check || len(o.source.Store.URLs.Value()) != 1 || errors.Is(lost, fail.ErrUsage) || ctx.Err() != nil {
 		return lost
 	}
-	catalog, err := o.source.store.openCatalogToRead(ctx, c)
+	catalog, err := o.source.Store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return lost
 	}
@@ -89,20 +90,20 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 }
 
 func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook.Cluster, error) {
-	config, err := o.source.etcd.connection(ctx, c)
+	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	m := &members{client: connectMembers(config), endpoints: config.Endpoints}
-	defer m.client.Close()
-	seen, err := m.observe(ctx)
+	m := &option.Cluster{Client: option.ConnectMembers(config), Endpoints: config.Endpoints}
+	defer m.Client.Close()
+	seen, err := m.Observe(ctx)
 	if err != nil {
-		return nil, withOrder(err)
+		return nil, option.WithRecoveryOrder(err)
 	}
 	if !seen.HasQuorum {
 		return nil, fail.WithHint(errors.New("the cluster has no quorum: its runbook cannot be written now"), "docs/disasters.md has the way out for any cluster; begin with: etcdha member status")
 	}
-	book, err := runbook.Observe(ctx, seen, m.client.Registry(m.endpoints))
+	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))
 	if err != nil {
 		return nil, err
 	}
@@ -113,16 +114,16 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 
 // addStore adds the backups, if a store is given.
 func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
-	if len(o.source.store.urls.Value()) == 0 {
+	if len(o.source.Store.URLs.Value()) == 0 {
 		c.Log.Warn("no store is given: the runbook cannot say how to restore a backup")
 		book.Name = fmt.Sprintf("%x", book.ID)
 		return nil
 	}
-	catalog, err := o.source.store.openCatalogToRead(ctx, c)
+	catalog, err := o.source.Store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
-	if book.Store, err = storeSettings(&o.source.store, catalog); err != nil {
+	if book.Store, err = storeSettings(&o.source.Store, catalog); err != nil {
 		return err
 	}
 	book.Name = catalog.Cluster
@@ -130,7 +131,7 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 		c.Log.Warn("the store has no backup: the runbook cannot say how to restore one", "store", catalog.Store.String())
 		return err
 	}
-	newest, err := catalog.Resolve(ctx, snapshot.Latest, o.source.live(c))
+	newest, err := catalog.Resolve(ctx, snapshot.Latest, o.source.Live(c))
 	if err != nil {
 		return err
 	}
@@ -138,8 +139,8 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 }
 
 // storeSettings returns the variables with which other hosts open the same backups. They have no secrets.
-func storeSettings(o *storeOptions, catalog *snapshot.Catalog) ([]string, error) {
-	return runbook.StoreSettings(o.withParams(o.urls.Value()[0]), catalog.Cluster, o.identities.Value(), o.verifyKeys.Value())
+func storeSettings(o *option.Store, catalog *snapshot.Catalog) ([]string, error) {
+	return runbook.StoreSettings(o.WithParams(o.URLs.Value()[0]), catalog.Cluster, o.Identities.Value(), o.VerifyKeys.Value())
 }
 
 // rehearse types the commands on a throwaway cluster.
@@ -155,7 +156,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	if err != nil {
 		return err
 	}
-	src, err := o.source.open(ctx, c, snapshot.Latest)
+	src, err := o.source.Open(ctx, c, snapshot.Latest)
 	if err != nil {
 		return err
 	}
@@ -173,7 +174,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	if err := cmp.Or(checks.ContentErr(), checks.Err()); err != nil {
 		return err
 	}
-	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", repeatConnection(c)+o.source.store.repeat(c))
+	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", option.RepeatConnection(c)+o.source.Store.Repeat(c))
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -25,9 +26,9 @@ import (
 type salvageOptions struct {
 	out      string
 	spoolDir string
-	format   format
-	seal     sealOptions
-	store    storeOptions
+	format   option.Format
+	seal     option.Seal
+	store    option.Store
 }
 
 func salvageCommand() *cli.Command {
@@ -44,8 +45,8 @@ lost. The directories are only read. Without --out and --store on the command li
 command only shows what they have.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "`FILE` that gets the snapshot"},
-			spoolFlag(&o.spoolDir), o.format.flag(),
-		}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets a backup; may be repeated")),
+			option.SpoolFlag(&o.spoolDir), o.format.Flag(),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets a backup; may be repeated")),
 		Action: cmdline.Action(salvageMembers, o),
 	}
 }
@@ -67,7 +68,7 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	compared := compareWithBackup(plan, result, newest)
 	out := newSalvageOutput(plan, result)
 	out.NewestBackup = compared
-	if done, printErr := o.format.print(c.Stdout, out); done {
+	if done, printErr := o.format.Print(c.Stdout, out); done {
 		return errors.Join(err, printErr)
 	}
 	printSalvage(c.Stdout, plan, result)
@@ -99,11 +100,11 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *salva
 	s := snapshot.SaveOptions{Emergency: !plan.Complete, SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
 	var lost error
 	if stored { // before the work begins
-		if err := o.seal.apply(&s); err != nil {
+		if err := o.seal.Apply(&s); err != nil {
 			return nil, nil, err
 		}
 		var err error
-		if _, lost, err = openStores(ctx, c, &o.store, &s); err != nil {
+		if _, lost, err = option.OpenStores(ctx, c, &o.store, &s); err != nil {
 			return nil, nil, err
 		}
 		if lost != nil && len(s.Catalogs) == 0 && o.out == "" {
@@ -112,7 +113,7 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *salva
 	}
 	file := o.out
 	if file == "" {
-		dir, err := newSpoolDir(o.spoolDir)
+		dir, err := option.NewSpoolDir(o.spoolDir)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
@@ -33,12 +34,12 @@ type comparedBackup struct {
 const compareTimeout = 5 * time.Second
 
 // newestBackup returns the newest trusted backup in the stores, or nil. A store that is lost must not prevent a salvage.
-func newestBackup(ctx context.Context, c *cmdline.Call, o *storeOptions) *snapshot.Backup {
-	urls := o.urls.Value()
+func newestBackup(ctx context.Context, c *cmdline.Call, o *option.Store) *snapshot.Backup {
+	urls := o.URLs.Value()
 	if len(urls) == 0 {
 		return nil
 	}
-	keys, err := o.newCatalog(ctx) // without a limit, because it may ask for a passphrase
+	keys, err := o.NewCatalog(ctx) // without a limit, because it may ask for a passphrase
 	if err != nil {
 		c.Log.Info("no backup to compare with", "error", err)
 		return nil
@@ -49,7 +50,7 @@ func newestBackup(ctx context.Context, c *cmdline.Call, o *storeOptions) *snapsh
 		b, err := timer.Within(limited, c.Log, 0, func() (*snapshot.Backup, error) {
 			catalog := *keys
 			var err error
-			if catalog.Store, err = o.open(limited, c, rawURL, false); err != nil {
+			if catalog.Store, err = o.Open(limited, c, rawURL, false); err != nil {
 				return nil, err
 			}
 			since, err := catalog.SinceTrusted(limited)

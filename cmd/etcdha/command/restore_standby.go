@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -20,20 +21,20 @@ import (
 
 // openBesideStandby opens what is restored. If the data directory has a standby, that is used as far as it goes.
 func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
-	if err := o.moment.check(c); err != nil {
+	if err := o.moment.Check(c); err != nil {
 		return nil, err
 	}
 	isNow := slices.Equal(c.Args, []string{source.Now}) || len(c.Args) == 0 && c.IsSet("rev")
 	standby, err := replay.FindStandby(ctx, dataDirOf(o.member))
 	if err != nil {
-		if isNow && len(o.source.store.urls.Value()) == 0 {
+		if isNow && len(o.source.Store.URLs.Value()) == 0 {
 			return nil, err
 		}
 		c.Log.Warn("the standby cannot be used", "error", err)
 	}
-	o.source.standby, o.source.lenient = standby, o.member.SkipHashCheck
+	o.source.Standby, o.source.Lenient = standby, o.member.SkipHashCheck
 	if standby == nil || !isNow {
-		return o.moment.openOnly(ctx, c, &o.source)
+		return o.moment.OpenOnly(ctx, c, &o.source)
 	}
 	standby.Lenient = o.member.SkipHashCheck
 	return o.storeOrStandby(ctx, c, standby)
@@ -41,13 +42,13 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 
 // storeOrStandby opens the moment in the store, or the standby as it is if the store is gone or has less.
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
-	store, alone := &o.source.store, source.FromStandby(standby, cmdline.Now)
-	name, lineage, _ := strings.Cut(store.cluster, "/")
-	fits := (!o.moment.isGiven(c) || o.moment.revision == standby.Revision) &&
-		(!store.hasCluster(c) || name == standby.Cluster && cmp.Or(lineage, standby.Lineage) == standby.Lineage)
+	store, alone := &o.source.Store, source.FromStandby(standby, cmdline.Now)
+	name, lineage, _ := strings.Cut(store.Cluster, "/")
+	fits := (!o.moment.IsGiven(c) || o.moment.Revision == standby.Revision) &&
+		(!store.HasCluster(c) || name == standby.Cluster && cmp.Or(lineage, standby.Lineage) == standby.Lineage)
 	at := fmt.Sprintf("revision %d of %s/%s, of %s", standby.Revision, standby.Cluster, standby.Lineage, standby.Time.UTC().Format(time.RFC3339))
 	switch {
-	case len(store.urls.Value()) > 0:
+	case len(store.URLs.Value()) > 0:
 	case fits:
 		return alone, nil
 	default:
@@ -58,7 +59,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		return alone, nil
 	}
 	withoutStore := "without --store and ETCDHA_STORE, now is the standby, at " + at
-	src, err := o.moment.openOnly(ctx, c, &o.source)
+	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	switch {
 	case err != nil:
 		return nil, fail.ReplaceHint(err, "%s", strings.TrimSpace(fail.Hint(err)+"\n"+withoutStore))
@@ -77,11 +78,11 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 const standbyPatience = 10 * time.Second
 
 // pingStore returns an error unless the store can be listed soon.
-func pingStore(ctx context.Context, c *cmdline.Call, o *storeOptions) error {
+func pingStore(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	limited, cancel := context.WithTimeout(ctx, standbyPatience)
 	defer cancel()
 	_, err := timer.Within(limited, c.Log, 0, func() (bool, error) {
-		catalog, err := o.openCatalog(limited, c)
+		catalog, err := o.OpenCatalog(limited, c)
 		if err != nil {
 			return false, err
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -30,7 +31,7 @@ func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 	if c.IsTyped("initial-cluster", "initial-advertise-peer-urls") {
 		return fail.Usagef("--target has the names and peer URLs of all members: omit --initial-cluster and --initial-advertise-peer-urls")
 	}
-	target, err := readTarget(o.target, c.Stdin)
+	target, err := option.ReadTarget(o.target, c.Stdin)
 	if err != nil {
 		return err
 	}
@@ -110,11 +111,11 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	if src.LogRevision() > 0 { // of a standby
 		files = []string{filepath.Join(dataDirOf(o.member), datadir.Standby)}
 	}
-	if from := &o.source.store; src.Backup != nil && len(from.urls.Value()) == 1 {
-		url := from.urls.Value()[0]
-		store = " --store " + text.Quote(from.urlElsewhere(url)) + fromVariable(c, "cluster", src.Catalog.Cluster) +
-			fromVariable(c, "identity", from.identities.Value()...) + fromVariable(c, "verify-key", from.verifyKeys.Value()...)
-		files = slices.Concat(from.identities.Value(), from.verifyKeys.Value())
+	if from := &o.source.Store; src.Backup != nil && len(from.URLs.Value()) == 1 {
+		url := from.URLs.Value()[0]
+		store = " --store " + text.Quote(from.URLElsewhere(url)) + fromVariable(c, "cluster", src.Catalog.Cluster) +
+			fromVariable(c, "identity", from.Identities.Value()...) + fromVariable(c, "verify-key", from.VerifyKeys.Value()...)
+		files = slices.Concat(from.Identities.Value(), from.VerifyKeys.Value())
 		if kinds.IsDirectory(url) {
 			files = append(files, url)
 		}
@@ -124,7 +125,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if name != o.member.Name {
-			console.Printf(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.repeat(c, src)+o.repeatElsewhere(c),
+			console.Printf(w, "\n  etcdha restore %s%s%s --name %s --initial-advertise-peer-urls %s --initial-cluster %s\n", text.Quote(src.Name), store, o.moment.Repeat(c, src)+o.repeatElsewhere(c),
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
@@ -149,8 +150,8 @@ func fromVariable(c *cmdline.Call, flag string, values ...string) (s string) {
 // to make sure for itself that no apiserver runs.
 func (o *restoreOptions) repeatElsewhere(c *cmdline.Call) string {
 	here := []string{"name", "initial-cluster", "initial-advertise-peer-urls", "target", "store", "spool-dir", "apiserver-stopped", "at", "rev"}
-	for _, row := range connectionTable {
-		here = append(here, row.name)
+	for _, row := range option.ConnectionTable {
+		here = append(here, row.Name)
 	}
 	again := c.Repeat(slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(here, flag) })...)
 	if o.kubernetes && !c.IsTyped("bump-revision") { // a host that is restored after new backups would compute another one

@@ -47,7 +47,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	default:
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
 	}
-	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.store.repeat(c), o.source.store.missingIdentity(b))
+	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
 	return nil
 }
 

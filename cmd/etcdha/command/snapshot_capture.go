@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/capture"
@@ -20,9 +21,9 @@ import (
 type captureOptions struct {
 	spoolDir string
 	files    cli.StringSlice
-	seal     sealOptions
-	store    storeOptions
-	etcd     connectionOptions
+	seal     option.Seal
+	store    option.Store
+	etcd     option.Connection
 }
 
 func captureCommand() *cli.Command {
@@ -35,7 +36,7 @@ etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.
 		Description: `It goes on where the log in the store ends, and takes a backup if that is not possible.
 After a failure of the cluster or the store it tries again. Afterwards, etcdha restore now
 restores the newest moment, and --at and --rev any other.`,
-		Flags:  slices.Concat([]cli.Flag{withFilesFlag(&o.files), spoolFlag(&o.spoolDir)}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets the changes"), o.etcd.flags()),
+		Flags:  slices.Concat([]cli.Flag{option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir)}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the changes"), o.etcd.Flags()),
 		Action: cmdline.Action(captureChanges, o),
 	}
 }
@@ -44,20 +45,20 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	if _, err := o.store.url(c); err != nil {
+	if _, err := o.store.URL(c); err != nil {
 		return err
 	}
 	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
-	if err := o.seal.apply(&s); err != nil {
+	if err := o.seal.Apply(&s); err != nil {
 		return err
 	}
-	if _, err := readKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
+	if _, err := option.ReadKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
 		return err
 	}
-	if _, lost, err := openStores(ctx, c, &o.store, &s); err != nil || lost != nil {
+	if _, lost, err := option.OpenStores(ctx, c, &o.store, &s); err != nil || lost != nil {
 		return cmp.Or(err, lost)
 	}
-	config, err := o.etcd.connection(ctx, c)
+	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 		return status.Err
 	}
 	console.Printf(c.Stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)
-	console.PrintNext(c.Stdout, "etcdha snapshot verify now%s", o.store.repeat(c))
+	console.PrintNext(c.Stdout, "etcdha snapshot verify now%s", o.store.Repeat(c))
 	return nil
 }
 
@@ -86,13 +87,13 @@ func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdc
 		return err
 	}
 	defer cluster.Close()
-	if s.Files, err = readKeptFiles(c, o.files.Value()); err == nil && s.Files != nil {
-		err = checkKeptFiles(ctx, o.files.Value(), cluster)
+	if s.Files, err = option.ReadKeptFiles(c, o.files.Value()); err == nil && s.Files != nil {
+		err = option.CheckKeptFiles(ctx, o.files.Value(), cluster)
 	}
 	if err != nil {
 		return err
 	}
-	if s.Member, err = chooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
+	if s.Member, err = option.ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
 		return err
 	}
 	s.NewLineage, s.Progress = newLineage, c.Progress("snapshot")

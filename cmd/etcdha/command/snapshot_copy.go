@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -19,8 +20,8 @@ import (
 type copyOptions struct {
 	all    bool
 	to     string
-	seal   sealOptions
-	source sourceOptions
+	seal   option.Seal
+	source option.Source
 }
 
 func copyCommand() *cli.Command {
@@ -39,7 +40,7 @@ recipients need an --identity. --sign-key signs the copy of a signed backup agai
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
 			&cli.StringFlag{Name: "to", Destination: &o.to, Action: cmdline.NotEmpty("to"), Usage: "`URL` or directory of the target store"},
-		}, o.keyFlags(), o.source.flags()),
+		}, o.keyFlags(), o.source.Flags()),
 		Action: cmdline.Action(copyToStore, o),
 	}
 }
@@ -47,7 +48,7 @@ recipients need an --identity. --sign-key signs the copy of a signed backup agai
 // keyFlags are those of a save, but variables name no recipients: they are for new backups, and a copy is the same byte
 // for byte unless the user asks for another.
 func (o *copyOptions) keyFlags() []cli.Flag {
-	flags := o.seal.keyFlags()
+	flags := o.seal.KeyFlags()
 	for _, flag := range flags {
 		if recipients, ok := flag.(*cli.StringSliceFlag); ok {
 			recipients.EnvVars = nil
@@ -64,12 +65,12 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if err != nil {
 		return err
 	}
-	store := &o.source.store
-	catalog, err := store.openCatalogToRead(ctx, c)
+	store := &o.source.Store
+	catalog, err := store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
-	to, err := store.open(ctx, c, o.to, true)
+	to, err := store.Open(ctx, c, o.to, true)
 	if err != nil {
 		return fmt.Errorf("--to: %w", err)
 	}
@@ -82,27 +83,27 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return err
 	}
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b *snapshot.Backup) bool { return b.Encryption == nil }) {
-		warnUnencrypted(c.Log, o.to, to)
+		option.WarnUnencrypted(c.Log, o.to, to)
 	}
 	if copyErr := copyBackups(ctx, c, catalog, backups, to, seal); copyErr != nil {
 		return copyErr
 	}
 	if err == nil {
-		console.PrintNext(c.Stdout, "etcdha snapshot list%s", store.repeatFor(c, o.to))
+		console.PrintNext(c.Stdout, "etcdha snapshot list%s", store.RepeatFor(c, o.to))
 	}
 	return err
 }
 
 // encryption reads the keys with which backups are encrypted on their way.
 func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
-	if len(o.seal.recipients.Value())+len(o.seal.recipientFiles.Value()) == 0 {
+	if len(o.seal.Recipients.Value())+len(o.seal.RecipientFiles.Value()) == 0 {
 		if c.IsTyped("sign-key") {
 			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: a copy without it keeps its signature")
 		}
 		return snapshot.CopyOptions{}, nil
 	}
 	var s snapshot.SaveOptions
-	err := o.seal.apply(&s)
+	err := o.seal.Apply(&s)
 	return snapshot.CopyOptions{Recipients: s.Seal.Recipients, SignKey: s.SignKey}, err
 }
 
@@ -120,7 +121,7 @@ func (e *problemsError) Unwrap() error { return e.problems[0].Err }
 // backups returns the backups to copy.
 func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) ([]*snapshot.Backup, error) {
 	if !o.all {
-		b, err := o.source.resolve(ctx, c, catalog, c.Args[0])
+		b, err := o.source.Resolve(ctx, c, catalog, c.Args[0])
 		return []*snapshot.Backup{b}, err
 	}
 	backups, problems, err := catalog.List(ctx)
@@ -131,7 +132,7 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call, catalog *sna
 		return backups, &problemsError{problems}
 	}
 	if len(backups) == 0 {
-		return nil, noBackups(ctx, c.Log, catalog)
+		return nil, option.NoBackups(ctx, c.Log, catalog)
 	}
 	return backups, nil
 }

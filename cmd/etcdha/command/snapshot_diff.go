@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -18,9 +19,9 @@ import (
 type diffOptions struct {
 	namespace  string
 	all        bool
-	format     format
-	encryption encryptionOption
-	look       lookOptions
+	format     option.Format
+	encryption option.Encryption
+	look       option.DB
 }
 
 func diffCommand() *cli.Command {
@@ -34,53 +35,53 @@ etcdha snapshot diff monday.db friday.db -n shop`,
 		Description: `With --now, the first snapshot is compared with the running cluster. The data of Secrets is not
 printed, only that it has changed.`,
 		Flags: slices.Concat([]cli.Flag{
-			namespaceFlag(&o.namespace),
+			option.NamespaceFlag(&o.namespace),
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write"},
-			o.encryption.flag(), o.format.flag(),
-		}, o.look.flags()),
+			o.encryption.Flag(), o.format.Flag(),
+		}, o.look.Flags()),
 		Action: cmdline.Action(compareSnapshots, o),
 	}
 }
 
 func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) error {
 	want := 2
-	if o.look.now {
+	if o.look.Now {
 		want = 1
 	}
 	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"), "etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
 	}
-	d := kubernetes.DiffOptions{Prefix: o.look.prefix, All: o.all}
+	d := kubernetes.DiffOptions{Prefix: o.look.Prefix, All: o.all}
 	var err error
 	if d.Selector, err = objects.NewSelector("", o.namespace); err != nil {
 		return err
 	}
-	if d.Decrypter, err = o.encryption.read(); err != nil {
+	if d.Decrypter, err = o.encryption.Read(); err != nil {
 		return err
 	}
 	older, newer := o.look, o.look
-	older.now = false
-	before, err := older.open(ctx, c, c.Args[0], new(stateOptions))
+	older.Now = false
+	before, err := older.Open(ctx, c, c.Args[0], new(option.State))
 	if err != nil {
 		return err
 	}
-	defer before.close()
-	after, err := newer.open(ctx, c, append(c.Args, "")[1], new(stateOptions))
+	defer before.Close()
+	after, err := newer.Open(ctx, c, append(c.Args, "")[1], new(option.State))
 	if err != nil {
 		return err
 	}
-	defer after.close()
-	if o.format.forPeople() {
+	defer after.Close()
+	if o.format.ForPeople() {
 		return kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error {
 			printDifference(c, found)
 			return nil
 		})
 	}
-	out := &longList{form: o.format, stdout: c.Stdout}
-	if err := kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error { return out.add(found) }); err != nil {
+	out := &option.LongList{Form: o.format, Stdout: c.Stdout}
+	if err := kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error { return out.Add(found) }); err != nil {
 		return err
 	}
-	return out.end()
+	return out.End()
 }
 
 func printDifference(c *cmdline.Call, d kubernetes.Difference) {

@@ -22,7 +22,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 		switch {
 		case err == nil:
 			joined, left = append(joined, catalog), append(left, urls[i])
-		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.isTyped(c):
+		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.IsTyped(c):
 			c.Log.Warn("the emergency backup is only a file", "store", catalog.Store.String(), "reason", err, "hint", fail.Hint(err))
 		default:
 			lost = errors.Join(lost, fmt.Errorf("store %s: %w", catalog.Store, err))
@@ -36,7 +36,7 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 
 // join sets the name of the cluster in a catalog, and returns an error if the new backup would not be protected like the others.
 func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint64, s *snapshot.SaveOptions, catalog *snapshot.Catalog) error {
-	if !o.store.hasCluster(c) {
+	if !o.store.HasCluster(c) {
 		name, err := nameIn(ctx, catalog, clusterID)
 		if err != nil {
 			return err

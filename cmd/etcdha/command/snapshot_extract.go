@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -24,9 +25,9 @@ type extractOptions struct {
 	namespace, keys    string
 	raw, keepAddresses bool
 	missing, changed   bool
-	encryption         encryptionOption
-	state              stateOptions
-	look               lookOptions
+	encryption         option.Encryption
+	state              option.State
+	look               option.DB
 }
 
 func extractCommand() *cli.Command {
@@ -42,21 +43,21 @@ without the objects that a controller makes anew. TYPE/NAME prints that object i
 Without FILE|ID, the objects come from the newest backup, or from the one that has the
 revision or time. Secrets are printed in plain text.`,
 		Flags: slices.Concat([]cli.Flag{
-			namespaceFlag(&o.namespace),
-		}, o.state.flags(), []cli.Flag{
+			option.NamespaceFlag(&o.namespace),
+		}, o.state.Flags(), []cli.Flag{
 			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "only objects that the running cluster does not have"},
 			&cli.BoolFlag{Name: "changed", Destination: &o.changed, Usage: "only objects that the running cluster has with another content, for kubectl replace"},
 			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep the cluster addresses and node ports of Services"},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
 			&cli.StringFlag{Name: "prefix", Destination: &o.keys, Action: cmdline.NotEmpty("prefix"), Usage: "print the keys of etcd that begin with `KEY`, of any program, as lines for etcdctl txn"},
-			o.encryption.flag(),
-		}, o.look.flags()),
+			o.encryption.Flag(),
+		}, o.look.Flags()),
 		Action: cmdline.Action(extract, o),
 	}
 }
 
 func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
-	from, what, err := splitArguments(c.Args)
+	from, what, err := option.SplitArguments(c.Args)
 	if err != nil {
 		return err
 	}
@@ -64,16 +65,16 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 	if err != nil {
 		return err
 	}
-	o.state.moment.decrypt = e.Decrypter.Decrypt
-	if err := o.state.check(c); err != nil {
+	o.state.Moment.Decrypt = e.Decrypter.Decrypt
+	if err := o.state.Check(c); err != nil {
 		return err
 	}
-	in, err := o.look.open(ctx, c, from, &o.state)
+	in, err := o.look.Open(ctx, c, from, &o.state)
 	if err != nil {
 		return err
 	}
-	defer in.close()
-	if e.Revision, err = o.state.revisionIn(ctx, c, in); err != nil {
+	defer in.Close()
+	if e.Revision, err = o.state.RevisionIn(ctx, c, in); err != nil {
 		return err
 	}
 	out := console.DataWriter(c.Stdout)
@@ -81,12 +82,12 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
 	e.Present = in.DB
-	if (o.missing || o.changed) && !o.look.now {
-		present, err := o.look.take(ctx, c)
+	if (o.missing || o.changed) && !o.look.Now {
+		present, err := o.look.Take(ctx, c)
 		if err != nil {
 			return fmt.Errorf("read the running cluster: %w", err)
 		}
-		defer present.close()
+		defer present.Close()
 		e.Present = present.DB
 	}
 	result, err := kubernetes.Extract(ctx, in.DB, e, func(manifest []byte) error {
@@ -108,12 +109,12 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 		return e, fail.Usagef("--raw prints what was stored: it does not go with --missing and --changed")
 	}
 	e = kubernetes.ExtractOptions{
-		Prefix: o.look.prefix, MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
+		Prefix: o.look.Prefix, MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
 	}
 	if e.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
 		return e, fail.As(fail.ErrUsage, err)
 	}
-	e.Decrypter, err = o.encryption.read()
+	e.Decrypter, err = o.encryption.Read()
 	return e, err
 }
 

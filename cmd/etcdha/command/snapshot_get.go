@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -21,8 +22,8 @@ import (
 
 // getOptions are the flags of snapshot get.
 type getOptions struct {
-	moment momentOptions
-	source sourceOptions
+	moment option.Moment
+	source option.Source
 }
 
 func getCommand() *cli.Command {
@@ -32,13 +33,13 @@ func getCommand() *cli.Command {
 		Usage:     "write a backup to a file that etcdutl can restore",
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
 		ArgsUsage: "ID FILE",
-		Flags:     slices.Concat(o.moment.flags(), o.source.flags()),
+		Flags:     slices.Concat(o.moment.Flags(), o.source.Flags()),
 		Action:    cmdline.Action(get, o),
 	}
 }
 
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
-	if o.moment.isGiven(c) && len(c.Args) == 1 {
+	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("%s exists, and a single argument is the file to write", c.Args[0]),
 				"to cut this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first", text.Quote(c.Args[0]))
@@ -49,18 +50,18 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
 	}
 	id, file := c.Args[0], c.Args[1]
-	if o.moment.isGiven(c) || id == source.Now {
-		if sameFile(id, file) {
+	if o.moment.IsGiven(c) || id == source.Now {
+		if option.SameFile(id, file) {
 			return fail.Usagef("%s would be replaced by a part of itself: name another FILE", file)
 		}
 		return getMoment(ctx, c, o, id, file)
 	}
-	catalog, err := o.source.store.openCatalogToRead(ctx, c)
+	catalog, err := o.source.Store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
 	catalog.Progress = c.Progress("fetch")
-	b, err := o.source.resolve(ctx, c, catalog, id)
+	b, err := o.source.Resolve(ctx, c, catalog, id)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	if fi, err := os.Lstat(file); err == nil && !fi.Mode().IsRegular() {
 		return fail.Usagef("%s is not a regular file", file)
 	}
-	src, err := o.moment.open(ctx, c, &o.source, id)
+	src, err := o.moment.Open(ctx, c, &o.source, id)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -46,7 +47,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *
 		}
 	}
 	periods := snapshot.Periods(all)
-	if done, err := o.format.print(c.Stdout, slices.Concat([]snapshot.Period{}, periods)); done {
+	if done, err := o.format.Print(c.Stdout, slices.Concat([]snapshot.Period{}, periods)); done {
 		return err
 	}
 	if err := printHistory(c.Stdout, periods); err != nil || len(periods) == 0 {
@@ -56,7 +57,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *
 	if !captured.IsZero() {
 		fmt.Fprintf(c.Stdout, "\nA restore of now would lose at most the last %s.\n", max(cmdline.Now().Sub(last.Until), 0).Round(100*time.Millisecond))
 	}
-	console.PrintNext(c.Stdout, "etcdha restore --at %s%s%s", inUTC(last.Since), o.store.repeat(c), o.store.missingIdentity(backups...))
+	console.PrintNext(c.Stdout, "etcdha restore --at %s%s%s", option.InUTC(last.Since), o.store.Repeat(c), o.store.MissingIdentity(backups...))
 	return nil
 }
 
@@ -71,7 +72,7 @@ func printHistory(w io.Writer, periods []snapshot.Period) error {
 		case i > 0:
 			hole = p.Since.Sub(periods[i-1].Until).Round(time.Second).String()
 		}
-		console.PrintRow(tab, inUTC(p.Since), p.Until.UTC().Format(time.RFC3339), fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole)
+		console.PrintRow(tab, option.InUTC(p.Since), p.Until.UTC().Format(time.RFC3339), fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole)
 	}
 	return tab.Flush()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -16,11 +17,11 @@ import (
 // holdOptions are the flags of snapshot hold and snapshot release.
 type holdOptions struct {
 	reason string
-	source sourceOptions
+	source option.Source
 }
 
 func (o *holdOptions) flags(reason string) []cli.Flag {
-	return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason}}, o.source.flags())
+	return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason}}, o.source.Flags())
 }
 
 func holdCommand() *cli.Command {
@@ -56,7 +57,7 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 		return err
 	}
 	fmt.Fprintf(c.Stdout, "%s is held: no prune removes it until it is released\n", b.ID)
-	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", b.ID, o.source.store.repeat(c))
+	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", b.ID, o.source.Store.Repeat(c))
 	return nil
 }
 
@@ -81,11 +82,11 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call) (*snapshot.Ca
 	if err != nil {
 		return nil, nil, err
 	}
-	catalog, err := o.source.store.openCatalog(ctx, c)
+	catalog, err := o.source.Store.OpenCatalog(ctx, c)
 	if err != nil {
 		return nil, nil, err
 	}
-	b, err := o.source.resolve(ctx, c, catalog, id)
+	b, err := o.source.Resolve(ctx, c, catalog, id)
 	return catalog, b, err
 }
 

@@ -11,14 +11,15 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/treemap"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // inspectOptions are the flags of snapshot inspect.
 type inspectOptions struct {
-	format format
-	look   lookOptions
+	format option.Format
+	look   option.DB
 }
 
 func inspectCommand() *cli.Command {
@@ -30,8 +31,8 @@ func inspectCommand() *cli.Command {
 etcdha snapshot inspect backup.db -w svg > space.svg`,
 		ArgsUsage: "[FILE|ID]",
 		Flags: slices.Concat([]cli.Flag{
-			o.format.flagOf("`FORM` of the output: simple, json, yaml, or svg, a drawing of the types and namespaces", formSimple, formTable, formJSON, formYAML, formSVG),
-		}, o.look.flags()),
+			o.format.FlagOf("`FORM` of the output: simple, json, yaml, or svg, a drawing of the types and namespaces", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
+		}, o.look.Flags()),
 		Action: cmdline.Action(inspect, o),
 	}
 }
@@ -40,24 +41,24 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 	from := ""
 	if len(c.Args) > 0 {
 		var err error
-		if from, err = c.OneArg(fileOrID); err != nil {
+		if from, err = c.OneArg(option.FileOrID); err != nil {
 			return err
 		}
 	}
-	in, err := o.look.open(ctx, c, from, new(stateOptions))
+	in, err := o.look.Open(ctx, c, from, new(option.State))
 	if err != nil {
 		return err
 	}
-	defer in.close()
-	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, o.look.prefix)
+	defer in.Close()
+	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, o.look.Prefix)
 	if err != nil {
 		return err
 	}
-	if o.format == formSVG {
-		_, err := console.DataWriter(c.Stdout).Write(drawUsage(in.name, usage))
+	if o.format == option.SVG {
+		_, err := console.DataWriter(c.Stdout).Write(drawUsage(in.Name, usage))
 		return err
 	}
-	if done, err := o.format.print(c.Stdout, usage); done {
+	if done, err := o.format.Print(c.Stdout, usage); done {
 		return err
 	}
 	printUsage(c, usage)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -23,8 +24,8 @@ import (
 // listOptions are the flags of snapshot list.
 type listOptions struct {
 	history bool
-	format  format
-	store   storeOptions
+	format  option.Format
+	store   option.Store
 }
 
 func listCommand() *cli.Command {
@@ -36,8 +37,8 @@ func listCommand() *cli.Command {
 etcdha snapshot list --store /var/backups/etcd --history`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "history", Destination: &o.history, Usage: "list the periods of which every moment can be restored, and the holes between them"},
-			o.format.flag(),
-		}, o.store.flags()...),
+			o.format.Flag(),
+		}, o.store.Flags()...),
 		Action: cmdline.Action(list, o),
 	}
 }
@@ -74,7 +75,7 @@ type unreadable struct {
 const parallelReports = 8
 
 func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
-	catalog, err := o.store.openCatalogToRead(ctx, c)
+	catalog, err := o.store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -93,18 +94,18 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 		c.Log.Warn("entry not readable", "id", p.ID, "error", p.Err)
 	}
 	if len(rows) == 0 && len(problems) == 0 {
-		if err := noBackups(ctx, c.Log, catalog); err != nil {
+		if err := option.NoBackups(ctx, c.Log, catalog); err != nil {
 			return err
 		}
 	}
-	if !o.store.hasCluster(c) {
+	if !o.store.HasCluster(c) {
 		logOtherClusters(ctx, c.Log, catalog)
 	}
-	if done, err := o.format.print(c.Stdout, listOutput(rows, problems)); done || len(rows) == 0 {
+	if done, err := o.format.Print(c.Stdout, listOutput(rows, problems)); done || len(rows) == 0 {
 		return err
 	}
 	err = printList(c.Stdout, rows)
-	printIfSuspicious(c.Stdout, backups, o.store.repeat(c))
+	printIfSuspicious(c.Stdout, backups, o.store.Repeat(c))
 	return err
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -25,10 +26,10 @@ import (
 type logOptions struct {
 	namespace, since string
 	all              bool
-	format           format
-	encryption       encryptionOption
-	moment           momentOptions
-	look             lookOptions
+	format           option.Format
+	encryption       option.Encryption
+	moment           option.Moment
+	look             option.DB
 }
 
 func logCommand() *cli.Command {
@@ -44,25 +45,25 @@ an object back as it was, give the revision of its change to snapshot extract --
 With --since and without FILE or ID, the changes come from all backups since that time,
 and from the log of a capture. --at and --rev show the changes before that moment.`,
 		Flags: slices.Concat([]cli.Flag{
-			namespaceFlag(&o.namespace),
+			option.NamespaceFlag(&o.namespace),
 			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write, changes of status, and each object of a deleted namespace"},
-			o.encryption.flag(), o.format.flag(),
-		}, o.moment.flags(), o.look.flags()),
+			o.encryption.Flag(), o.format.Flag(),
+		}, o.moment.Flags(), o.look.Flags()),
 		Action: cmdline.Action(printLog, o),
 	}
 }
 
 func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
-	from, what, err := splitArguments(c.Args)
+	from, what, err := option.SplitArguments(c.Args)
 	if err != nil {
 		return err
 	}
-	l := kubernetes.LogOptions{Prefix: o.look.prefix, All: o.all || what != ""}
+	l := kubernetes.LogOptions{Prefix: o.look.Prefix, All: o.all || what != ""}
 	if l.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
 		return fail.As(fail.ErrUsage, err)
 	}
-	if l.Decrypter, err = o.encryption.read(); err != nil {
+	if l.Decrypter, err = o.encryption.Read(); err != nil {
 		return err
 	}
 	if o.since != "" {
@@ -79,11 +80,11 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 
 // print prints the changes in the snapshot that from names, or in a snapshot of now, or in all backups since a time.
 func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions, out *changeList) error {
-	if o.moment.isGiven(c) && o.look.now {
+	if o.moment.IsGiven(c) && o.look.Now {
 		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
 	}
-	if o.look.now {
-		in, err := o.look.open(ctx, c, from, new(stateOptions))
+	if o.look.Now {
+		in, err := o.look.Open(ctx, c, from, new(option.State))
 		if err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 		out.layout = time.DateTime
 	}
 	for _, src := range sources {
-		in, err := o.look.openHistory(ctx, c, src)
+		in, err := o.look.OpenHistory(ctx, c, src)
 		if err != nil {
 			return err
 		}
@@ -117,23 +118,23 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 // span returns the snapshots whose histories have the changes since a time. Without a time, or with a snapshot or a moment
 // on the command line, that is a single one.
 func (o *logOptions) span(ctx context.Context, c *cmdline.Call, from string, since time.Time) ([]*source.Source, error) {
-	if o.moment.isGiven(c) {
-		src, err := o.moment.open(ctx, c, &o.look.source, from)
+	if o.moment.IsGiven(c) {
+		src, err := o.moment.Open(ctx, c, &o.look.Source, from)
 		return []*source.Source{src}, err
 	}
-	if from != "" && from != source.Now || since.IsZero() || len(o.look.source.store.urls.Value()) == 0 {
-		src, err := o.look.find(ctx, c, from, new(stateOptions))
+	if from != "" && from != source.Now || since.IsZero() || len(o.look.Source.Store.URLs.Value()) == 0 {
+		src, err := o.look.Find(ctx, c, from, new(option.State))
 		return []*source.Source{src}, err
 	}
-	catalog, err := o.look.source.store.openCatalogToRead(ctx, c)
+	catalog, err := o.look.Source.Store.OpenCatalogToRead(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	history, err := o.look.source.history(ctx, c, catalog)
+	history, err := o.look.Source.History(ctx, c, catalog)
 	if err != nil {
 		return nil, err
 	}
-	backups, unreadable, err := catalog.ResolveSince(ctx, since, o.look.source.live(c))
+	backups, unreadable, err := catalog.ResolveSince(ctx, since, o.look.Source.Live(c))
 	for _, p := range unreadable {
 		c.Log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
 	}
@@ -145,7 +146,7 @@ func (o *logOptions) span(ctx context.Context, c *cmdline.Call, from string, sin
 		moments = history.Since(since)
 	}
 	if len(backups)+len(moments) == 0 {
-		src, err := o.look.source.openBackup(ctx, c, catalog, snapshot.Latest)
+		src, err := o.look.Source.OpenBackup(ctx, c, catalog, snapshot.Latest)
 		return []*source.Source{src}, err
 	}
 	return o.join(c, catalog, backups, moments), nil
@@ -155,7 +156,7 @@ func (o *logOptions) span(ctx context.Context, c *cmdline.Call, from string, sin
 func (o *logOptions) join(c *cmdline.Call, catalog *snapshot.Catalog, backups []*snapshot.Backup, moments []*replay.Moment) []*source.Source {
 	var all []*source.Source
 	for _, m := range moments {
-		all = append(all, o.look.source.fromMoment(c, catalog, m))
+		all = append(all, o.look.Source.FromMoment(c, catalog, m))
 	}
 	for _, b := range backups {
 		if !slices.ContainsFunc(moments, func(m *replay.Moment) bool { return m.Backup.Revision <= b.Revision && b.Revision <= m.Revision }) {
@@ -169,17 +170,17 @@ func (o *logOptions) join(c *cmdline.Call, catalog *snapshot.Catalog, backups []
 		switch before, p := all[i-1], all[i].Backup.Period(); {
 		case p.First <= before.LastRevision():
 		case before.IsBackup():
-			c.Log.Warn("no backup has the changes in between", "from", inUTC(before.Backup.Period().Until), "to", inUTC(p.Since))
+			c.Log.Warn("no backup has the changes in between", "from", option.InUTC(before.Backup.Period().Until), "to", option.InUTC(p.Since))
 		default:
-			c.Log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", inUTC(p.Since))
+			c.Log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", option.InUTC(p.Since))
 		}
 	}
 	return all
 }
 
 // printChanges prints the changes in one snapshot, and closes it.
-func printChanges(ctx context.Context, c *cmdline.Call, in *looked, l kubernetes.LogOptions, out *changeList) error {
-	defer in.close()
+func printChanges(ctx context.Context, c *cmdline.Call, in *option.OpenDB, l kubernetes.LogOptions, out *changeList) error {
+	defer in.Close()
 	changes, err := kubernetes.ReadLog(ctx, in.DB, l)
 	if err != nil {
 		return err
@@ -192,11 +193,11 @@ func printChanges(ctx context.Context, c *cmdline.Call, in *looked, l kubernetes
 
 // warnOfMissing warns of changes since a time that a snapshot does not have.
 func warnOfMissing(c *cmdline.Call, changes *kubernetes.Log, since time.Time) {
-	if since.After(changes.Last.Add(leaseGap)) {
-		c.Log.Warn("the snapshot ends before --since", "end", inUTC(changes.Last))
+	if since.After(changes.Last.Add(option.LeaseGap)) {
+		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
 	}
 	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
-		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", inUTC(since), "to", inUTC(changes.First))
+		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", option.InUTC(since), "to", option.InUTC(changes.First))
 	}
 }
 
@@ -206,7 +207,7 @@ const leaseRenewal = 10 * time.Second
 // sayEnd says which changes are too new for a log of backups.
 func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
-		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", inUTC(since), "newest", newest.ID)
+		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", option.InUTC(since), "newest", newest.ID)
 		return
 	}
 	c.Log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
@@ -215,23 +216,23 @@ func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 // changeList prints changes. It keeps none of them, because there can be more than fit into memory.
 type changeList struct {
 	*cmdline.Call
-	form    format
-	long    *longList // for programs
+	form    option.Format
+	long    *option.LongList // for programs
 	widths  []int
 	layout  string // of the times: with the date if the log has more than one day, or several backups
 	started bool
 }
 
-func newChangeList(c *cmdline.Call, form format) *changeList {
-	return &changeList{Call: c, form: form, long: &longList{form: form, stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
+func newChangeList(c *cmdline.Call, form option.Format) *changeList {
+	return &changeList{Call: c, form: form, long: &option.LongList{Form: form, Stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
 }
 
 var changeHeading = console.Heading("time", "revision", "change", "object", "by")
 
 // print reads the changes of a snapshot twice for people: for the widths of the columns, and to print them.
 func (l *changeList) print(ctx context.Context, changes *kubernetes.Log) error {
-	if !l.form.forPeople() {
-		return changes.ForEach(ctx, func(change kubernetes.Change) error { return l.long.add(change) })
+	if !l.form.ForPeople() {
+		return changes.ForEach(ctx, func(change kubernetes.Change) error { return l.long.Add(change) })
 	}
 	if changes.First.UTC().Format(time.DateOnly) != changes.Last.UTC().Format(time.DateOnly) {
 		l.layout = time.DateTime
@@ -261,10 +262,10 @@ func (l *changeList) measure(row []console.Cell) {
 }
 
 func (l *changeList) end() error {
-	if l.form.forPeople() {
+	if l.form.ForPeople() {
 		return nil
 	}
-	return l.long.end()
+	return l.long.End()
 }
 
 func (l *changeList) row(c kubernetes.Change) []console.Cell {

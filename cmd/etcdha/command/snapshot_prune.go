@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -24,8 +25,8 @@ type pruneOptions struct {
 	policy       retention.Policy
 	within, zone string
 	moments      string
-	format       format
-	store        storeOptions
+	format       option.Format
+	store        option.Store
 }
 
 // keepFlags are the flags for the policy.
@@ -60,8 +61,8 @@ with --cluster NAME/LINEAGE. Files of interrupted saves and copies are removed a
 a day. Without --keep-moments, captured changes are kept after the newest two backups that stay.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
-			o.format.flag(),
-		}, o.keepFlags(), o.store.flags()),
+			o.format.Flag(),
+		}, o.keepFlags(), o.store.Flags()),
 		Action: cmdline.Action(prune, o),
 	}
 }
@@ -73,7 +74,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err := o.complete(); err != nil {
 		return err
 	}
-	catalog, err := o.store.openCatalog(ctx, c)
+	catalog, err := o.store.OpenCatalog(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -82,17 +83,17 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		return err
 	}
 	if len(plan.Decisions)+len(plan.Problems)+len(plan.Leftovers) == 0 { // perhaps the cluster name is wrong
-		if err := noBackups(ctx, c.Log, catalog); err != nil {
+		if err := option.NoBackups(ctx, c.Log, catalog); err != nil {
 			return err
 		}
 	}
-	if o.format.forPeople() {
+	if o.format.ForPeople() {
 		printPlan(c.Stdout, catalog, plan, o.policy)
 	}
 	if o.apply {
 		err = applyPlan(ctx, c.Stdout, plan, o.format)
 	}
-	if done, jsonErr := o.format.print(c.Stdout, planOutput(plan, o.apply && err == nil)); done {
+	if done, jsonErr := o.format.Print(c.Stdout, planOutput(plan, o.apply && err == nil)); done {
 		return errors.Join(err, jsonErr)
 	}
 	if !o.apply && (len(plan.Remove())+len(plan.Leftovers) > 0 || plan.Changes != nil) {
@@ -100,15 +101,15 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		for _, f := range o.keepFlags() {
 			keep = append(keep, f.Names()[0])
 		}
-		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.Repeat(keep...), o.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.Repeat(keep...), o.store.Repeat(c))
 	}
 	return err
 }
 
 // applyPlan removes what the plan says. People see each removal.
-func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f format) error {
+func applyPlan(ctx context.Context, w io.Writer, plan *snapshot.PrunePlan, f option.Format) error {
 	var o snapshot.ApplyOptions
-	if f.forPeople() {
+	if f.ForPeople() {
 		fmt.Fprintln(w)
 		o.Done = func(name string, err error) {
 			if err == nil {

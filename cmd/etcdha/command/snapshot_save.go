@@ -5,22 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os/signal"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage"
-	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // saveOptions are the flags of snapshot save.
@@ -30,9 +26,9 @@ type saveOptions struct {
 	from, dataDir        string
 	spoolDir             string
 	files                cli.StringSlice
-	seal                 sealOptions
-	store                storeOptions
-	etcd                 connectionOptions
+	seal                 option.Seal
+	store                option.Store
+	etcd                 option.Connection
 }
 
 func saveCommand() *cli.Command {
@@ -55,10 +51,10 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency, Usage: "save from one member without a leader; the backup is marked, and \"latest\" never selects it"},
 			&cli.StringFlag{Name: "from", Destination: &o.from, Value: string(snapshot.FromAuto), Action: cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)), Usage: "host copies the db file of the member on this host, stream receives the db from a member, auto copies if it can"},
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Usage: "data `DIRECTORY` of the member on this host (default: that of the running etcd)"},
-			withFilesFlag(&o.files),
-			spoolFlag(&o.spoolDir),
-			unusedWriteOutFlag(),
-		}, o.seal.flags(), o.store.flagsFor("`URL` or directory that gets a backup; may be repeated"), o.etcd.flags()),
+			option.WithFilesFlag(&o.files),
+			option.SpoolFlag(&o.spoolDir),
+			option.UnusedWriteOutFlag(),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets a backup; may be repeated"), o.etcd.Flags()),
 		Action: cmdline.Action(save, o),
 	}
 }
@@ -75,10 +71,10 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		signal.Ignore(syscall.SIGPIPE) // a closed pipe is an error, and the stores still get their backup
 	}
 	var err error
-	if s.Files, err = readKeptFiles(c, o.files.Value()); err != nil {
+	if s.Files, err = option.ReadKeptFiles(c, o.files.Value()); err != nil {
 		return err
 	}
-	urls, lost, err := openStores(ctx, c, &o.store, &s)
+	urls, lost, err := option.OpenStores(ctx, c, &o.store, &s)
 	if err != nil {
 		return err
 	}
@@ -88,7 +84,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		}
 		s.Files = nil // FILE still gets the snapshot, and lost is reported at the end
 	}
-	config, err := o.etcd.connection(ctx, c)
+	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -98,7 +94,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 	defer cluster.Close()
 	if s.Files != nil {
-		if err := checkKeptFiles(ctx, o.files.Value(), cluster); err != nil {
+		if err := option.CheckKeptFiles(ctx, o.files.Value(), cluster); err != nil {
 			return err
 		}
 	}
@@ -109,7 +105,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 			return lost
 		}
 	}
-	if s.Member, err = chooseMember(ctx, cluster, &snapshot.Host{From: snapshot.From(o.from), DataDir: o.dataDir}, s.Emergency); err != nil {
+	if s.Member, err = option.ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.From(o.from), DataDir: o.dataDir}, s.Emergency); err != nil {
 		return err
 	}
 	if !s.Member.OnHost() {
@@ -127,14 +123,6 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	return errors.Join(err, lost)
 }
 
-// chooseMember returns the member that gives the snapshot. This program guards the copy of a db on this host.
-func chooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
-	if host.Guard, err = cmdline.OwnGuard(); err != nil {
-		return nil, err
-	}
-	return cluster.ChooseOnHost(ctx, host, emergency)
-}
-
 // chooseTarget sets where the snapshot goes beside the stores, and how it is sealed.
 func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) error {
 	switch {
@@ -148,77 +136,17 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	default:
 		s.Out = console.DataWriter(c.Stdout)
 	}
-	if len(o.store.urls.Value()) > 0 {
-		return o.seal.apply(s)
+	if len(o.store.URLs.Value()) > 0 {
+		return o.seal.Apply(s)
 	}
-	protects, err := o.seal.checkPlain(c)
+	protects, err := o.seal.CheckPlain(c)
 	if err != nil {
 		return err
 	}
 	if protects && len(c.Args) > 0 {
 		c.Log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.Args[0])
 	}
-	return o.seal.compress(s)
-}
-
-// openStores opens the stores that get a backup, and returns the URLs of the available ones. lost has the
-// errors of the unavailable ones, which are reported after the save if something else gets the snapshot.
-func openStores(ctx context.Context, c *cmdline.Call, o *storeOptions, s *snapshot.SaveOptions) (urls []string, lost, err error) {
-	wanted := o.urls.Value()
-	if len(wanted) == 0 { // a FILE needs no keys
-		return nil, nil, nil
-	}
-	keys, err := o.newCatalog(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	if keys.Lineage != "" {
-		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: save determines the lineage itself", o.cluster), "give the name alone")
-	}
-	for _, url := range wanted {
-		catalog := *keys
-		catalog.Store, err = openToSave(ctx, c, o, url)
-		if errors.Is(err, storage.ErrUnavailable) {
-			lost = errors.Join(lost, err)
-			continue
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		if slices.ContainsFunc(s.Catalogs, func(other *snapshot.Catalog) bool { return other.Store.String() == catalog.Store.String() }) {
-			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
-		}
-		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
-		if s.Seal.Recipients == nil {
-			warnUnencrypted(c.Log, url, catalog.Store)
-		}
-	}
-	return urls, lost, nil
-}
-
-// openTimeout allows a server to answer late, and a file system to be mounted on its first use.
-const openTimeout = 30 * time.Second
-
-// openToSave opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
-// never return.
-func openToSave(ctx context.Context, c *cmdline.Call, o *storeOptions, url string) (storage.Store, error) {
-	limited, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.open(ctx, c, url, true) })
-	if errors.Is(err, timer.ErrAbandoned) {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		err = fail.WithHint(fmt.Errorf("open store %s: %w: %w", url, storage.ErrUnavailable, err), "if it is on a network file system, check its server")
-	}
-	return store, err
-}
-
-// warnUnencrypted warns of unencrypted backups in a bucket.
-func warnUnencrypted(log *slog.Logger, url string, store storage.Store) {
-	if !kinds.IsDirectory(url) {
-		log.Warn("stored unencrypted: everybody who can read the bucket can read every Secret of the cluster; encrypt with --encrypt-to", "store", store.String())
-	}
+	return o.seal.Compress(s)
 }
 
 func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snapshot.Saved) {
@@ -258,12 +186,12 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 	for i, stored := range saved.Stores {
 		if stored.Err == nil && !stored.Backup.Trusted() {
 			suspicious = true
-			printSuspicious(w, stored.Backup, o.store.repeatFor(c, urls[i]))
+			printSuspicious(w, stored.Backup, o.store.RepeatFor(c, urls[i]))
 		}
 	}
 	if suspicious {
 		return
 	}
 	b := saved.Stores[first].Backup
-	console.PrintNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.repeatFor(c, urls[first]), o.store.missingIdentity(b))
+	console.PrintNext(w, "etcdha restore rehearse %s%s%s", b.ID, o.store.RepeatFor(c, urls[first]), o.store.MissingIdentity(b))
 }

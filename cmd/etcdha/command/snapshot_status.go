@@ -13,14 +13,15 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // statusOptions are the flags of snapshot status.
 type statusOptions struct {
-	format   format
+	format   option.Format
 	spoolDir string
-	source   sourceOptions
+	source   option.Source
 }
 
 func statusCommand() *cli.Command {
@@ -30,7 +31,7 @@ func statusCommand() *cli.Command {
 		Usage:     "print the status of a snapshot: the fields of etcdutl, and more",
 		UsageText: "etcdha snapshot status backup.db -w table",
 		ArgsUsage: "FILE|ID",
-		Flags:     append([]cli.Flag{o.format.flag(), spoolFlag(&o.spoolDir)}, o.source.flags()...),
+		Flags:     append([]cli.Flag{o.format.Flag(), option.SpoolFlag(&o.spoolDir)}, o.source.Flags()...),
 		Action:    cmdline.Action(status, o),
 	}
 }
@@ -71,7 +72,7 @@ func newStatusOutput(r *dbfile.Report) statusOutput {
 }
 
 func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
-	src, err := o.source.openOnly(ctx, c)
+	src, err := o.source.OpenOnly(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 		return err
 	}
 	out := newStatusOutput(in.Report)
-	if done, err := o.format.print(c.Stdout, out); !done {
+	if done, err := o.format.Print(c.Stdout, out); !done {
 		printStatus(c.Stdout, out, o.format)
 	} else if err != nil {
 		return err
@@ -93,9 +94,9 @@ func status(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 	return in.Checks.Err()
 }
 
-func printStatus(w io.Writer, o statusOutput, f format) {
+func printStatus(w io.Writer, o statusOutput, f option.Format) {
 	// etcdutl's line or table comes first, so that scripts can parse it.
-	f.printRows(w, []string{"hash", "revision", "total keys", "total size", "version"}, [][]string{{
+	f.PrintRows(w, []string{"hash", "revision", "total keys", "total size", "version"}, [][]string{{
 		fmt.Sprintf("%x", o.Hash), fmt.Sprint(o.Revision), fmt.Sprint(o.TotalKey), humanize.Bytes(uint64(o.TotalSize)), o.Version,
 	}})
 	fmt.Fprintln(w)

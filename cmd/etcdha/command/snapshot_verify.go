@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/source"
@@ -20,10 +21,10 @@ import (
 // verifyOptions are the flags of snapshot verify.
 type verifyOptions struct {
 	live     liveFlag
-	format   format
+	format   option.Format
 	spoolDir string
-	moment   momentOptions
-	source   sourceOptions
+	moment   option.Moment
+	source   option.Source
 }
 
 func verifyCommand() *cli.Command {
@@ -33,11 +34,11 @@ func verifyCommand() *cli.Command {
 		Usage: "verify a snapshot: stored bytes, digest, structure, records, live members",
 		UsageText: `etcdha snapshot verify backup.db
 etcdha snapshot verify latest --store /var/backups/etcd --live`,
-		ArgsUsage: fileOrID,
+		ArgsUsage: option.FileOrID,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.GenericFlag{Name: "live", Value: &o.live, Usage: "compare with the member that it was taken from; --live=all compares with every member"},
-			o.format.flag(), spoolFlag(&o.spoolDir),
-		}, o.moment.flags(), o.source.flags()),
+			o.format.Flag(), option.SpoolFlag(&o.spoolDir),
+		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(verify, o),
 	}
 }
@@ -59,7 +60,7 @@ func (f *liveFlag) String() string   { return "" }
 func (f *liveFlag) IsBoolFlag() bool { return true }
 
 func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
-	src, err := o.moment.openOnly(ctx, c, &o.source)
+	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if err != nil {
 		return err
 	}
@@ -78,7 +79,7 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	done, err := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: in.Checks.Err() == nil, Checks: in.Checks})
+	done, err := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: in.Checks.Err() == nil, Checks: in.Checks})
 	if err != nil {
 		return err
 	}
@@ -90,9 +91,9 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		return err
 	}
 	if in.Report == nil {
-		console.PrintThen(c.Stdout, "Only the stored bytes were verified. To verify the rest:", retype(c, src.Name)+" --identity FILE")
+		console.PrintThen(c.Stdout, "Only the stored bytes were verified. To verify the rest:", option.Retype(c, src.Name)+" --identity FILE")
 	} else {
-		console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.repeat(c, src)+o.source.store.repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", text.Quote(src.Name), o.moment.Repeat(c, src)+o.source.Store.Repeat(c))
 	}
 	return nil
 }
@@ -123,7 +124,7 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 
 // connect connects to the live cluster, and refuses another cluster than the backup's.
 func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *source.Source) (*snapshot.Cluster, error) {
-	config, err := o.source.etcd.connection(ctx, c)
+	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -26,8 +27,8 @@ func storageCommand() *cli.Command {
 
 // storageCheckOptions are the flags of storage check.
 type storageCheckOptions struct {
-	format format
-	store  storeOptions
+	format option.Format
+	store  option.Store
 }
 
 func storageCheckCommand() *cli.Command {
@@ -40,7 +41,7 @@ etcdha storage check s3://bucket/prefix --s3-region eu-central-1`,
 		ArgsUsage: "[URL]",
 		Description: `Writes objects below storage-check/ and deletes them again. Fails if the store lacks
 something that you asked for, such as encryption or a lock.`,
-		Flags:  append([]cli.Flag{o.format.flag()}, o.store.flags()...),
+		Flags:  append([]cli.Flag{o.format.Flag()}, o.store.Flags()...),
 		Action: cmdline.Action(checkStorage, o),
 	}
 }
@@ -50,22 +51,22 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 	if err != nil {
 		return err
 	}
-	store, err := o.store.open(ctx, c, url, true)
+	store, err := o.store.Open(ctx, c, url, true)
 	if err != nil {
 		return err
 	}
-	if o.format.forPeople() {
+	if o.format.ForPeople() {
 		console.Printf(c.Stdout, "%s\n", store)
 	}
 	var checks snapshot.Checks
 	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
 		check := daemon.StoreCheck(f)
 		checks = append(checks, check)
-		if o.format.forPeople() {
+		if o.format.ForPeople() {
 			console.PrintCheck(c.Stdout, check)
 		}
 	}})
-	if _, jsonErr := o.format.print(c.Stdout, console.ChecksOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
+	if _, jsonErr := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: store.String(), Passed: err == nil && checks.Err() == nil, Checks: checks}); jsonErr != nil {
 		return jsonErr
 	}
 	if checks.Err() != nil {
@@ -74,19 +75,19 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 	if err != nil {
 		return fmt.Errorf("check store: %w", err)
 	}
-	if o.format.forPeople() {
-		console.PrintNext(c.Stdout, "etcdha snapshot save%s", o.store.repeatForSave(c, url))
+	if o.format.ForPeople() {
+		console.PrintNext(c.Stdout, "etcdha snapshot save%s", o.store.RepeatForSave(c, url))
 	}
 	return nil
 }
 
 // url returns the argument, or else the store of the flags.
 func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
-	if len(c.Args) == 1 && !cmdline.IsBlank(c.Args[0]) && !o.store.isTyped(c) {
+	if len(c.Args) == 1 && !cmdline.IsBlank(c.Args[0]) && !o.store.IsTyped(c) {
 		return c.Args[0], nil
 	}
-	if len(c.Args) == 0 && len(o.store.urls.Value()) > 0 {
-		return o.store.url(c)
+	if len(c.Args) == 0 && len(o.store.URLs.Value()) > 0 {
+		return o.store.URL(c)
 	}
 	return "", fail.WithHint(fail.Usagef("storage check takes one store"), "etcdha storage check s3://bucket/prefix")
 }

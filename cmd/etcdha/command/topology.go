@@ -10,13 +10,12 @@ import (
 	"github.com/etcdha/etcdha/audit/drawing"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 )
-
-const formSVG format = "svg"
 
 // topologyOptions are the flags of topology.
 type topologyOptions struct {
-	form    format
+	form    option.Format
 	sources auditSources
 }
 
@@ -30,7 +29,7 @@ etcdha topology -w svg > topology.svg`,
 		Description: `It shows nodes, apiservers, members of etcd, their leader, the holders of the leases and
 the common address, as audit sees them. What could not be observed is shown as "?".`,
 		Flags: slices.Concat([]cli.Flag{
-			o.form.flagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)", formSimple, formTable, formJSON, formYAML, formSVG),
+			o.form.FlagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
 		}, o.sources.flags()),
 		Action: cmdline.Action(showTopology, o),
 	}
@@ -52,12 +51,12 @@ func showTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) erro
 	return printTopology(c, o.form, t)
 }
 
-func printTopology(c *cmdline.Call, form format, t *audit.Topology) error {
-	if form == formSVG {
+func printTopology(c *cmdline.Call, form option.Format, t *audit.Topology) error {
+	if form == option.SVG {
 		_, err := console.DataWriter(c.Stdout).Write(drawing.SVG(t))
 		return err
 	}
-	if done, err := form.print(c.Stdout, t); done {
+	if done, err := form.Print(c.Stdout, t); done {
 		return err
 	}
 	drawTopology(c.Stdout, t)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -31,7 +32,7 @@ func TestTopologyOnATerminal(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if err := printTopology(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, formSimple, &topology); err != nil {
+		if err := printTopology(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, option.Simple, &topology); err != nil {
 			t.Fatal(err)
 		}
 		_, tables, _ := strings.Cut(out.String(), "\nHOST ")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -93,7 +94,9 @@ type teller struct {
 // newTeller replaces the connection to a real cluster by a cluster in memory.
 func newTeller(t *testing.T) *teller {
 	tell := &teller{t: t}
-	swap(t, &connectMembers, func(etcdclient.Config) memberClient { return &world{tell.cluster, tell.foreign, tell.kubernetes} })
+	swap(t, &option.ConnectMembers, func(etcdclient.Config) option.MemberClient {
+		return &world{tell.cluster, tell.foreign, tell.kubernetes}
+	})
 	swap(t, &cmdline.Now, func() time.Time { return tell.cluster.Now() })
 	swap(t, &cmdline.Sleep, func(ctx context.Context, d time.Duration) error { return tell.cluster.Sleep(ctx, d) })
 	swap(t, &host.LookupHost, lookUp)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
@@ -33,7 +34,7 @@ func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "leave out the object `TYPE/NAME`, or all admission " + webhooks + ", and keep the values as files; may be repeated"},
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace, Usage: "`NAMESPACE` of the objects of --without"},
-		etcdPrefixFlag(&o.prefix),
+		option.EtcdPrefixFlag(&o.prefix),
 	}
 }
 

@@ -1,4 +1,4 @@
-package command
+package option
 
 import (
 	"net/url"
@@ -16,56 +16,56 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-// A storeParam is a flag for a parameter in the URLs of one kind of store, such as --s3-region.
-type storeParam struct {
-	kind  *storage.Kind
-	param storage.Param
+// A StoreParam is a flag for a parameter in the URLs of one kind of store, such as --s3-region.
+type StoreParam struct {
+	Kind  *storage.Kind
+	Param storage.Param
 	text  string
 	on    bool // the value of a switch
 }
 
-// storeParams returns the parameters of all kinds of store.
-func storeParams() []*storeParam {
-	var all []*storeParam
+// StoreParams returns the parameters of all kinds of store.
+func StoreParams() []*StoreParam {
+	var all []*StoreParam
 	for i, kind := range kinds.All {
 		for _, param := range kind.Params {
-			all = append(all, &storeParam{kind: &kinds.All[i], param: param})
+			all = append(all, &StoreParam{Kind: &kinds.All[i], Param: param})
 		}
 	}
 	return all
 }
 
-func (p *storeParam) name() string { return p.kind.Scheme + "-" + p.param.Name }
+func (p *StoreParam) Name() string { return p.Kind.Scheme + "-" + p.Param.Name }
 
-func (p *storeParam) names() []string {
-	if p.name() == "s3-rate-limit" {
-		return []string{p.name(), p.param.Name}
+func (p *StoreParam) names() []string {
+	if p.Name() == "s3-rate-limit" {
+		return []string{p.Name(), p.Param.Name}
 	}
-	return []string{p.name()}
+	return []string{p.Name()}
 }
 
-func (p *storeParam) flag() cli.Flag {
+func (p *StoreParam) Flag() cli.Flag {
 	aliases := p.names()[1:]
 	var variables []string
 	for _, name := range p.names() {
 		variables = append(variables, cmdline.Env(name)[0])
 	}
-	if p.param.Bool {
-		return &cli.BoolFlag{Name: p.name(), Aliases: aliases, Destination: &p.on, Usage: p.param.Usage, EnvVars: variables, Category: p.kind.Scheme}
+	if p.Param.Bool {
+		return &cli.BoolFlag{Name: p.Name(), Aliases: aliases, Destination: &p.on, Usage: p.Param.Usage, EnvVars: variables, Category: p.Kind.Scheme}
 	}
-	return &cli.StringFlag{Name: p.name(), Aliases: aliases, Destination: &p.text, Action: cmdline.NotEmpty(p.name()), Usage: p.param.Usage, EnvVars: variables, Category: p.kind.Scheme}
+	return &cli.StringFlag{Name: p.Name(), Aliases: aliases, Destination: &p.text, Action: cmdline.NotEmpty(p.Name()), Usage: p.Param.Usage, EnvVars: variables, Category: p.Kind.Scheme}
 }
 
-func (p *storeParam) value() string {
+func (p *StoreParam) value() string {
 	if p.on {
 		return "true"
 	}
 	return p.text
 }
 
-// withParams adds the parameters for the store's kind to its URL. A parameter of
+// WithParams adds the parameters for the store's kind to its URL. A parameter of
 // the URL itself wins. A malformed URL is returned as it is: opening it fails.
-func (o *storeOptions) withParams(rawURL string) string {
+func (o *Store) WithParams(rawURL string) string {
 	kind, u, ok := kinds.Find(rawURL)
 	if !ok || len(kind.Params) == 0 {
 		return rawURL
@@ -75,8 +75,8 @@ func (o *storeOptions) withParams(rawURL string) string {
 		return rawURL
 	}
 	for _, p := range o.params {
-		if p.kind.Scheme == kind.Scheme && p.value() != "" && !query.Has(p.param.Name) {
-			query.Set(p.param.Name, p.value())
+		if p.Kind.Scheme == kind.Scheme && p.value() != "" && !query.Has(p.Param.Name) {
+			query.Set(p.Param.Name, p.value())
 		}
 	}
 	u.RawQuery = query.Encode()
@@ -85,19 +85,19 @@ func (o *storeOptions) withParams(rawURL string) string {
 
 // urlToType returns the URL of a store for a command to type next. It includes the parameters
 // on this command line: without them, the next command would open another store.
-func (o *storeOptions) urlToType(c *cmdline.Call, rawURL string) string {
-	return o.urlIf(rawURL, func(p *storeParam) bool { return c.IsTyped(p.name()) })
+func (o *Store) urlToType(c *cmdline.Call, rawURL string) string {
+	return o.urlIf(rawURL, func(p *StoreParam) bool { return c.IsTyped(p.Name()) })
 }
 
-// urlElsewhere is [storeOptions.urlToType] for another host, which may not have the variables of this one.
-func (o *storeOptions) urlElsewhere(rawURL string) string {
-	return o.urlIf(rawURL, func(p *storeParam) bool { return p.value() != "" })
+// URLElsewhere is [Store.urlToType] for another host, which may not have the variables of this one.
+func (o *Store) URLElsewhere(rawURL string) string {
+	return o.urlIf(rawURL, func(p *StoreParam) bool { return p.value() != "" })
 }
 
 // urlIf returns the URL of a store with all parameters if one of them is needed, and otherwise as it is.
-func (o *storeOptions) urlIf(rawURL string, needed func(*storeParam) bool) string {
-	kind, u, ok := kinds.Find(o.withParams(rawURL))
-	if !ok || !slices.ContainsFunc(o.params, func(p *storeParam) bool { return p.kind.Scheme == kind.Scheme && needed(p) }) {
+func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
+	kind, u, ok := kinds.Find(o.WithParams(rawURL))
+	if !ok || !slices.ContainsFunc(o.params, func(p *StoreParam) bool { return p.Kind.Scheme == kind.Scheme && needed(p) }) {
 		return rawURL
 	}
 	short, _, err := kind.Parse(u)
@@ -107,24 +107,24 @@ func (o *storeOptions) urlIf(rawURL string, needed func(*storeParam) bool) strin
 	return short
 }
 
-// checkStoreParams refuses a parameter on the command line, such as --s3-region, if no argument and no flag
+// CheckStoreParams refuses a parameter on the command line, such as --s3-region, if no argument and no flag
 // names a store of that kind: it would have no effect.
-func checkStoreParams(c *cli.Context) error {
-	for _, p := range storeParams() {
+func CheckStoreParams(c *cli.Context) error {
+	for _, p := range StoreParams() {
 		for _, name := range p.names() {
 			if len(cmdline.Given(c, name)) > 0 && !slices.ContainsFunc(texts(c), func(text string) bool {
 				kind, _, _ := kinds.Find(text)
-				return kind.Scheme == p.kind.Scheme
+				return kind.Scheme == p.Kind.Scheme
 			}) {
-				return fail.WithHint(fail.Usagef("--%s needs a store on %s", name, p.kind.Name), "such as %s", p.kind.Example)
+				return fail.WithHint(fail.Usagef("--%s needs a store on %s", name, p.Kind.Name), "such as %s", p.Kind.Example)
 			}
 		}
 	}
 	return nil
 }
 
-// addCredentials gives the lines on other hosts the variables with the credentials for a store, and the files that they name.
-func addCredentials(s remote.Script, rawURL string) (err error) {
+// AddCredentials gives the lines on other hosts the variables with the credentials for a store, and the files that they name.
+func AddCredentials(s remote.Script, rawURL string) (err error) {
 	kind, _, _ := kinds.Find(rawURL)
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
@@ -140,8 +140,8 @@ func addCredentials(s remote.Script, rawURL string) (err error) {
 	return nil
 }
 
-// checkFiles refuses a URL in place of a FILE, unless a file has that name.
-func checkFiles(c *cli.Context) error {
+// CheckFiles refuses a URL in place of a FILE, unless a file has that name.
+func CheckFiles(c *cli.Context) error {
 	files := []string{c.String("out")}
 	if strings.Contains(c.Command.ArgsUsage, "FILE") {
 		files = append(files, c.Args().Slice()...)

@@ -1,4 +1,4 @@
-package command
+package option
 
 import (
 	"context"
@@ -13,8 +13,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// checkBare refuses the db of a running etcd, and warns of what another db from a data directory can lack.
-func checkBare(ctx context.Context, c *cmdline.Call, src *source.Source) error {
+// CheckBareDB refuses the db of a running etcd, and warns of what another db from a data directory can lack.
+func CheckBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	if err := refuseInUse(src); err != nil {
 		return err
 	}
@@ -44,8 +44,8 @@ func salvageLine(ctx context.Context, src *source.Source) string {
 	return fmt.Sprintf("make a snapshot that has the newest writes from the WAL, too: etcdha restore salvage %s --out FILE", text.Quote(dir))
 }
 
-// withWAL leads to the WAL that is beside a db without a digest, if a restore has refused that.
-func withWAL(ctx context.Context, src *source.Source, err error) error {
+// WithWAL leads to the WAL that is beside a db without a digest, if a restore has refused that.
+func WithWAL(ctx context.Context, src *source.Source, err error) error {
 	if !errors.Is(err, dbfile.ErrNoDigest) {
 		return err
 	}

@@ -1,4 +1,4 @@
-package command
+package option
 
 import (
 	"context"
@@ -12,12 +12,12 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// history returns the backups and the log of the lineage that is meant, or nil if the cluster has no log.
-func (o *sourceOptions) history(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*replay.History, error) {
-	h, err := replay.Load(ctx, catalog, o.live(c))
+// History returns the backups and the log of the lineage that is meant, or nil if the cluster has no log.
+func (o *Source) History(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*replay.History, error) {
+	h, err := replay.Load(ctx, catalog, o.Live(c))
 	several, ok := errors.AsType[*snapshot.LineagesError](err)
-	if ok && o.standby != nil && o.standby.Lineage == several.Newest[len(several.Newest)-1].Cluster.Lineage {
-		catalog.Lineage = o.standby.Lineage
+	if ok && o.Standby != nil && o.Standby.Lineage == several.Newest[len(several.Newest)-1].Cluster.Lineage {
+		catalog.Lineage = o.Standby.Lineage
 		h, err = replay.Load(ctx, catalog, nil)
 	}
 	if h != nil {
@@ -27,8 +27,8 @@ func (o *sourceOptions) history(ctx context.Context, c *cmdline.Call, catalog *s
 }
 
 // openNow opens the newest backup with all changes after it.
-func (o *sourceOptions) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*source.Source, error) {
-	h, err := o.history(ctx, c, catalog)
+func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*source.Source, error) {
+	h, err := o.History(ctx, c, catalog)
 	var m *replay.Moment
 	if h != nil {
 		m, err = h.Now()
@@ -37,38 +37,38 @@ func (o *sourceOptions) openNow(ctx context.Context, c *cmdline.Call, catalog *s
 		return nil, err
 	}
 	if m != nil {
-		return o.fromMoment(c, catalog, m), nil
+		return o.FromMoment(c, catalog, m), nil
 	}
-	src, err := o.openBackup(ctx, c, catalog, snapshot.Latest)
+	src, err := o.OpenBackup(ctx, c, catalog, snapshot.Latest)
 	if err == nil {
 		c.Log.Warn("the store has no changes after the newest backup: now is the same as latest", "id", src.Name)
 	}
 	return src, err
 }
 
-func (o *sourceOptions) fromMoment(c *cmdline.Call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
+func (o *Source) FromMoment(c *cmdline.Call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
 	if !m.Uncaptured.IsZero() {
-		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", inUTC(m.Uncaptured))
+		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", InUTC(m.Uncaptured))
 	}
-	m.Standby, m.Lenient, m.Progress = o.standby, o.lenient, c.Progress("changes")
+	m.Standby, m.Lenient, m.Progress = o.Standby, o.Lenient, c.Progress("changes")
 	return source.FromMoment(catalog, m, cmdline.Now)
 }
 
 // inLog returns the moment in the log of a history, or nil if that does not have it. h may be nil.
-func (o *momentOptions) inLog(ctx context.Context, h *replay.History) (*replay.Moment, error) {
+func (o *Moment) inLog(ctx context.Context, h *replay.History) (*replay.Moment, error) {
 	switch {
 	case h == nil:
 		return nil, nil
 	case o.at != "":
 		return h.AtTime(ctx, o.time)
 	}
-	return h.At(o.revision), nil
+	return h.At(o.Revision), nil
 }
 
 // continued returns a backup with the changes up to the moment, if that is after it and in the log. Otherwise it returns src.
-func (o *momentOptions) continued(ctx context.Context, c *cmdline.Call, from *sourceOptions, src *source.Source) (*source.Source, error) {
+func (o *Moment) continued(ctx context.Context, c *cmdline.Call, from *Source, src *source.Source) (*source.Source, error) {
 	b := src.Backup
-	if b == nil || b.Kind != snapshot.KindOrdinary || o.at == "" && o.revision < b.Period().Last || o.at != "" && o.time.Before(b.Started) {
+	if b == nil || b.Kind != snapshot.KindOrdinary || o.at == "" && o.Revision < b.Period().Last || o.at != "" && o.time.Before(b.Started) {
 		return src, nil
 	}
 	h, err := replay.Of(ctx, src.Catalog, b)
@@ -80,13 +80,13 @@ func (o *momentOptions) continued(ctx context.Context, c *cmdline.Call, from *so
 	case err != nil:
 		return nil, err
 	case m != nil:
-		return from.fromMoment(c, src.Catalog, m), nil
+		return from.FromMoment(c, src.Catalog, m), nil
 	}
-	return src, h.Lost(o.revision)
+	return src, h.Lost(o.Revision)
 }
 
-// sayLater warns that a restore of a backup leaves out changes that the store has.
-func sayLater(ctx context.Context, c *cmdline.Call, src *source.Source) {
+// WarnOfLaterChanges warns that a restore of a backup leaves out changes that the store has.
+func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source) {
 	if !src.IsBackup() || src.Backup.Kind != snapshot.KindOrdinary {
 		return
 	}

@@ -1,4 +1,4 @@
-package command
+package option
 
 import (
 	"cmp"
@@ -18,48 +18,48 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// lookOptions are for a command that looks at the Kubernetes objects of a snapshot: a backup, a file, or one that is taken
+// DB are for a command that looks at the Kubernetes objects of a snapshot: a backup, a file, or one that is taken
 // now.
-type lookOptions struct {
-	prefix   string // of kube-apiserver's keys
-	now      bool
+type DB struct {
+	Prefix   string // of kube-apiserver's keys
+	Now      bool
 	spoolDir string
-	source   sourceOptions
+	Source   Source
 }
 
-func (o *lookOptions) flags() []cli.Flag {
+func (o *DB) Flags() []cli.Flag {
 	return append([]cli.Flag{
-		&cli.BoolFlag{Name: "now", Destination: &o.now, Usage: "take a snapshot of the running cluster first, and look at that; it is not stored"},
-		etcdPrefixFlag(&o.prefix),
-		spoolFlag(&o.spoolDir),
-	}, o.source.flags()...)
+		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "take a snapshot of the running cluster first, and look at that; it is not stored"},
+		EtcdPrefixFlag(&o.Prefix),
+		SpoolFlag(&o.spoolDir),
+	}, o.Source.Flags()...)
 }
 
-func etcdPrefixFlag(prefix *string) cli.Flag {
+func EtcdPrefixFlag(prefix *string) cli.Flag {
 	return &cli.StringFlag{Name: "etcd-prefix", Destination: prefix, Value: objects.DefaultPrefix, Usage: "`PREFIX` of kube-apiserver's keys: its --etcd-prefix"}
 }
 
-func namespaceFlag(namespace *string) cli.Flag {
+func NamespaceFlag(namespace *string) cli.Flag {
 	return &cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: namespace, Action: cmdline.NotEmpty("namespace"), Usage: "only this `NAMESPACE`"}
 }
 
-// encryptionOption is the file with the keys of encryption at rest.
-type encryptionOption string
+// Encryption is the file with the keys of encryption at rest.
+type Encryption string
 
-func (o *encryptionOption) flag() cli.Flag {
+func (o *Encryption) Flag() cli.Flag {
 	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: cmdline.NotEmpty("encryption-config"), Usage: "`FILE` of kube-apiserver's --encryption-provider-config, for values that are encrypted at rest", EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
 }
 
-func (o *encryptionOption) read() (*kubernetes.Decrypter, error) {
+func (o *Encryption) Read() (*kubernetes.Decrypter, error) {
 	if *o == "" {
 		return new(kubernetes.Decrypter), nil
 	}
 	return kubernetes.ReadEncryptionConfig(string(*o))
 }
 
-// splitArguments splits [FILE|ID] [TYPE[/NAME]]. A single argument is a FILE or ID if there is such a file, or if no type can
+// SplitArguments splits [FILE|ID] [TYPE[/NAME]]. A single argument is a FILE or ID if there is such a file, or if no type can
 // be called so.
-func splitArguments(args []string) (from, what string, err error) {
+func SplitArguments(args []string) (from, what string, err error) {
 	switch len(args) {
 	case 0:
 		return "", "", nil
@@ -80,24 +80,24 @@ func isSource(arg string) bool {
 		strings.HasSuffix(arg, ".db") || arg == "" || strings.ContainsRune("@./~0123456789", rune(arg[0]))
 }
 
-// looked is an open snapshot that was verified. The caller closes it.
-type looked struct {
+// OpenDB is an open snapshot that was verified. The caller closes it.
+type OpenDB struct {
 	*snapshot.Verification
-	name  string
-	close func() error
+	Name  string
+	Close func() error
 
 	atMoment bool // a log has led to the state that was chosen
 }
 
-// open opens the snapshot that from names, and verifies it. Without from, it is the newest backup, or the one that has the state.
-func (o *lookOptions) open(ctx context.Context, c *cmdline.Call, from string, state *stateOptions) (*looked, error) {
-	if o.now {
+// Open opens the snapshot that from names, and verifies it. Without from, it is the newest backup, or the one that has the state.
+func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *State) (*OpenDB, error) {
+	if o.Now {
 		if from != "" {
 			return nil, fail.Usagef("--now takes a new snapshot: omit %s", from)
 		}
-		return o.take(ctx, c)
+		return o.Take(ctx, c)
 	}
-	src, err := o.find(ctx, c, from, state)
+	src, err := o.Find(ctx, c, from, state)
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +108,9 @@ func (o *lookOptions) open(ctx context.Context, c *cmdline.Call, from string, st
 	return in, err
 }
 
-// openHistory opens a snapshot for a command that needs only the DB, and of that only the changes since the newest compaction.
+// OpenHistory opens a snapshot for a command that needs only the DB, and of that only the changes since the newest compaction.
 // If a backup can be read in parts, and that is much faster, the rest is not verified.
-func (o *lookOptions) openHistory(ctx context.Context, c *cmdline.Call, src *source.Source) (*looked, error) {
+func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Source) (*OpenDB, error) {
 	if !src.IsBackup() {
 		return o.verify(ctx, c, src)
 	}
@@ -125,21 +125,21 @@ func (o *lookOptions) openHistory(ctx context.Context, c *cmdline.Call, src *sou
 		return nil, err
 	}
 	c.Log.Info("read only the parts of the backup that have its latest changes; the others were not verified", "read", console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
-	return &looked{Verification: &snapshot.Verification{DB: h.DB}, name: src.Name, close: h.Close}, nil
+	return &OpenDB{Verification: &snapshot.Verification{DB: h.DB}, Name: src.Name, Close: h.Close}, nil
 }
 
 // verify refuses a damaged snapshot. A damaged report, hold or archive of files beside it is only a warning, as for a restore.
-func (o *lookOptions) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*looked, error) {
+func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*OpenDB, error) {
 	in, err := src.Verify(ctx, o.spoolDir)
 	if err != nil {
 		return nil, err
 	}
 	if in.Report != nil && !in.DB.HasDigest() { // it was copied from a data directory
 		c.Log.Warn("the db has no digest: if it was copied while etcd ran, keys can be missing")
-		if err := checkBare(ctx, c, src); err != nil {
+		if err := CheckBareDB(ctx, c, src); err != nil {
 			return nil, errors.Join(err, in.Close())
 		}
-		return &looked{Verification: in.Verification, name: src.Name, close: in.Close}, nil
+		return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 	}
 	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
 		if in.DB != nil && !in.DB.HasDigest() {
@@ -150,26 +150,26 @@ func (o *lookOptions) verify(ctx context.Context, c *cmdline.Call, src *source.S
 	if err := in.Checks.Err(); err != nil {
 		c.Log.Warn("the snapshot is good, but something that is stored beside it is damaged", "error", err)
 	}
-	return &looked{Verification: in.Verification, name: src.Name, close: in.Close}, nil
+	return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 }
 
-func (o *lookOptions) find(ctx context.Context, c *cmdline.Call, from string, state *stateOptions) (*source.Source, error) {
-	if from == "" && len(o.source.store.urls.Value()) == 0 {
+func (o *DB) Find(ctx context.Context, c *cmdline.Call, from string, state *State) (*source.Source, error) {
+	if from == "" && len(o.Source.Store.URLs.Value()) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no snapshot given"), "name a FILE, give --store or set ETCDHA_STORE, or take a snapshot of the running cluster with --now")
 	}
 	if (from == "" || from == source.Now) && state.isGiven(c) {
-		return state.moment.find(ctx, c, &o.source)
+		return state.Moment.find(ctx, c, &o.Source)
 	}
-	src, err := o.source.open(ctx, c, cmp.Or(from, snapshot.Latest))
+	src, err := o.Source.Open(ctx, c, cmp.Or(from, snapshot.Latest))
 	if err != nil || !state.isGiven(c) {
 		return src, err
 	}
-	return state.moment.continued(ctx, c, &o.source, src)
+	return state.Moment.continued(ctx, c, &o.Source, src)
 }
 
-// take takes a snapshot of the running cluster into a temporary file.
-func (o *lookOptions) take(ctx context.Context, c *cmdline.Call) (*looked, error) {
-	config, err := o.source.etcd.connection(ctx, c)
+// Take takes a snapshot of the running cluster into a temporary file.
+func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
+	config, err := o.Source.Etcd.Config(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (o *lookOptions) take(ctx context.Context, c *cmdline.Call) (*looked, error
 		return nil, err
 	}
 	defer cluster.Close()
-	member, err := chooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false)
+	member, err := ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false)
 	if err != nil {
 		return nil, err
 	}
@@ -197,5 +197,5 @@ func (o *lookOptions) take(ctx context.Context, c *cmdline.Call) (*looked, error
 	if err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
-	return &looked{Verification: v, name: "a snapshot of now", close: spool.Close}, nil
+	return &OpenDB{Verification: v, Name: "a snapshot of now", Close: spool.Close}, nil
 }

@@ -1,4 +1,4 @@
-package command
+package option
 
 import (
 	"cmp"
@@ -23,9 +23,9 @@ var (
 	storing    = regexp.MustCompile(`^etcdha (?:snapshot (?:save|verify|list|copy)|restore rehearse|recover)`)
 )
 
-// toType adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
+// AddTypedFlags adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
 // command, because a text does not show where the arguments end.
-func toType(c *cmdline.Call, text string) string {
+func AddTypedFlags(c *cmdline.Call, text string) string {
 	for flag, placeholder := range map[string]string{"identity": " --identity FILE", "store": " --store=URL"} {
 		if c.IsSet(flag) {
 			text = strings.ReplaceAll(text, placeholder, "")
@@ -42,7 +42,7 @@ func toType(c *cmdline.Call, text string) string {
 		has := func(flag string) bool { return strings.Contains(rest, " --"+flag) }
 		flags := ""
 		if connecting.MatchString(command) {
-			flags = repeatRows(c, func(f connectionFlag) bool { return !has(f.name) })
+			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
 		}
 		if storing.MatchString(command) && !strings.Contains(rest, "FILE") { // a file needs no store
 			flags += repeatStore(c, has)
@@ -57,7 +57,7 @@ func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
 	if len(c.Typed["store"]) > 1 || !slices.Contains(c.Flags, "store") {
 		return ""
 	}
-	for _, flag := range new(storeOptions).flags() {
+	for _, flag := range new(Store).Flags() {
 		if name := flag.Names()[0]; !has(name) {
 			flags += c.Repeat(name)
 		}
@@ -65,31 +65,31 @@ func repeatStore(c *cmdline.Call, has func(flag string) bool) (flags string) {
 	return flags
 }
 
-// retyped adds the flags to the commands in the hints of an action.
-func retyped(action cli.ActionFunc) cli.ActionFunc {
+// AddToHints adds the flags to the commands in the hints of an action.
+func AddToHints(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
 		err := action(c)
 		hint := fail.Hint(err)
-		if typed := toType(cmdline.NewCall(c), hint); typed != hint {
+		if typed := AddTypedFlags(cmdline.NewCall(c), hint); typed != hint {
 			return fail.ReplaceHint(err, "%s", typed)
 		}
 		return err
 	}
 }
 
-// withFlags adds the flags to the commands in remedies.
-func withFlags(c *cmdline.Call, findings []membership.Finding) []membership.Finding {
+// AddToRemedies adds the flags to the commands in remedies.
+func AddToRemedies(c *cmdline.Call, findings []membership.Finding) []membership.Finding {
 	all := make([]membership.Finding, 0, len(findings))
 	for _, f := range findings {
-		f.Remedy = toType(c, f.Remedy)
+		f.Remedy = AddTypedFlags(c, f.Remedy)
 		all = append(all, f)
 	}
 	return all
 }
 
-// nextAfter returns the first remedy that is a complete command, or "". Most remedies leave a choice
+// NextAfter returns the first remedy that is a complete command, or "". Most remedies leave a choice
 // to the user, and are printed with their findings.
-func nextAfter(findings []membership.Finding) string {
+func NextAfter(findings []membership.Finding) string {
 	for _, f := range findings {
 		if strings.HasPrefix(f.Remedy, "etcdha ") && !strings.ContainsAny(f.Remedy, ",;\n") && !strings.Contains(f.Remedy, "=URL") {
 			return f.Remedy
@@ -98,10 +98,10 @@ func nextAfter(findings []membership.Finding) string {
 	return ""
 }
 
-// retype returns the command line with another argument, without passwords.
-func retype(c *cmdline.Call, arg string) string {
+// Retype returns the command line with another argument, without passwords.
+func Retype(c *cmdline.Call, arg string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
-		return slices.ContainsFunc(connectionTable, func(row connectionFlag) bool { return row.name == flag })
+		return slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 	})
-	return c.Name + " " + text.Quote(arg) + c.Repeat(others...) + repeatConnection(c)
+	return c.Name + " " + text.Quote(arg) + c.Repeat(others...) + RepeatConnection(c)
 }

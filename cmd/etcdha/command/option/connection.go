@@ -1,0 +1,244 @@
+package option
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	"golang.org/x/term"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+const CategoryConnection = "connection" // a topic of the help
+
+// Connection are how to reach etcd: the flags of etcdctl.
+type Connection struct {
+	Client                     etcdclient.Config // what the flags set directly
+	endpoints                  cli.StringSlice
+	domain, service            string // of SRV records
+	insecureDiscovery          bool
+	passwordFile, passwordText string
+	Hex                        bool // etcdctl's --hex: print ids as hexadecimal strings
+}
+
+// A ConnectionFlag is a flag for the connection to etcd. What the commands do with it follows from
+// its row in ConnectionTable.
+type ConnectionFlag struct {
+	Name, alias string
+	usage       string
+	value       any                       // the default, if it is not the zero value
+	field       func(*Connection) any     // returns a pointer to the field that gets the value; its type is that of the flag
+	Secret      func(value string) string // returns the part of the value that is never shown; nil if there is none
+	address     bool                      // selects the members to connect to
+	nonEmpty    bool                      // an empty value on the command line is an error: it would select other members
+	identity    bool                      // selects a user or a CA: kubeadm's certificates are not used
+	anyCluster  bool                      // its variables also apply to the etcd of an apiserver, which may be another cluster
+}
+
+// ConnectionTable has etcdctl's names, defaults and variables.
+var ConnectionTable = []ConnectionFlag{
+	{Name: "endpoints", field: func(o *Connection) any { return &o.endpoints }, address: true, usage: "`URL`s of members, comma separated (default: those that this host uses, or 127.0.0.1:2379)"},
+	{Name: "discovery-srv", alias: "d", field: func(o *Connection) any { return &o.domain }, address: true, nonEmpty: true, usage: "`DOMAIN` whose SRV records name the members, instead of --endpoints"},
+	{Name: "discovery-srv-name", field: func(o *Connection) any { return &o.service }, address: true, usage: "`NAME` of the service in the SRV records"},
+	{Name: "insecure-discovery", value: true, field: func(o *Connection) any { return &o.insecureDiscovery }, address: true, usage: "also use the http:// servers of the SRV records"},
+
+	{Name: "cacert", field: func(o *Connection) any { return &o.Client.CACert }, identity: true, usage: "CA `FILE` of the servers' certificates"},
+	{Name: "cert", field: func(o *Connection) any { return &o.Client.Cert }, identity: true, usage: "client certificate `FILE`"},
+	{Name: "key", field: func(o *Connection) any { return &o.Client.Key }, identity: true, usage: "client key `FILE`"},
+	{Name: "insecure-skip-tls-verify", field: func(o *Connection) any { return &o.Client.InsecureSkipVerify }, identity: true, usage: "do not verify the servers' certificates"},
+	{Name: "insecure-transport", value: true, field: func(o *Connection) any { return &o.Client.InsecureTransport }, usage: "connect without TLS if no certificate is given"},
+
+	{Name: "password-file", field: func(o *Connection) any { return &o.passwordFile }, anyCluster: true, usage: "`FILE` whose first line is the password"},
+	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, identity: true, anyCluster: true, usage: "`NAME[:PASSWORD]`; asks for a missing password"},
+	{Name: "password", field: func(o *Connection) any { return &o.passwordText }, Secret: func(value string) string { return value }, anyCluster: true, usage: "`PASSWORD`; --password-file is safer"},
+
+	{Name: "dial-timeout", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.DialTimeout }, anyCluster: true, usage: "`TIME` limit for logging in"},
+	{Name: "command-timeout", value: 5 * time.Second, field: func(o *Connection) any { return &o.Client.CommandTimeout }, anyCluster: true, usage: "`TIME` limit for one short request"},
+	{Name: "keepalive-time", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTime }, anyCluster: true, usage: "`TIME` between two pings of a connection"},
+	{Name: "keepalive-timeout", value: 6 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTimeout }, anyCluster: true, usage: "`TIME` after which an unanswered ping closes the connection"},
+}
+
+func afterColon(value string) string {
+	_, password, _ := strings.Cut(value, ":")
+	return password
+}
+
+func (o *Connection) Flags() []cli.Flag {
+	// etcdctl's, accepted so that its command lines work. Only --hex has an effect.
+	flags := []cli.Flag{
+		&cli.BoolFlag{Name: "debug", Hidden: true}, &cli.BoolFlag{Name: "hex", Destination: &o.Hex, Hidden: true},
+		&cli.IntFlag{Name: "max-request-bytes", Hidden: true}, &cli.IntFlag{Name: "max-recv-bytes", Hidden: true},
+	}
+	for _, row := range ConnectionTable {
+		flags = append(flags, row.flag(o))
+	}
+	return flags
+}
+
+func (f ConnectionFlag) flag(o *Connection) cli.Flag {
+	aliases := strings.Fields(f.alias) // none if it is empty
+	switch field := f.field(o).(type) {
+	case *bool:
+		value, _ := f.value.(bool)
+		return &cli.BoolFlag{Name: f.Name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+	case *time.Duration:
+		value, _ := f.value.(time.Duration)
+		return &cli.DurationFlag{Name: f.Name, Aliases: aliases, Value: value, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+	case *cli.StringSlice:
+		return &cli.StringSliceFlag{Name: f.Name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+	case *string:
+		flag := &cli.StringFlag{Name: f.Name, Aliases: aliases, Destination: field, Usage: f.usage, EnvVars: cmdline.Env(f.Name), Category: CategoryConnection}
+		if f.nonEmpty {
+			flag.Action = cmdline.NotEmpty(f.Name)
+		}
+		return flag
+	default:
+		panic(fmt.Sprintf("--%s: no flag has the type %T", f.Name, field))
+	}
+}
+
+// reset sets the field of the flag to the default.
+func (f ConnectionFlag) reset(o *Connection) {
+	switch field := f.field(o).(type) {
+	case *bool:
+		*field, _ = f.value.(bool)
+	case *time.Duration:
+		*field, _ = f.value.(time.Duration)
+	case *cli.StringSlice:
+		*field = cli.StringSlice{}
+	case *string:
+		*field = ""
+	}
+}
+
+// HasTimeout reports whether the user has set a limit for requests.
+func (o *Connection) HasTimeout(c *cmdline.Call) bool { return c.IsSet("command-timeout") }
+
+// RepeatConnection returns the connection flags on the command line, for a command to type next. It omits
+// passwords.
+func RepeatConnection(c *cmdline.Call) string {
+	return repeatRows(c, func(ConnectionFlag) bool { return true })
+}
+
+func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
+	s := ""
+	for _, f := range ConnectionTable {
+		if !repeats(f) {
+			continue
+		}
+		for _, value := range c.Typed[f.Name] {
+			if f.Secret != nil { // "NAME:" would be a name with an empty password
+				value = strings.TrimSuffix(strings.TrimSuffix(value, f.Secret(value)), ":")
+			}
+			if _, ok := f.field(new(Connection)).(*bool); ok {
+				s += " --" + f.Name + "=" + value
+			} else if value != "" {
+				s += " --" + f.Name + " " + text.Quote(value)
+			}
+		}
+	}
+	return s
+}
+
+// Config returns how to connect. Without flags and variables that select members, a user or a CA, it is the connection of
+// this host; see [host.FindEtcd]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
+func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
+	config := o.Client
+	if err := o.findEndpoints(ctx, c, &config); err != nil {
+		return config, err
+	}
+	identified := slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return f.identity && c.IsSet(f.Name) })
+	switch {
+	case len(config.Endpoints) == 0:
+		if err := checkVariables(); err != nil {
+			return config, err
+		}
+		config.Endpoints = []string{host.DefaultEndpoint}
+		if !identified {
+			host.Connection(ctx, c.Log, &config)
+		}
+	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
+		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {
+			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
+			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
+		} else if found, source := host.FindEtcd(host.FindAPIServer(), etcdflags.OfHost("/").Flags, host.KubeadmPKI); found.Cert != "" {
+			c.Log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
+			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
+		}
+	}
+	return config, o.readPassword(ctx, c, &config)
+}
+
+// findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
+// etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.
+func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
+	config.Endpoints = cmdline.SplitLists(o.endpoints.Value()...)
+	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // never shown
+		return fail.WithHint(fail.Usagef("--endpoints: a URL must not hold a password"), "give --user, and --password-file or ETCDHA_PASSWORD")
+	}
+	if o.domain == "" || c.IsTyped("endpoints") && !c.IsTyped("discovery-srv") {
+		return nil
+	}
+	if !o.insecureDiscovery {
+		config.ServerName = o.domain // as in etcdctl: a forged DNS answer is then no way to impersonate a member
+	}
+	config.Endpoints, err = etcdclient.Discover(ctx, o.domain, o.service, o.insecureDiscovery)
+	return err
+}
+
+// likeAddress matches etcdctl's variables that select members, and names that resemble them.
+var likeAddress = regexp.MustCompile(`^ETCDCTL_.*(ENDPOINT|PEERS|DISCOVERY)`)
+
+// checkVariables refuses variables that seem to select members and have no effect, such as
+// ETCDCTL_ENDPOINT of etcdctl 2: the default endpoint, or the member on this host, may be another etcd.
+func checkVariables() error {
+	for _, variable := range os.Environ() {
+		name, _, _ := strings.Cut(variable, "=")
+		if likeAddress.MatchString(name) && !slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return slices.Contains(cmdline.Env(f.Name), name) }) {
+			return fail.WithHint(fail.Usagef("%s is not a variable of etcdctl 3, and no endpoint is given", name),
+				"set ETCDCTL_ENDPOINTS to the client URLs of the members, or ETCDCTL_DISCOVERY_SRV to the domain of their SRV records")
+		}
+	}
+	return nil
+}
+
+func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) error {
+	if config.User == "" {
+		return nil
+	}
+	if o.passwordFile != "" {
+		data, err := os.ReadFile(o.passwordFile)
+		if err != nil {
+			return fail.As(fail.ErrUsage, fmt.Errorf("read --password-file: %w", err))
+		}
+		config.Password = textfile.FirstLine(data)
+		return nil
+	}
+	// A password in the flag --user has priority over the environment.
+	var hasPassword bool
+	if config.User, config.Password, hasPassword = strings.Cut(config.User, ":"); hasPassword {
+		return nil
+	}
+	if config.Password = o.passwordText; c.IsSet("password") {
+		return nil
+	}
+	if !term.IsTerminal(int(os.Stdin.Fd())) {
+		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "give --password-file, or ETCDHA_PASSWORD in the environment")
+	}
+	password, err := console.AskSecret(ctx, "Password: ")
+	config.Password = string(password)
+	return fail.WithHint(err, "give --password-file, or ETCDHA_PASSWORD in the environment")
+}

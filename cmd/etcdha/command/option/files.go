@@ -1,0 +1,101 @@
+package option
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+func OutFlag(out *string) *cli.StringFlag {
+	return &cli.StringFlag{Name: "out", Destination: out, Usage: "`FILE` that gets the output of --render, whole or not at all, such as the manifest of a static pod", Action: func(c *cli.Context, out string) error {
+		if c.String("render") == "" {
+			return fail.Usagef("--out goes with --render")
+		}
+		if info, err := os.Stat(filepath.Dir(out)); out == "" || err != nil || !info.IsDir() {
+			return fail.Usagef("--out %q: its directory does not exist", out)
+		}
+		return nil
+	}}
+}
+
+func RenderFlag(form *string, usage string) *cli.StringFlag {
+	return &cli.StringFlag{Name: "render", Destination: form, Action: cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
+}
+
+func SameFile(a, b string) bool {
+	first, err := os.Stat(a)
+	if err != nil {
+		return false
+	}
+	second, err := os.Stat(b)
+	return err == nil && os.SameFile(first, second)
+}
+
+// ReadTarget reads the file of --target; - is stdin.
+func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
+	if name == "" {
+		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "docs/membership.md shows such a file")
+	}
+	read := func() ([]byte, error) { return os.ReadFile(name) }
+	if name == "-" {
+		read = func() ([]byte, error) { return io.ReadAll(stdin) }
+	}
+	data, err := read()
+	if err != nil {
+		return membership.Target{}, fail.As(fail.ErrUsage, fmt.Errorf("read --target: %w", err))
+	}
+	target, err := membership.ParseTarget(data)
+	if err != nil {
+		return target, fmt.Errorf("--target %s: %w", name, err)
+	}
+	return target, nil
+}
+
+// Files of a host that are kept in backups: snapshot save --with-files, and restore files.
+
+func WithFilesFlag(files *cli.StringSlice) cli.Flag {
+	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
+		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; may be repeated"}
+}
+
+// ReadKeptFiles reads the files that the flag names; nil if there are none.
+func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
+	names, omitted, err := kubeadm.Resolve(values)
+	if err != nil {
+		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	for _, name := range names {
+		c.Log.Info("keeping in the backup", "file", name)
+	}
+	for _, name := range omitted {
+		c.Log.Warn("not kept in the backup, but named by a static pod", "file", name)
+	}
+	return snapshot.ReadFiles(names...)
+}
+
+// CheckKeptFiles refuses the files of a host whose control plane uses another etcd.
+func CheckKeptFiles(ctx context.Context, values []string, cluster *snapshot.Cluster) error {
+	var endpoints []string
+	for _, m := range cluster.Members {
+		endpoints = append(endpoints, m.Endpoint)
+	}
+	err := controlplane.CheckKeptFiles(ctx, values, cluster.ID, endpoints)
+	if err != nil {
+		return fmt.Errorf("--with-files: %w", err)
+	}
+	return nil
+}

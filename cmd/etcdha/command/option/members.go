@@ -1,0 +1,163 @@
+package option
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// ConnectMembers connects to a cluster. Tests replace it by a cluster in memory.
+var ConnectMembers = func(config etcdclient.Config) MemberClient {
+	return etcdMembers{membership.Connect(config, cmdline.Now)}
+}
+
+// MemberClient is a connection to a cluster.
+type MemberClient interface {
+	membership.Client
+	// Registry returns what kube-apiservers and operators write for each other.
+	Registry(endpoints []string) apiserver.Registry
+	Close()
+}
+
+type etcdMembers struct{ *membership.EtcdClient }
+
+func (c etcdMembers) Registry(endpoints []string) apiserver.Registry {
+	return apiserver.NewRegistry(c.Conn, endpoints, apiserver.DefaultEtcdPrefix)
+}
+
+// Members are how to reach a cluster, and where its members are.
+type Members struct {
+	Zones  cli.StringSlice // NAME=ZONE
+	Etcd   Connection
+	Joins  bool     // the etcd on this host may be of another cluster: it is asked last
+	Others []string // more endpoints
+}
+
+func (o *Members) ZoneFlag() cli.Flag {
+	return &cli.StringSliceFlag{Name: "zone", Destination: &o.Zones, Usage: "`NAME=ZONE` of a member; the members of a zone fail together; may be repeated"}
+}
+
+// Open connects to the cluster. The caller closes the client.
+func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
+	zones, err := ParseZones(o.Zones.Value())
+	if err != nil {
+		return nil, err
+	}
+	config, err := o.Etcd.Config(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	config.Endpoints = slices.Concat(o.Others, config.Endpoints)
+	if o.Joins {
+		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
+		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), here...)
+	}
+	return &Cluster{Client: ConnectMembers(config), Endpoints: config.Endpoints, Zones: zones}, nil
+}
+
+// Observe looks at the cluster once. It refuses zones of unknown members, except for the names of new ones.
+func (o *Members) Observe(ctx context.Context, c *cmdline.Call, new ...string) (*membership.Observation, error) {
+	m, err := o.Open(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	defer m.Client.Close()
+	seen, err := m.Observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return seen, CheckZones(seen, m.Zones, new)
+}
+
+// Cluster is the connection of a command to a cluster.
+type Cluster struct {
+	Client    MemberClient
+	Endpoints []string
+	Zones     map[string]string
+	ID        uint64 // its id; 0: that of the first endpoint that answers
+}
+
+// Observe looks at the cluster once. With a CORRUPT alarm, it also compares the data of the
+// members, because the alarm may name the wrong one. A member without a hash is not known to be right.
+func (m *Cluster) Observe(ctx context.Context) (*membership.Observation, error) {
+	o, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
+	if err == nil && o.Alarmed(membership.Corrupt) {
+		_, _ = membership.AgreeHash(ctx, m.Client, o)
+		err = ctx.Err()
+	}
+	return o, err
+}
+
+// ObserveLeader also returns the leader, for a request that needs quorum.
+func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *membership.Member, error) {
+	seen, err := m.Observe(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	leader := seen.Member(seen.Leader)
+	if leader == nil || leader.Status == nil || !seen.HasQuorum {
+		return nil, nil, fail.WithHint(errors.New("quorum is lost, and nothing can be changed without it"), "etcdha member status")
+	}
+	return seen, leader, nil
+}
+
+func (m *Cluster) ObserveOptions() membership.ObserveOptions {
+	return membership.ObserveOptions{Endpoints: m.Endpoints, ClusterID: m.ID, Zones: m.Zones, Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost, TryPeers: true}
+}
+
+func ParseZones(pairs []string) (map[string]string, error) {
+	zones := make(map[string]string)
+	for _, pair := range cmdline.SplitLists(pairs...) {
+		name, zone, ok := strings.Cut(pair, "=")
+		if !ok || name == "" || zone == "" {
+			return nil, fail.WithHint(fail.Usagef("--zone %q: NAME=ZONE is needed", pair), "for example --zone m1=a --zone m2=b")
+		}
+		if other, twice := zones[name]; twice && other != zone {
+			return nil, fail.Usagef("--zone: %s is both in %s and in %s", name, other, zone)
+		}
+		zones[name] = zone
+	}
+	return zones, nil
+}
+
+// CheckZones refuses the zone of an unknown member. The member that was meant would have
+// none, and the cluster would seem to be spread better than it is.
+func CheckZones(o *membership.Observation, zones map[string]string, new []string) error {
+	for _, name := range slices.Sorted(maps.Keys(zones)) {
+		if slices.Contains(new, name) {
+			continue
+		}
+		if _, err := o.Named(name); err != nil {
+			return fmt.Errorf("--zone: %w", err)
+		}
+	}
+	return nil
+}
+
+// orderOfRecovery is the order in which nothing is lost that could be kept.
+const orderOfRecovery = `If no member runs, recover in this order (docs/disasters.md):
+1. start every etcd whose data directory is there; with a majority of them, nothing is lost
+2. then replace a member that does not start: etcdha member replace --help
+3. only if a majority will never start: etcdha restore salvage DIR... with all data directories that are left
+4. only if no data directory is left: etcdha restore latest --kubernetes`
+
+// WithRecoveryOrder adds the order to the hint of an error, if nothing runs at any endpoint. A member that refuses a password or a
+// certificate is not lost.
+func WithRecoveryOrder(err error) error {
+	if !etcdclient.Down(err) {
+		return err
+	}
+	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+orderOfRecovery, "\n"))
+}

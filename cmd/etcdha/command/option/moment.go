@@ -1,0 +1,216 @@
+package option
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/snapshot/objects"
+)
+
+// Moment choose a moment in the history of a snapshot, or in the log after it.
+type Moment struct {
+	at       string
+	Revision int64
+	Decrypt  func(key, value []byte) ([]byte, error) // for leases that are encrypted at rest; it may be nil
+
+	time   time.Time // of at
+	chosen int64     // the revision of the moment, once the snapshot was read
+}
+
+func (o *Moment) Flags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + FileOrID + ", from the log or the backup that has it"},
+		&cli.Int64Flag{Name: "rev", Destination: &o.Revision, Usage: "the cluster as it was at revision `N`, likewise"},
+	}
+}
+
+// IsGiven reports whether the user has chosen a moment.
+func (o *Moment) IsGiven(c *cmdline.Call) bool { return c.IsSet("at") || c.IsSet("rev") }
+
+// Repeat returns the flags that choose the same moment of src, for a command to type next. A log goes on growing.
+func (o *Moment) Repeat(c *cmdline.Call, src *source.Source) string {
+	if revision := src.LogRevision(); revision > 0 {
+		return fmt.Sprintf(" --rev %d", revision)
+	}
+	return c.Repeat("at", "rev")
+}
+
+// OpenOnly opens the only argument. With a moment, the argument can be omitted.
+func (o *Moment) OpenOnly(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
+	if o.IsGiven(c) && len(c.Args) == 0 {
+		return o.Open(ctx, c, from, "")
+	}
+	arg, err := c.OneArg(FileOrID)
+	if err != nil {
+		return nil, err
+	}
+	return o.Open(ctx, c, from, arg)
+}
+
+// Open opens the snapshot arg. If arg is empty, it finds the backup whose history has the moment.
+func (o *Moment) Open(ctx context.Context, c *cmdline.Call, from *Source, arg string) (src *source.Source, err error) {
+	if err := o.Check(c); err != nil {
+		return nil, err
+	}
+	if arg == "" || arg == source.Now && o.IsGiven(c) {
+		src, err = o.find(ctx, c, from)
+	} else if src, err = from.Open(ctx, c, arg); err == nil && o.IsGiven(c) {
+		src, err = o.continued(ctx, c, from, src)
+	}
+	if err == nil {
+		o.Use(c, src)
+	}
+	return src, err
+}
+
+// Use cuts a snapshot at the moment, if the user has chosen one and no log leads there.
+func (o *Moment) Use(c *cmdline.Call, src *source.Source) {
+	if o.IsGiven(c) && src.LogRevision() == 0 {
+		src.Moment = o.choose
+	}
+}
+
+func (o *Moment) Check(c *cmdline.Call) (err error) {
+	switch {
+	case !o.IsGiven(c):
+		return nil
+	case c.IsSet("at") && c.IsSet("rev"):
+		return fail.Usagef("--at and --rev are two ways to choose a moment: give one")
+	case c.IsSet("rev") && o.Revision < 1:
+		return fail.Usagef("--rev %d: revisions begin at 1", o.Revision)
+	case c.IsSet("rev"):
+		return nil
+	}
+	if o.time, err = time.Parse(time.RFC3339, o.at); err != nil {
+		return fail.WithHint(fail.Usagef("--at %q is not a time", o.at), "for example --at 2026-11-20T23:52:11Z, or with the offset of your time zone, 2026-11-21T00:52:11+01:00")
+	}
+	return nil
+}
+
+// find returns the moment from the log or, if that does not have it, the backup whose history has it.
+func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
+	catalog, err := from.Store.OpenCatalogToRead(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	catalog.Progress = c.Progress("fetch")
+	h, err := from.History(ctx, c, catalog)
+	if err != nil {
+		return nil, err
+	}
+	m, err := o.inLog(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	if m != nil {
+		return from.FromMoment(c, catalog, m), nil
+	}
+	var b *snapshot.Backup
+	if o.at != "" {
+		b, err = catalog.ResolveTime(ctx, o.time, from.Live(c))
+	} else {
+		b, err = catalog.ResolveRevision(ctx, o.Revision, from.Live(c))
+	}
+	if errors.Is(err, fail.ErrUsage) && h != nil {
+		err = cmp.Or(h.Lost(o.Revision), fail.ReplaceHint(err, "the log does not have it either. now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.Store.Repeat(c)))
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.Log.Info("using the first backup after that moment", "id", b.ID)
+	return source.FromBackup(catalog, b, cmdline.Now), nil
+}
+
+// choose is the restore.Moment.
+func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
+	o.chosen = o.Revision
+	if o.at == "" {
+		return o.chosen, nil
+	}
+	timeline, err := objects.ReadTimeline(ctx, db, o.Decrypt)
+	if err != nil {
+		return 0, err
+	}
+	last, _ := timeline.Time(math.MaxInt64)
+	if o.time.After(last.Add(LeaseGap)) {
+		return 0, fail.WithHint(fail.Usagef("the snapshot ends at %s", InUTC(last)), "omit --at to use all of it")
+	}
+	revision, ok := timeline.Revision(o.time)
+	if !ok {
+		_, first := timeline.Time(0)
+		return 0, fail.WithHint(fail.Usagef("the history of the snapshot begins at %s, after --at %s", InUTC(first), o.at),
+			"the nearest moments are --at %s, and the backup before it: @%s in place of --at", InUTC(first), InUTC(o.time))
+	}
+	o.chosen = revision
+	return revision, nil
+}
+
+// LeaseGap is the longest time that a cluster with a running control plane renews no lease. Kubelets renew theirs every ten
+// seconds.
+const LeaseGap = time.Minute
+
+// InUTC returns a time in the form that --at takes. It rounds up, so that the moment is not before t.
+func InUTC(t time.Time) string {
+	return t.Add(time.Second - 1).UTC().Truncate(time.Second).Format(time.RFC3339)
+}
+
+// Print prints at which revision the data was cut, and what was not.
+func (o *Moment) Print(w io.Writer) {
+	if o.chosen > 0 {
+		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version are those of the time of the snapshot\n", o.chosen)
+	}
+}
+
+// State choose which state of the history in a snapshot is meant. Without one, it is the newest.
+type State struct {
+	Moment Moment
+	before int64
+}
+
+func (o *State) Flags() []cli.Flag {
+	return append(o.Moment.Flags(),
+		&cli.Int64Flag{Name: "before", Destination: &o.before, Usage: "the cluster as it was before revision `N`, likewise"})
+}
+
+func (o *State) isGiven(c *cmdline.Call) bool { return c.IsSet("before") || o.Moment.IsGiven(c) }
+
+func (o *State) Check(c *cmdline.Call) error {
+	switch {
+	case !c.IsSet("before"):
+		if o.Moment.IsGiven(c) {
+			return o.Moment.Check(c)
+		}
+	case o.Moment.IsGiven(c):
+		return fail.Usagef("give one of --at, --rev and --before")
+	case o.before < 2:
+		return fail.Usagef("--before %d: revisions begin at 1", o.before)
+	default:
+		o.Moment.Revision = o.before - 1
+	}
+	return nil
+}
+
+// RevisionIn returns the revision of the state in a snapshot.
+func (o *State) RevisionIn(ctx context.Context, c *cmdline.Call, in *OpenDB) (int64, error) {
+	first, last := max(in.Report.CompactRevision, 1), in.Report.CurrentRevision()
+	if !o.isGiven(c) || in.atMoment {
+		return last, nil
+	}
+	revision, err := o.Moment.choose(ctx, in.DB)
+	if err == nil && (revision < first || revision > last) {
+		err = fail.WithHint(fail.Usagef("%s does not have revision %d", in.Name, revision), "it has every revision from %d to %d", first, last)
+	}
+	return revision, err
+}

@@ -1,0 +1,85 @@
+package option
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/kinds"
+)
+
+// ChooseMember returns the member that gives the snapshot. This program guards the copy of a db on this host.
+func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
+	if host.Guard, err = cmdline.OwnGuard(); err != nil {
+		return nil, err
+	}
+	return cluster.ChooseOnHost(ctx, host, emergency)
+}
+
+// OpenStores opens the stores that get a backup, and returns the URLs of the available ones. lost has the
+// errors of the unavailable ones, which are reported after the save if something else gets the snapshot.
+func OpenStores(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, lost, err error) {
+	wanted := o.URLs.Value()
+	if len(wanted) == 0 { // a FILE needs no keys
+		return nil, nil, nil
+	}
+	keys, err := o.NewCatalog(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if keys.Lineage != "" {
+		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: save determines the lineage itself", o.Cluster), "give the name alone")
+	}
+	for _, url := range wanted {
+		catalog := *keys
+		catalog.Store, err = openToSave(ctx, c, o, url)
+		if errors.Is(err, storage.ErrUnavailable) {
+			lost = errors.Join(lost, err)
+			continue
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		if slices.ContainsFunc(s.Catalogs, func(other *snapshot.Catalog) bool { return other.Store.String() == catalog.Store.String() }) {
+			return nil, nil, fail.Usagef("--store %s is given twice", catalog.Store)
+		}
+		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
+		if s.Seal.Recipients == nil {
+			WarnUnencrypted(c.Log, url, catalog.Store)
+		}
+	}
+	return urls, lost, nil
+}
+
+// openTimeout allows a server to answer late, and a file system to be mounted on its first use.
+const openTimeout = 30 * time.Second
+
+// openToSave opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
+// never return.
+func openToSave(ctx context.Context, c *cmdline.Call, o *Store, url string) (storage.Store, error) {
+	limited, cancel := context.WithTimeout(ctx, openTimeout)
+	defer cancel()
+	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.Open(ctx, c, url, true) })
+	if errors.Is(err, timer.ErrAbandoned) {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		err = fail.WithHint(fmt.Errorf("open store %s: %w: %w", url, storage.ErrUnavailable, err), "if it is on a network file system, check its server")
+	}
+	return store, err
+}
+
+// WarnUnencrypted warns of unencrypted backups in a bucket.
+func WarnUnencrypted(log *slog.Logger, url string, store storage.Store) {
+	if !kinds.IsDirectory(url) {
+		log.Warn("stored unencrypted: everybody who can read the bucket can read every Secret of the cluster; encrypt with --encrypt-to", "store", store.String())
+	}
+}

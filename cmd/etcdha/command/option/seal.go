@@ -1,0 +1,70 @@
+package option
+
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/keys"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+const CategoryKeys = "keys" // a topic of the help
+
+// Seal are how a new backup is compressed, encrypted and signed.
+type Seal struct {
+	Recipients     cli.StringSlice
+	RecipientFiles cli.StringSlice
+	SignKey        string
+	compression    string
+	level          int
+}
+
+func (o *Seal) Flags() []cli.Flag {
+	return append(o.KeyFlags(),
+		&cli.StringFlag{Name: "compress", Destination: &o.compression, Value: string(seal.Zstd), Usage: "zstd or none", EnvVars: []string{"ETCDHA_COMPRESS"}},
+		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1, Usage: "zstd's `LEVEL`, 1 to 22; higher levels are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
+	)
+}
+
+// KeyFlags are the flags without those of the compression.
+func (o *Seal) KeyFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.Recipients, Action: cmdline.NoneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: CategoryKeys},
+		&cli.StringSliceFlag{Name: "recipients-file", Destination: &o.RecipientFiles, Action: cmdline.NoneEmpty("recipients-file"), Usage: "`FILE` with one recipient on each line; may be repeated", EnvVars: []string{"ETCDHA_RECIPIENTS_FILE"}, Category: CategoryKeys},
+		&cli.StringFlag{Name: "sign-key", Destination: &o.SignKey, Action: cmdline.NotEmpty("sign-key"), Usage: "`FILE` with an Ed25519 private key (PEM) that signs the manifest", EnvVars: []string{"ETCDHA_SIGN_KEY"}, Category: CategoryKeys},
+	}
+}
+
+// CheckPlain refuses encryption and signatures on the command line, which a FILE does not support. Variables are
+// for stores: protects reports whether there are any.
+func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
+	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
+		if c.IsTyped(flag) {
+			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag), "--store keeps a backup that is")
+		}
+	}
+	return len(o.Recipients.Value())+len(o.RecipientFiles.Value()) > 0 || o.SignKey != "", nil
+}
+
+// Apply reads the keys, and sets how a backup is sealed.
+func (o *Seal) Apply(s *snapshot.SaveOptions) error {
+	var err error
+	s.Seal.Recipients, err = keys.Recipients(keys.Option{Name: "--encrypt-to", Values: o.Recipients.Value()}, keys.Option{Name: "--recipients-file", Values: o.RecipientFiles.Value()})
+	if err != nil {
+		return err
+	}
+	if o.SignKey != "" {
+		if s.SignKey, err = snapshot.ReadSignKey(o.SignKey); err != nil {
+			return err
+		}
+	}
+	return o.Compress(s)
+}
+
+// Compress sets only how a backup is compressed.
+func (o *Seal) Compress(s *snapshot.SaveOptions) error {
+	s.Seal.Compression, s.Seal.Level = seal.Compression(o.compression), o.level
+	return fail.As(fail.ErrUsage, s.Seal.Check())
+}

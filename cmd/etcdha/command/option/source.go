@@ -1,0 +1,146 @@
+package option
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/replay"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// Source are for a command whose argument is a snapshot: a backup in the store or, for most commands, a
+// file. The live cluster decides which lineage of backups is meant.
+type Source struct {
+	Store Store
+	Etcd  Connection
+
+	Standby *replay.Standby // in the data directory of a restore; nil if there is none
+	Lenient bool            // changes are applied although a HashKV differs
+}
+
+const FileOrID = "FILE|ID"
+
+func (o *Source) Flags() []cli.Flag { return slices.Concat(o.Store.Flags(), o.Etcd.Flags()) }
+
+// OpenOnly opens the only argument.
+func (o *Source) OpenOnly(ctx context.Context, c *cmdline.Call) (*source.Source, error) {
+	arg, err := c.OneArg(FileOrID)
+	if err != nil {
+		return nil, err
+	}
+	return o.Open(ctx, c, arg)
+}
+
+// Open opens the file arg if it exists, and otherwise looks for a backup in the store.
+func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source.Source, error) {
+	urls := o.Store.URLs.Value()
+	if len(urls) > 1 {
+		_, err := o.Store.URL(c)
+		return nil, err
+	}
+	fi, err := os.Stat(arg)
+	switch {
+	case err == nil && fi.IsDir():
+		return nil, fail.WithHint(fail.Usagef("%s is a directory, not a snapshot", arg),
+			"if it is the data directory of a member, make a snapshot from it: etcdha restore salvage %s --out FILE", text.Quote(arg))
+	case err == nil && !fi.Mode().IsRegular():
+		return nil, fail.Usagef("%s is not a file", arg)
+	case err == nil:
+		return source.FromFile(arg, func() (*seal.Identities, error) {
+			c.Log.Info("unpacking", "file", arg)
+			return o.Store.readIdentities(ctx)
+		}, cmdline.Now)
+	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
+		// The working directory is closed to this user, as /root is after runuser.
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, err
+	case missingDir(arg) != "":
+		return nil, fail.WithHint(fail.Usagef("no file %s: directory %s does not exist", arg, missingDir(arg)), "check the path, and that its disk is mounted")
+	case len(urls) == 0:
+		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to mean a backup by its id, give --store or set ETCDHA_STORE")
+	}
+	catalog, err := o.Store.OpenCatalogToRead(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	catalog.Progress = c.Progress("fetch")
+	var src *source.Source
+	if arg == source.Now {
+		src, err = o.openNow(ctx, c, catalog)
+	} else {
+		src, err = o.OpenBackup(ctx, c, catalog, arg)
+	}
+	if several, ok := errors.AsType[*snapshot.LineagesError](err); ok && len(c.Args) == 1 && c.Args[0] == arg {
+		var lines []string
+		for _, b := range slices.Backward(several.Newest) {
+			line := Retype(c, b.ID)
+			if arg != snapshot.Latest { // only latest means the newest backup
+				line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
+			}
+			lines = append(lines, "  "+line)
+		}
+		return nil, fail.ReplaceHint(err, "the live cluster did not choose one. Type the line of the one that is meant; the newest is first:\n%s", strings.Join(lines, "\n"))
+	}
+	return src, err
+}
+
+func (o *Source) OpenBackup(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, arg string) (*source.Source, error) {
+	b, err := o.Resolve(ctx, c, catalog, arg)
+	if err != nil {
+		return nil, err
+	}
+	return source.FromBackup(catalog, b, cmdline.Now), nil
+}
+
+// missingDir returns the first missing directory in the path of file, or "".
+func missingDir(file string) string {
+	dir := filepath.Dir(file)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return ""
+	}
+	return cmp.Or(missingDir(dir), dir)
+}
+
+// LiveTimeout is short, because the live cluster is used only to choose a lineage, and
+// does not answer in a disaster.
+const LiveTimeout = 2 * time.Second
+
+// Resolve finds the backup that an argument names, such as "latest".
+func (o *Source) Resolve(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, arg string) (*snapshot.Backup, error) {
+	return catalog.Resolve(ctx, arg, o.Live(c))
+}
+
+// Live returns a function that asks the live cluster for its status. It returns nil if the cluster does not answer.
+func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse {
+	return func(ctx context.Context) *pb.StatusResponse {
+		config, err := o.Etcd.Config(ctx, c)
+		if err != nil {
+			c.Log.Info("the live cluster is not asked", "error", err)
+			return nil
+		}
+		config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)
+		cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
+		if err != nil {
+			c.Log.Info("the live cluster does not answer", "error", err)
+			return nil
+		}
+		defer cluster.Close()
+		return cluster.Newest().Status
+	}
+}

@@ -1,0 +1,24 @@
+package option
+
+import (
+	"cmp"
+	"os"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/internal/throwaway"
+)
+
+func EtcdFlag(etcd *string) cli.Flag {
+	return &cli.StringFlag{Name: "etcd", Destination: etcd, Usage: "etcd `BINARY` to run (default: the etcd built into etcdha)"}
+}
+
+func SpoolFlag(dir *string) cli.Flag {
+	return &cli.StringFlag{Name: "spool-dir", Destination: dir, Usage: "`DIR` for temporary files as large as the db (default: the temporary directory)", EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
+}
+
+// NewSpoolDir returns a new directory for temporary files, and removes those of killed processes.
+func NewSpoolDir(parent string) (*throwaway.Dir, error) {
+	throwaway.Sweep(cmp.Or(parent, os.TempDir()))
+	return throwaway.NewDir(parent)
+}

@@ -1,0 +1,106 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// fileIDOrDirs are the arguments of restore, which also takes data directories of members.
+const fileIDOrDirs = option.FileOrID + "|DIR..."
+
+// openSource opens what is restored. The caller calls done, which removes temporary files.
+func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
+	if len(c.Args) == 0 || !isDir(c.Args[0]) {
+		src, err = o.openBesideStandby(ctx, c)
+		return src, func() {}, err
+	}
+	if err := cmp.Or(o.checkDirs(c), o.moment.Check(c)); err != nil {
+		return nil, nil, err
+	}
+	if src, done, err = o.salvage(ctx, c); err == nil {
+		o.moment.Use(c, src)
+	}
+	return src, done, err
+}
+
+// withoutKey adds to the hint of an error where other data may be, if no identity opens a backup.
+func withoutKey(err error) error {
+	if !errors.Is(err, seal.ErrNoIdentity) {
+		return err
+	}
+	return fail.ReplaceHint(err, "%s\n%s", fail.Hint(err), "without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
+		"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
+}
+
+func isDir(name string) bool {
+	fi, err := os.Stat(name)
+	return err == nil && fi.IsDir()
+}
+
+// checkDirs refuses data directories from which this restore cannot be made.
+func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
+	for _, dir := range c.Args {
+		if !isDir(dir) {
+			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.Name)
+		}
+		if !option.SameFile(dir, dataDirOf(o.member)) {
+			continue
+		}
+		member := filepath.Join(dir, "member")
+		return fail.WithHint(fail.Unsafef("data directory %s would be restored into itself", dir),
+			"try to start its etcd first, which loses nothing; to restore here instead, move it aside: mv %s %s.old, and give %s.old in place of %s",
+			text.Quote(member), text.Quote(member), text.Quote(member), text.Quote(dir))
+	}
+	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
+		return fail.WithHint(fail.Usagef("the members of a new cluster need the same snapshot, and %s makes one for this host only", c.Name),
+			"make it once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore that", quoteAll(c.Args))
+	}
+	return nil
+}
+
+// salvage makes a temporary snapshot from data directories, logs included.
+func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
+	plan, err := salvage.Open(ctx, c.Args...)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer plan.Close()
+	dir, err := option.NewSpoolDir(o.spoolDir)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, dir.Close())
+		}
+	}()
+	file := filepath.Join(dir.Path, "snapshot.db")
+	result, err := plan.Write(ctx, file)
+	if err != nil {
+		return nil, nil, err
+	}
+	w := c.Stdout
+	if o.render != "" { // stdout is a file for this host
+		w = c.Stderr
+	}
+	printSalvage(w, plan, result)
+	fmt.Fprintln(w)
+	if src, err = o.source.Open(ctx, c, file); err != nil {
+		return nil, nil, err
+	}
+	src.Name = strings.Join(c.Args, ", ")
+	return src, func() { _ = dir.Close() }, nil
+}
