@@ -31,6 +31,7 @@ import (
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/apiservercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -113,7 +114,7 @@ etcdha audit`,
 			restoreCommand(),
 			recoverCommand(),
 			membersCommand(),
-			apiserverCommand(),
+			apiservercmd.Command(),
 			alarmCommand(),
 			endpointCommand(),
 			compactCommand(),

@@ -61,8 +61,6 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
 		released.Fields("alarm", etcdctlAlarms{}),
-		released.Fields("apiserver rewire", rewired{}),
-		released.Fields("apiserver show", shownFile{}),
 		released.Fields("audit", audit.Report{}),
 		released.Fields("daemon check", checkedFile{}),
 		released.Fields("endpoint hashkv", []endpointHashJSON{}),

@@ -1,4 +1,5 @@
-package command
+// Package apiservercmd has the commands that show and change --etcd-servers of the kube-apiserver on this host.
+package apiservercmd
 
 import (
 	"context"
@@ -21,7 +22,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-func apiserverCommand() *cli.Command {
+func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "apiserver",
 		Usage:  "keep --etcd-servers of kube-apiservers up to date with the members",

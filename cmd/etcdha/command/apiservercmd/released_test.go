@@ -1,0 +1,16 @@
+package apiservercmd
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/released"
+)
+
+// The output of -w json still has all released fields.
+func TestReleasedJSON(t *testing.T) {
+	released.Check(t, "testdata/released-json.txt", slices.Concat(
+		released.Fields("apiserver rewire", rewired{}),
+		released.Fields("apiserver show", shownFile{}),
+	))
+}

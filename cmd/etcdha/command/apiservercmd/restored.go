@@ -1,0 +1,32 @@
+package apiservercmd
+
+import (
+	"context"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// AfterRestore says whether the kube-apiserver of this host uses the members, and what to type on the others.
+func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) string {
+	const others = "compare the etcd servers of each kube-apiserver with the members. On its host:\n    etcdha apiserver show"
+	name, err := findFile(&cmdline.Call{Line: cmdline.Line{Name: "etcdha apiserver show"}, Console: c.Console}, "")
+	if err != nil {
+		return others
+	}
+	f, err := host.ReadServers(name)
+	if err != nil {
+		return others
+	}
+	shown, err := (&showOptions{etcd: etcd}).look(ctx, c, f)
+	switch {
+	case err != nil || shown.Members == nil || shown.Members.Trouble != "":
+		return others
+	case shown.Members.InStep:
+		return "the kube-apiserver of this host has the right etcd servers; " + others
+	}
+	return "the kube-apiserver of this host has to use " + text.Line(strings.Join(shown.Members.Servers, ",")) + ":\n    etcdha apiserver rewire --from-members\n- " + others
+}
