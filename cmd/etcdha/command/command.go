@@ -35,6 +35,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot"
@@ -110,7 +111,7 @@ etcdha audit`,
 		Action:                    cmdline.Group,
 		Commands: []*cli.Command{
 			demoCommand(),
-			snapshotCommand(etcdctlRestoreCommand()),
+			snapshotcmd.Command(etcdctlRestoreCommand()),
 			restoreCommand(),
 			recoverCommand(),
 			membersCommand(),
@@ -120,7 +121,7 @@ etcdha audit`,
 			compactCommand(),
 			etcdctlDefragCommand(),
 			etcdctlMoveLeaderCommand(),
-			storageCommand(),
+			snapshotcmd.StorageCommand(),
 			auditCommand(),
 			topologyCommand(),
 			loadbalancerCommand(),

@@ -9,11 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/audit"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/testing/released"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // All released commands, aliases and flags still exist, with their types, defaults and variables.
@@ -73,15 +70,6 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("member status", memberStatusJSON{}),
 		released.Fields("member what-if", []momentJSON{}),
 		released.Fields("restore salvage", salvageOutput{}),
-		released.Fields("snapshot diff", []kubernetes.Difference{}),
-		released.Fields("snapshot inspect", kubernetes.Usage{}),
-		released.Fields("snapshot list", []listed{}),
-		released.Fields("snapshot list --history", []snapshot.Period{}),
-		released.Fields("snapshot log", []kubernetes.Change{}),
-		released.Fields("snapshot list", []unreadable{}),
-		released.Fields("snapshot prune", planJSON{}),
-		released.Fields("snapshot status", statusOutput{}),
-		released.Fields("snapshot verify", console.ChecksOutput{}),
 		released.Fields("topology", audit.Topology{}),
 	))
 }

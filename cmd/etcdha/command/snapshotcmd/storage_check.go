@@ -1,4 +1,4 @@
-package command
+package snapshotcmd
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/probe"
 )
 
-func storageCommand() *cli.Command {
+func StorageCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "storage",
 		Usage:       "check a store of backups",

@@ -1,4 +1,5 @@
-package command
+// Package snapshotcmd has the commands that take, verify, read and manage backups, and the check of a store.
+package snapshotcmd
 
 import (
 	"github.com/urfave/cli/v2"
@@ -6,8 +7,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
-// snapshotCommand returns etcdha snapshot. restore is its subcommand of that name, which etcdctl has in this group.
-func snapshotCommand(restore *cli.Command) *cli.Command {
+// Command returns etcdha snapshot. restore is its subcommand of that name, which etcdctl has in this group.
+func Command(restore *cli.Command) *cli.Command {
 	return &cli.Command{
 		Name:   "snapshot",
 		Usage:  "take, verify and manage snapshots",

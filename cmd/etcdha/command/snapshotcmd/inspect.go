@@ -1,4 +1,4 @@
-package command
+package snapshotcmd
 
 import (
 	"cmp"
@@ -12,7 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/treemap"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/treemap"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap"
 )
 
 type picture struct {
