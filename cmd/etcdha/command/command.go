@@ -35,6 +35,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/restorecmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
@@ -111,8 +112,8 @@ etcdha audit`,
 		Action:                    cmdline.Group,
 		Commands: []*cli.Command{
 			demoCommand(),
-			snapshotcmd.Command(etcdctlRestoreCommand()),
-			restoreCommand(),
+			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
+			restorecmd.Command(),
 			recoverCommand(),
 			membersCommand(),
 			apiservercmd.Command(),

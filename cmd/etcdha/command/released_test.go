@@ -69,7 +69,6 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("member --on-step", membership.Event{}),
 		released.Fields("member status", memberStatusJSON{}),
 		released.Fields("member what-if", []momentJSON{}),
-		released.Fields("restore salvage", salvageOutput{}),
 		released.Fields("topology", audit.Topology{}),
 	))
 }

@@ -1,4 +1,6 @@
-package command
+// Package restorecmd has the commands that make a data directory from a snapshot, and those that prepare, rehearse and
+// check a restore.
+package restorecmd
 
 import (
 	"context"
@@ -60,7 +62,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())
 }
 
-func restoreCommand() *cli.Command {
+func Command() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{
 		Name:  "restore",
@@ -75,8 +77,8 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 	}
 }
 
-// etcdctlRestoreCommand is the name of the command in older versions of etcdctl.
-func etcdctlRestoreCommand() *cli.Command {
+// EtcdctlRestoreCommand is the name of the command in older versions of etcdctl.
+func EtcdctlRestoreCommand() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{
 		Name: "restore", Hidden: true, Usage: "the same as etcdha restore", ArgsUsage: fileIDOrDirs,
