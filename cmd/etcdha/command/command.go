@@ -35,6 +35,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/restorecmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -114,7 +115,7 @@ etcdha audit`,
 			demoCommand(),
 			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
 			restorecmd.Command(),
-			recoverCommand(),
+			recovercmd.Command(),
 			membersCommand(),
 			apiservercmd.Command(),
 			alarmCommand(),

@@ -1,4 +1,5 @@
-package command
+// Package recovercmd has etcdha recover, and the hidden command that it runs on each host.
+package recovercmd
 
 import (
 	"bytes"
@@ -37,7 +38,7 @@ type recoverOptions struct {
 	store       option.Store
 }
 
-func recoverCommand() *cli.Command {
+func Command() *cli.Command {
 	o := new(recoverOptions)
 	return &cli.Command{
 		Name:  "recover",
