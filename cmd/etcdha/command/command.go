@@ -34,6 +34,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/apiservercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/restorecmd"
@@ -116,13 +117,13 @@ etcdha audit`,
 			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
 			restorecmd.Command(),
 			recovercmd.Command(),
-			membersCommand(),
+			membercmd.Command(),
 			apiservercmd.Command(),
-			alarmCommand(),
-			endpointCommand(),
-			compactCommand(),
-			etcdctlDefragCommand(),
-			etcdctlMoveLeaderCommand(),
+			membercmd.AlarmCommand(),
+			membercmd.EndpointCommand(),
+			membercmd.CompactCommand(),
+			membercmd.EtcdctlDefragCommand(),
+			membercmd.EtcdctlMoveLeaderCommand(),
 			snapshotcmd.StorageCommand(),
 			auditCommand(),
 			topologyCommand(),

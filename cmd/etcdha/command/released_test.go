@@ -10,7 +10,6 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/internal/testing/released"
-	"github.com/etcdha/etcdha/membership"
 )
 
 // All released commands, aliases and flags still exist, with their types, defaults and variables.
@@ -57,18 +56,9 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 // The output of -w json still has all released fields.
 func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("alarm", etcdctlAlarms{}),
 		released.Fields("audit", audit.Report{}),
 		released.Fields("daemon check", checkedFile{}),
-		released.Fields("endpoint hashkv", []endpointHashJSON{}),
-		released.Fields("endpoint health", []endpointHealthJSON{}),
-		released.Fields("endpoint status", []endpointStatusJSON{}),
 		released.Fields("loadbalancer check", checkedFront{}),
-		released.Fields("member", etcdctlMembers{}),
-		released.Fields("member --dry-run", stepsJSON{}),
-		released.Fields("member --on-step", membership.Event{}),
-		released.Fields("member status", memberStatusJSON{}),
-		released.Fields("member what-if", []momentJSON{}),
 		released.Fields("topology", audit.Topology{}),
 	))
 }

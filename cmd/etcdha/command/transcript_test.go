@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -103,7 +104,7 @@ func newTeller(t *testing.T) *teller {
 	swap(t, &cmdline.Operator, func() string { return "ops@cp-1 (pid 4711)" })
 	swap(t, &console.CanAsk, func() bool { return len(tell.answers) > 0 })
 	swap(t, &console.Ask, tell.answer)
-	swap(t, &takeBackup, func(context.Context, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
+	swap(t, &membercmd.TakeBackup, func(context.Context, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
 		if tell.backup != nil {
 			return nil, tell.backup
 		}

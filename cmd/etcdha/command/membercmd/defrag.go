@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"context"
@@ -74,8 +74,8 @@ func printDefrag(c *cmdline.Call, p membership.DefragProgress) {
 	}
 }
 
-// etcdctlDefragCommand takes the flags of etcdctl and works like member defrag.
-func etcdctlDefragCommand() *cli.Command {
+// EtcdctlDefragCommand takes the flags of etcdctl and works like member defrag.
+func EtcdctlDefragCommand() *cli.Command {
 	o := new(endpointOptions)
 	return &cli.Command{
 		Name:      "defrag",

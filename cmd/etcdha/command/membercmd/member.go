@@ -1,4 +1,6 @@
-package command
+// Package membercmd has the commands that show and change the members of a cluster, and the other commands of etcdctl
+// for a live cluster: alarm, endpoint, compact, defrag and move-leader.
+package membercmd
 
 import (
 	"github.com/urfave/cli/v2"
@@ -6,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
-func membersCommand() *cli.Command {
+func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "member",
 		Usage:  "show the members of a cluster, and change them without risk to quorum",

@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"cmp"
@@ -25,7 +25,7 @@ type compactOptions struct {
 	etcd     option.Connection
 }
 
-func compactCommand() *cli.Command {
+func CompactCommand() *cli.Command {
 	o := new(compactOptions)
 	return &cli.Command{
 		Name:    "compact",

@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"context"
@@ -124,8 +124,8 @@ etcdha member move-leader m2`,
 	}
 }
 
-// etcdctlMoveLeaderCommand is the name of the command in etcdctl.
-func etcdctlMoveLeaderCommand() *cli.Command {
+// EtcdctlMoveLeaderCommand is the name of the command in etcdctl.
+func EtcdctlMoveLeaderCommand() *cli.Command {
 	command := moveLeaderCommand()
 	command.Hidden = true
 	return command

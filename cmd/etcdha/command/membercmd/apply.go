@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"context"
@@ -101,7 +101,7 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func
 	}
 	return func(ctx context.Context) error {
 		fmt.Fprintln(c.Stderr, "-> take a backup")
-		kept, err := takeBackup(ctx, config, s)
+		kept, err := TakeBackup(ctx, config, s)
 		for _, backup := range kept {
 			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)
 		}
@@ -109,8 +109,8 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func
 	}, nil
 }
 
-// takeBackup saves a backup, and returns what is now in which store. Tests have no real member.
-var takeBackup = func(ctx context.Context, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
+// TakeBackup saves a backup, and returns what is now in which store. Tests have no real member.
+var TakeBackup = func(ctx context.Context, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
 	cluster, err := snapshot.Connect(ctx, config, o.Log)
 	if err != nil {
 		return nil, err

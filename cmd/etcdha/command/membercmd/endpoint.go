@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"cmp"
@@ -45,8 +45,8 @@ func (o *endpointOptions) everyMemberFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "cluster", Destination: &o.everyMember, Usage: "use all members of the cluster, not only those of --endpoints"}
 }
 
-// endpointCommand prints what etcdctl prints, so that scripts can parse it.
-func endpointCommand() *cli.Command {
+// EndpointCommand prints what etcdctl prints, so that scripts can parse it.
+func EndpointCommand() *cli.Command {
 	health, status, hash := new(endpointOptions), new(endpointOptions), new(endpointOptions)
 	return &cli.Command{
 		Name:   "endpoint",

@@ -1,4 +1,4 @@
-package command
+package membercmd
 
 import (
 	"context"
@@ -25,7 +25,7 @@ type alarmOptions struct {
 	cluster     option.Members
 }
 
-func alarmCommand() *cli.Command {
+func AlarmCommand() *cli.Command {
 	list, disarm := new(alarmOptions), new(alarmOptions)
 	return &cli.Command{
 		Name:   "alarm",
