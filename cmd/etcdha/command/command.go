@@ -32,6 +32,7 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/apiservercmd"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/auditcmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
@@ -125,9 +126,9 @@ etcdha audit`,
 			membercmd.EtcdctlDefragCommand(),
 			membercmd.EtcdctlMoveLeaderCommand(),
 			snapshotcmd.StorageCommand(),
-			auditCommand(),
-			topologyCommand(),
-			loadbalancerCommand(),
+			auditcmd.Command(),
+			auditcmd.TopologyCommand(),
+			auditcmd.LoadBalancerCommand(),
 			daemonCommand(),
 			cronjobCommand(),
 			completionCommand(),

@@ -21,7 +21,11 @@ func TestPrintedLines(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no output: %v", err)
 	}
-	for _, file := range append(files, "../../../audit/testdata/checks.txt") {
+	ofGroups, err := filepath.Glob("*cmd/testdata/*/*.txt")
+	if err != nil || len(ofGroups) == 0 {
+		t.Fatalf("no output of the groups: %v", err)
+	}
+	for _, file := range slices.Concat(files, ofGroups, []string{"../../../audit/testdata/checks.txt"}) {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

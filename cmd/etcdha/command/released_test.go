@@ -8,7 +8,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/internal/testing/released"
 )
 
@@ -56,9 +55,6 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 // The output of -w json still has all released fields.
 func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("audit", audit.Report{}),
 		released.Fields("daemon check", checkedFile{}),
-		released.Fields("loadbalancer check", checkedFront{}),
-		released.Fields("topology", audit.Topology{}),
 	))
 }

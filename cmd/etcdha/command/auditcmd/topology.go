@@ -1,4 +1,4 @@
-package command
+package auditcmd
 
 import (
 	"context"
@@ -19,7 +19,7 @@ type topologyOptions struct {
 	sources auditSources
 }
 
-func topologyCommand() *cli.Command {
+func TopologyCommand() *cli.Command {
 	o := new(topologyOptions)
 	return &cli.Command{
 		Name:  "topology",

@@ -1,4 +1,4 @@
-package command
+package auditcmd
 
 import (
 	"context"

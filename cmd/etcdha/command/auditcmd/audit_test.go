@@ -1,9 +1,10 @@
-package command
+package auditcmd
 
 import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,6 +16,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 )
+
+var update = flag.Bool("update", false, "rewrite the expected output; read the difference before you commit it")
 
 // A report in all forms. Markup and control characters in names are escaped.
 func TestAuditForms(t *testing.T) {
@@ -68,7 +71,7 @@ func TestAuditForms(t *testing.T) {
 
 // The example in the documentation is what the command prints of audit/testdata/report.json.
 func TestAuditInTheDocs(t *testing.T) {
-	data, err := os.ReadFile("../../../audit/testdata/report.json")
+	data, err := os.ReadFile("../../../../audit/testdata/report.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +86,7 @@ func TestAuditInTheDocs(t *testing.T) {
 	if err := printAudit(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, new(auditOptions), &report); err != nil {
 		t.Fatal(err)
 	}
-	showsExample(t, "../../../docs/audit.md", out.String())
+	showsExample(t, "../../../../docs/audit.md", out.String())
 }
 
 // A pipeline does not pass if its audit has seen nothing, as with an expired token.

@@ -1,4 +1,5 @@
-package command
+// Package auditcmd has the commands that judge a control plane: audit, topology and loadbalancer.
+package auditcmd
 
 import (
 	"context"
@@ -26,7 +27,7 @@ type auditOptions struct {
 	sources    auditSources
 }
 
-func auditCommand() *cli.Command {
+func Command() *cli.Command {
 	o := new(auditOptions)
 	return &cli.Command{
 		Name:  "audit",

@@ -1,4 +1,4 @@
-package command
+package auditcmd
 
 import (
 	"cmp"
@@ -32,7 +32,7 @@ type loadbalancerOptions struct {
 	kubeconfig string
 }
 
-func loadbalancerCommand() *cli.Command {
+func LoadBalancerCommand() *cli.Command {
 	o := new(loadbalancerOptions)
 	return &cli.Command{
 		Name:      "loadbalancer",

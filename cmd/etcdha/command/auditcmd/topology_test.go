@@ -1,4 +1,4 @@
-package command
+package auditcmd
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ import (
 
 // What a terminal shows of the topologies in audit/testdata/topology. The tables fit into 80 columns, whatever the names.
 func TestTopologyOnATerminal(t *testing.T) {
-	files, err := filepath.Glob("../../../audit/testdata/topology/*.json")
+	files, err := filepath.Glob("../../../../audit/testdata/topology/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no topologies: %v", err)
 	}
@@ -61,7 +61,7 @@ func TestTopologyInTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	showsExample(t, "../../../docs/audit.md", string(shown))
+	showsExample(t, "../../../../docs/audit.md", string(shown))
 }
 
 // showsExample checks that a page of the documentation has an output as its example.
