@@ -35,6 +35,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/auditcmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
@@ -129,8 +130,8 @@ etcdha audit`,
 			auditcmd.Command(),
 			auditcmd.TopologyCommand(),
 			auditcmd.LoadBalancerCommand(),
-			daemonCommand(),
-			cronjobCommand(),
+			daemoncmd.Command(),
+			daemoncmd.CronJobCommand(),
 			completionCommand(),
 			manCommand(),
 			versionCommand(),

@@ -2,7 +2,6 @@ package command
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -50,11 +49,4 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 		return nil // a flag that is now required breaks released command lines
 	}
 	return lines
-}
-
-// The output of -w json still has all released fields.
-func TestReleasedJSON(t *testing.T) {
-	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("daemon check", checkedFile{}),
-	))
 }

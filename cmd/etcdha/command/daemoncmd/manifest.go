@@ -1,4 +1,4 @@
-package command
+package daemoncmd
 
 import (
 	"context"
@@ -44,7 +44,7 @@ docs/kubernetes.md explains where files have to be, and the reasons for the sett
 	}
 }
 
-func cronjobCommand() *cli.Command {
+func CronJobCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "cronjob",
 		Usage:       "run the jobs of a configuration as Kubernetes CronJobs",

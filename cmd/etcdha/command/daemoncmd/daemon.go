@@ -1,4 +1,5 @@
-package command
+// Package daemoncmd has the commands that run and check the daemon, and that print its objects for Kubernetes.
+package daemoncmd
 
 import (
 	"context"
@@ -23,8 +24,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// daemonName is the name of the command that runs the daemon.
-const daemonName = "daemon"
+// Name is the name of the command that runs the daemon.
+const Name = "daemon"
 
 // daemonOptions are the flags of the daemon.
 type daemonOptions struct {
@@ -42,11 +43,11 @@ type serviceOptions struct {
 	election daemon.Election
 }
 
-func daemonCommand() *cli.Command {
+func Command() *cli.Command {
 	o := new(daemonOptions)
 	run := cmdline.Action(runDaemon, o)
 	return &cli.Command{
-		Name:  daemonName,
+		Name:  Name,
 		Usage: "run backups, rehearsals and more on schedules, for many clusters",
 		UsageText: `etcdha daemon --config etcdha.yaml
 etcdha daemon --config etcdha.yaml --once snapshot`,
