@@ -36,6 +36,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/democmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
@@ -115,7 +116,7 @@ etcdha audit`,
 		ExitErrHandler:            func(*cli.Context, error) {}, // main decides
 		Action:                    cmdline.Group,
 		Commands: []*cli.Command{
-			demoCommand(),
+			democmd.Command(),
 			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
 			restorecmd.Command(),
 			recovercmd.Command(),

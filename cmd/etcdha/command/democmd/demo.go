@@ -1,4 +1,5 @@
-package command
+// Package democmd has etcdha demo, which shows a backup, its rehearsal and a recovery on temporary clusters.
+package democmd
 
 import (
 	"context"
@@ -22,7 +23,7 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
-func demoCommand() *cli.Command {
+func Command() *cli.Command {
 	etcd := new(string)
 	run := cmdline.Action(runDemo, etcd)
 	return &cli.Command{
