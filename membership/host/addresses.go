@@ -15,6 +15,7 @@ import (
 // LookupHost resolves a host name. Tests replace it.
 var LookupHost = net.DefaultResolver.LookupHost
 
+// Addresses returns the IP addresses of all interfaces of this host.
 func Addresses() (own []string, err error) {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {

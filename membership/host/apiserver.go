@@ -45,6 +45,7 @@ func ReadServers(name string) (*etcdservers.File, error) {
 	return f, WithRemedy(err)
 }
 
+// WithRemedy adds the remedy of an [etcdservers.Refusal] as a hint, and marks a missing file or list as a usage error.
 func WithRemedy(err error) error {
 	if refusal, ok := errors.AsType[*etcdservers.Refusal](err); ok {
 		return fail.WithHint(err, "%s", refusal.Instead)

@@ -86,4 +86,5 @@ func membersIn(ctx context.Context, log *slog.Logger, flags []string) (urls []st
 	return urls
 }
 
+// IsNotHTTPS reports whether an endpoint has another scheme than https, or none.
 func IsNotHTTPS(endpoint string) bool { return !strings.HasPrefix(endpoint, "https://") }

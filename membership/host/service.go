@@ -16,7 +16,9 @@ import (
 )
 
 const (
-	UnitFile        = "/etc/systemd/system/etcd.service"
+	// UnitFile is the unit that is written for a host without one.
+	UnitFile = "/etc/systemd/system/etcd.service"
+	// stoppedManifest is where the manifest of a stopped etcd is kept, outside of kubelet's directory.
 	stoppedManifest = "/etc/kubernetes/etcd.yaml"
 )
 
@@ -34,6 +36,7 @@ type Service struct {
 	Now func() time.Time
 }
 
+// Files returns the paths of the db and the WAL.
 func (s *Service) Files() datadir.Files {
 	files := datadir.In(s.DataDir)
 	files.WAL = cmp.Or(s.WALDir, files.WAL)

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
+// etcd's defaults for --name and --initial-advertise-peer-urls.
 const (
 	DefaultName    = "default"
 	DefaultPeerURL = "http://localhost:2380"

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -106,21 +107,18 @@ func TestEtcdOfApiserver(t *testing.T) {
 	}
 
 	real.KillMember(real.Members[2])
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) { // it may have been the leader
-		seen, err = cluster.Observe(t.Context())
+	wait.Until(t, "one member is down", func(ctx context.Context) error { // it may have been the leader
+		if seen, err = cluster.Observe(ctx); err != nil {
+			return err
+		}
 		down := 0
 		for _, m := range seen.Members {
 			if !m.Healthy {
 				down++
 			}
 		}
-		if err == nil && down == 1 {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%+v, %v", seen, err)
-		}
-	}
+		return wait.That(down == 1, "%+v", seen)
+	})
 	for _, m := range seen.Members {
 		if dead := m.Name == real.Members[2].Name; m.Withdrawn || m.Healthy == dead || (m.Trouble == "") == dead {
 			t.Errorf("after one member was killed: %+v", m)

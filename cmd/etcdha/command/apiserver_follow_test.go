@@ -12,9 +12,9 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -153,16 +153,16 @@ func TestAgentWithoutEtcd(t *testing.T) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}}}
 	ready := ""
-	for end := time.Now().Add(30 * time.Second); !strings.Contains(ready, "observe the members"); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("readyz: %q", ready)
+	wait.Until(t, "the agent says why it is not ready", func(context.Context) error {
+		r, err := client.Get("http://agent/readyz")
+		if err != nil {
+			return err
 		}
-		if r, err := client.Get("http://agent/readyz"); err == nil {
-			body, _ := io.ReadAll(r.Body)
-			r.Body.Close()
-			ready = r.Status + " " + string(body)
-		}
-	}
+		defer r.Body.Close()
+		body, _ := io.ReadAll(r.Body)
+		ready = r.Status + " " + string(body)
+		return wait.That(strings.Contains(ready, "observe the members"), "%q", ready)
+	})
 	if !strings.HasPrefix(ready, "503 ") {
 		t.Errorf("readyz: %q", ready)
 	}

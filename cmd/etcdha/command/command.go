@@ -1,23 +1,24 @@
-// Package command is the command line. Each command has an options struct, flags that set its fields, and a plain
-// function that does the work with them:
+// Package command is the tree of commands, with its help, man page and completions. The commands are in one package for
+// each group, such as snapshotcmd. Each has an options struct, flags that set its fields, and a plain function that does
+// the work with them:
 //
 //	type holdOptions struct {
 //		reason string
-//		store  storeOptions
+//		store  option.Store
 //	}
 //
 //	func holdCommand() *cli.Command {
 //		o := new(holdOptions)
-//		return &cli.Command{Name: "hold", Flags: ..., Action: action(hold, o)}
+//		return &cli.Command{Name: "hold", Flags: ..., Action: cmdline.Action(hold, o)}
 //	}
 //
-//	func hold(ctx context.Context, c *call, o *holdOptions) error
+//	func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error
 //
-// Flags that several commands have are options of their own: [connectionOptions], [storeOptions], [sealOptions] and
-// [format]. What a command needs besides comes with its [call]. A value that is wrong by itself is refused by the
-// Action of its flag, before the command runs.
+// Flags that several commands have are in package [option]. What a command needs besides comes with its [cmdline.Call]. A
+// value that is wrong by itself is refused by the Action of its flag, before the command runs. No function that does work
+// gets a [cli.Context].
 //
-// The parser ends at this package: no function that does work gets a [cli.Context].
+// Imports run one way: this package, the groups, option, cmdline, console.
 package command
 
 import (

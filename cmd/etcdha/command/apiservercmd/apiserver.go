@@ -22,6 +22,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
+// Command returns etcdha apiserver.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "apiserver",

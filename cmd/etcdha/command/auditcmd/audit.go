@@ -27,6 +27,7 @@ type auditOptions struct {
 	sources    auditSources
 }
 
+// Command returns etcdha audit.
 func Command() *cli.Command {
 	o := new(auditOptions)
 	return &cli.Command{

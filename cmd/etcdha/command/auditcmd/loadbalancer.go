@@ -32,6 +32,7 @@ type loadbalancerOptions struct {
 	kubeconfig string
 }
 
+// LoadBalancerCommand returns etcdha loadbalancer.
 func LoadBalancerCommand() *cli.Command {
 	o := new(loadbalancerOptions)
 	return &cli.Command{

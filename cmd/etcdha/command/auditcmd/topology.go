@@ -19,6 +19,7 @@ type topologyOptions struct {
 	sources auditSources
 }
 
+// TopologyCommand returns etcdha topology.
 func TopologyCommand() *cli.Command {
 	o := new(topologyOptions)
 	return &cli.Command{

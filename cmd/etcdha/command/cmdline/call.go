@@ -26,8 +26,9 @@ func Action[Options any](run func(context.Context, *Call, Options) error, o Opti
 	return func(c *cli.Context) error { return run(c.Context, NewCall(c), o) }
 }
 
+// NewCall returns the call of the command that the parser has found.
 func NewCall(c *cli.Context) *Call {
-	return &Call{newCommandLine(c), newConsole(c), c.App.Version}
+	return &Call{newLine(c), newConsole(c), c.App.Version}
 }
 
 // A Line is what the user typed.
@@ -41,7 +42,7 @@ type Line struct {
 	switches map[string]bool // those without a value
 }
 
-func newCommandLine(c *cli.Context) Line {
+func newLine(c *cli.Context) Line {
 	l := Line{Name: c.Command.HelpName, Args: c.Args().Slice(), Typed: make(map[string][]string), switches: make(map[string]bool)}
 	for _, flag := range c.Command.Flags {
 		name := flag.Names()[0]
@@ -93,6 +94,7 @@ func (l *Line) OneArg(what string) (string, error) {
 	return l.Args[0], nil
 }
 
+// NoArgs refuses any argument.
 func (l *Line) NoArgs() error {
 	if len(l.Args) > 0 {
 		return fail.Usagef("%s takes no argument", l.Name)
@@ -111,7 +113,10 @@ func Given(c *cli.Context, name string) []string {
 const GivenFlags = "given"
 
 func newConsole(c *cli.Context) console.Console {
-	return console.Console{Stdin: c.App.Reader, Stdout: c.App.Writer, Stderr: c.App.ErrWriter, Log: NewLog(c), Now: Now, Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c)}
+	return console.Console{
+		Stdin: c.App.Reader, Stdout: c.App.Writer, Stderr: c.App.ErrWriter, Log: NewLog(c), Now: Now,
+		Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c),
+	}
 }
 
 // Retyped returns the command line as it was typed.

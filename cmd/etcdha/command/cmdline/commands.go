@@ -35,6 +35,7 @@ func nearest(commands []*cli.Command, word string) *cli.Command {
 	return found
 }
 
+// Walk calls f with each command, and then with its subcommands.
 func Walk(commands []*cli.Command, f func(*cli.Command)) {
 	for _, c := range commands {
 		f(c)

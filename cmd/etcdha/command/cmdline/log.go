@@ -15,6 +15,7 @@ import (
 
 const categoryLog = "log"
 
+// LogFlags returns --log-format, --log-level and --quiet.
 func LogFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "log-format", Category: categoryLog, Value: "text", Action: OneOf("log-format", "text", "json"),
@@ -25,6 +26,7 @@ func LogFlags() []cli.Flag {
 	}
 }
 
+// LogTopic returns the page of "etcdha help log".
 func LogTopic() *cli.Command {
 	return &cli.Command{
 		Name:  categoryLog,

@@ -17,10 +17,11 @@ import (
 
 // The clock, the random source and the user of all commands. Tests replace them.
 var (
-	Now      = time.Now
-	Sleep    func(context.Context, time.Duration) error // nil: a timer
-	Operator                                            = UserAndHost
-	Random   io.Reader                                  = rand.Reader
+	Now                = time.Now
+	Operator           = UserAndHost
+	Random   io.Reader = rand.Reader
+
+	Sleep func(context.Context, time.Duration) error // nil: a timer
 )
 
 // UserAndHost names this operator to others, who may have to wait.
@@ -43,9 +44,10 @@ const ThrowawayMember = "throwaway-member"
 // SnapshotGuard runs a guard for the copy of a db file; see [snapshot.GuardConnection].
 const SnapshotGuard = "snapshot-guard"
 
-// RecoverHost lets this program type on its host what another one sends; see package remote.
+// RecoverHost runs on its host the commands that etcdha recover sends; see package remote.
 const RecoverHost = "recover-host"
 
+// OwnGuard returns the command that runs this binary as a [SnapshotGuard].
 func OwnGuard() ([]string, error) {
 	self, err := os.Executable()
 	return []string{self, SnapshotGuard}, err

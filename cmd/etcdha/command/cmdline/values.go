@@ -23,6 +23,7 @@ func NoneEmpty(flag string) func(*cli.Context, []string) error {
 	return func(_ *cli.Context, values []string) error { return RefuseEmpty(flag, values...) }
 }
 
+// RefuseEmpty returns a usage error if a value of the flag is blank.
 func RefuseEmpty(flag string, values ...string) error {
 	if slices.ContainsFunc(values, IsBlank) {
 		return fail.WithHint(fail.Usagef("--%s: its value is empty", flag), "omit the flag if you do not need it")
@@ -30,6 +31,7 @@ func RefuseEmpty(flag string, values ...string) error {
 	return nil
 }
 
+// IsBlank reports whether a value is empty or has only white space.
 func IsBlank(value string) bool { return strings.TrimSpace(value) == "" }
 
 // OneOf refuses other values than these.

@@ -27,12 +27,14 @@ func PrintCheck(w io.Writer, check snapshot.Check) {
 	fmt.Fprintf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, text.Line(check.Detail), took)
 }
 
+// PrintChecks prints one line for each check.
 func PrintChecks(w io.Writer, checks snapshot.Checks) {
 	for _, check := range checks {
 		PrintCheck(w, check)
 	}
 }
 
+// ChecksOutput is the JSON output of the commands that run checks on a snapshot or a store.
 type ChecksOutput struct {
 	Snapshot string          `json:"snapshot"`
 	Passed   bool            `json:"passed"`

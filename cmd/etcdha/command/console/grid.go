@@ -17,6 +17,7 @@ type Grid [][]Cell
 // ScreenWidth is that of a terminal on which nobody has changed anything.
 const ScreenWidth = 80
 
+// Heading returns the first row of a grid.
 func Heading(names ...string) []Cell {
 	var row []Cell
 	for _, name := range names {

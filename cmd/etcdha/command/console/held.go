@@ -25,6 +25,7 @@ func (h *HeldText) add(to io.Writer, text []byte) {
 	}
 }
 
+// Show prints the text that was kept back.
 func (h *HeldText) Show() {
 	h.mu.Lock()
 	defer h.mu.Unlock()

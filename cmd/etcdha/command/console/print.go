@@ -74,4 +74,5 @@ func PrintThen(w io.Writer, first, command string) {
 	PrintNext(w, "%s", command)
 }
 
+// Size formats a number of bytes, such as "1.5 GiB".
 func Size(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

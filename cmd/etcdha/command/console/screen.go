@@ -19,7 +19,8 @@ type screen struct {
 	held   *HeldText // keeps the text back; nil without --quiet
 }
 
-func NewScreen(w io.Writer) *screen { return &screen{Writer: w, colour: rand.Text()} }
+// NewScreen returns a writer that escapes control characters before it writes to w.
+func NewScreen(w io.Writer) io.Writer { return &screen{Writer: w, colour: rand.Text()} }
 
 func (s *screen) Write(p []byte) (int, error) {
 	shown := strings.ReplaceAll(text.Lines(string(p)), s.colour, "\x1b[")
@@ -55,6 +56,7 @@ func DataWriter(stdout io.Writer) io.Writer {
 	return Unwrapped(stdout)
 }
 
+// IsTerminal reports whether w, or the writer of a screen, is a terminal.
 func IsTerminal(w io.Writer) bool {
 	f, ok := Unwrapped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
@@ -68,6 +70,7 @@ const (
 	Faint  = "2"
 )
 
+// Paint returns text in a colour if w is a screen on a terminal and NO_COLOR is not set.
 func Paint(w io.Writer, colour, text string) string {
 	s, ok := w.(*screen)
 	if !ok || !IsTerminal(w) || os.Getenv("NO_COLOR") != "" {

@@ -8,7 +8,7 @@ import (
 // Only paint starts a colour. Text that looks like one is printed as it is.
 func TestScreenColours(t *testing.T) {
 	var out bytes.Buffer
-	s := NewScreen(&out)
+	s := NewScreen(&out).(*screen)
 	if _, err := s.Write([]byte(s.colour + Red + "mFAIL" + s.colour + "0m \x1b[32mok\tZürich\n")); err != nil {
 		t.Fatal(err)
 	}

@@ -43,6 +43,7 @@ type serviceOptions struct {
 	election daemon.Election
 }
 
+// Command returns etcdha daemon.
 func Command() *cli.Command {
 	o := new(daemonOptions)
 	run := cmdline.Action(runDaemon, o)

@@ -44,6 +44,7 @@ docs/kubernetes.md explains where files have to be, and the reasons for the sett
 	}
 }
 
+// CronJobCommand returns etcdha cronjob.
 func CronJobCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "cronjob",

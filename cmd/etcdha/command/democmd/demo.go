@@ -23,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
+// Command returns etcdha demo.
 func Command() *cli.Command {
 	etcd := new(string)
 	run := cmdline.Action(runDemo, etcd)

@@ -25,6 +25,7 @@ type alarmOptions struct {
 	cluster     option.Members
 }
 
+// AlarmCommand returns etcdha alarm.
 func AlarmCommand() *cli.Command {
 	list, disarm := new(alarmOptions), new(alarmOptions)
 	return &cli.Command{

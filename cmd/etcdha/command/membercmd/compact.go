@@ -25,6 +25,7 @@ type compactOptions struct {
 	etcd     option.Connection
 }
 
+// CompactCommand returns etcdha compact.
 func CompactCommand() *cli.Command {
 	o := new(compactOptions)
 	return &cli.Command{

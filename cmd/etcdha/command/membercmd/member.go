@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
+// Command returns etcdha member.
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "member",

@@ -46,6 +46,7 @@ func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot
 	return src, err
 }
 
+// FromMoment returns the source that replays the log up to a moment.
 func (o *Source) FromMoment(c *cmdline.Call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
 	if !m.Uncaptured.IsZero() {
 		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", InUTC(m.Uncaptured))

@@ -22,9 +22,10 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-const CategoryConnection = "connection" // a topic of the help
+// CategoryConnection is the topic of the help that has the flags of a [Connection].
+const CategoryConnection = "connection"
 
-// Connection are how to reach etcd: the flags of etcdctl.
+// Connection has etcdctl's flags for how to reach etcd.
 type Connection struct {
 	Client                     etcdclient.Config // what the flags set directly
 	endpoints                  cli.StringSlice
@@ -76,6 +77,7 @@ func afterColon(value string) string {
 	return password
 }
 
+// Flags returns etcdctl's flags for the connection.
 func (o *Connection) Flags() []cli.Flag {
 	// etcdctl's, accepted so that its command lines work. Only --hex has an effect.
 	flags := []cli.Flag{

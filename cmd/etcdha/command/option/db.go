@@ -18,7 +18,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// DB are for a command that looks at the Kubernetes objects of a snapshot: a backup, a file, or one that is taken
+// DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, or one that is taken
 // now.
 type DB struct {
 	Prefix   string // of kube-apiserver's keys
@@ -27,6 +27,7 @@ type DB struct {
 	Source   Source
 }
 
+// Flags returns --now, --etcd-prefix, --spool-dir, and the flags of the source.
 func (o *DB) Flags() []cli.Flag {
 	return append([]cli.Flag{
 		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "take a snapshot of the running cluster first, and look at that; it is not stored"},
@@ -35,10 +36,12 @@ func (o *DB) Flags() []cli.Flag {
 	}, o.Source.Flags()...)
 }
 
+// EtcdPrefixFlag returns --etcd-prefix.
 func EtcdPrefixFlag(prefix *string) cli.Flag {
 	return &cli.StringFlag{Name: "etcd-prefix", Destination: prefix, Value: objects.DefaultPrefix, Usage: "`PREFIX` of kube-apiserver's keys: its --etcd-prefix"}
 }
 
+// NamespaceFlag returns --namespace.
 func NamespaceFlag(namespace *string) cli.Flag {
 	return &cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: namespace, Action: cmdline.NotEmpty("namespace"), Usage: "only this `NAMESPACE`"}
 }
@@ -46,10 +49,12 @@ func NamespaceFlag(namespace *string) cli.Flag {
 // Encryption is the file with the keys of encryption at rest.
 type Encryption string
 
+// Flag returns --encryption-config.
 func (o *Encryption) Flag() cli.Flag {
 	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: cmdline.NotEmpty("encryption-config"), Usage: "`FILE` of kube-apiserver's --encryption-provider-config, for values that are encrypted at rest", EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
 }
 
+// Read reads the keys. Without the flag, the result has none.
 func (o *Encryption) Read() (*kubernetes.Decrypter, error) {
 	if *o == "" {
 		return new(kubernetes.Decrypter), nil
@@ -153,6 +158,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 	return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 }
 
+// Find returns the snapshot that [DB.Open] would open, without verifying it.
 func (o *DB) Find(ctx context.Context, c *cmdline.Call, from string, state *State) (*source.Source, error) {
 	if from == "" && len(o.Source.Store.URLs.Value()) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no snapshot given"), "name a FILE, give --store or set ETCDHA_STORE, or take a snapshot of the running cluster with --now")

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
+// OutFlag returns --out, which needs --render.
 func OutFlag(out *string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "out", Destination: out, Usage: "`FILE` that gets the output of --render, whole or not at all, such as the manifest of a static pod", Action: func(c *cli.Context, out string) error {
 		if c.String("render") == "" {
@@ -29,10 +30,12 @@ func OutFlag(out *string) *cli.StringFlag {
 	}}
 }
 
+// RenderFlag returns --render, which chooses how a member is started.
 func RenderFlag(form *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "render", Destination: form, Action: cmdline.OneOf("render", membership.RenderFlags, membership.RenderStaticPod, membership.RenderSystemd), Usage: usage}
 }
 
+// SameFile reports whether both paths exist and lead to the same file.
 func SameFile(a, b string) bool {
 	first, err := os.Stat(a)
 	if err != nil {
@@ -64,6 +67,7 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 
 // Files of a host that are kept in backups: snapshot save --with-files, and restore files.
 
+// WithFilesFlag returns --with-files.
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; may be repeated"}

@@ -18,14 +18,17 @@ import (
 // A Format is the form of the output: --write-out.
 type Format string
 
+// The forms of the output.
 const (
 	Simple Format = "simple"
 	Table  Format = "table" // as simple, but what etcdctl and etcdutl print is a table
 	JSON   Format = "json"
 	YAML   Format = "yaml"
 	Fields Format = "fields" // only of the endpoint commands, as in etcdctl
+	SVG    Format = "svg"    // only of commands that draw
 )
 
+// Flag returns --write-out with the forms that most commands have.
 func (f *Format) Flag() cli.Flag {
 	return f.FlagOf("`FORM` of the output: simple, table, json, yaml", Simple, Table, JSON, YAML)
 }
@@ -75,6 +78,7 @@ type LongList struct {
 	items  int
 }
 
+// Add prints the next item.
 func (l *LongList) Add(item any) error {
 	data, err := json.Marshal(item)
 	if err == nil && l.Form == YAML {
@@ -120,5 +124,3 @@ func (f Format) PrintRows(w io.Writer, header []string, rows [][]string) {
 		fmt.Fprintln(w, strings.Join(row, ", "))
 	}
 }
-
-const SVG Format = "svg"

@@ -37,7 +37,7 @@ func (c etcdMembers) Registry(endpoints []string) apiserver.Registry {
 	return apiserver.NewRegistry(c.Conn, endpoints, apiserver.DefaultEtcdPrefix)
 }
 
-// Members are how to reach a cluster, and where its members are.
+// Members has the flags for how to reach a cluster, and where its members are.
 type Members struct {
 	Zones  cli.StringSlice // NAME=ZONE
 	Etcd   Connection
@@ -45,6 +45,7 @@ type Members struct {
 	Others []string // more endpoints
 }
 
+// ZoneFlag returns --zone.
 func (o *Members) ZoneFlag() cli.Flag {
 	return &cli.StringSliceFlag{Name: "zone", Destination: &o.Zones, Usage: "`NAME=ZONE` of a member; the members of a zone fail together; may be repeated"}
 }
@@ -113,10 +114,12 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 	return seen, leader, nil
 }
 
+// ObserveOptions returns the options with which [Cluster.Observe] looks at the cluster.
 func (m *Cluster) ObserveOptions() membership.ObserveOptions {
 	return membership.ObserveOptions{Endpoints: m.Endpoints, ClusterID: m.ID, Zones: m.Zones, Now: cmdline.Now, Sleep: cmdline.Sleep, LookupHost: host.LookupHost, TryPeers: true}
 }
 
+// ParseZones returns the zone of each member from the values of --zone.
 func ParseZones(pairs []string) (map[string]string, error) {
 	zones := make(map[string]string)
 	for _, pair := range cmdline.SplitLists(pairs...) {

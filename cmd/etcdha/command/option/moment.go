@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// Moment choose a moment in the history of a snapshot, or in the log after it.
+// Moment chooses a moment in the history of a snapshot, or in the log after it.
 type Moment struct {
 	at       string
 	Revision int64
@@ -29,6 +29,7 @@ type Moment struct {
 	chosen int64     // the revision of the moment, once the snapshot was read
 }
 
+// Flags returns --at and --rev.
 func (o *Moment) Flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + FileOrID + ", from the log or the backup that has it"},
@@ -82,6 +83,7 @@ func (o *Moment) Use(c *cmdline.Call, src *source.Source) {
 	}
 }
 
+// Check refuses an invalid moment, and parses the time of --at.
 func (o *Moment) Check(c *cmdline.Call) (err error) {
 	switch {
 	case !o.IsGiven(c):
@@ -173,12 +175,13 @@ func (o *Moment) Print(w io.Writer) {
 	}
 }
 
-// State choose which state of the history in a snapshot is meant. Without one, it is the newest.
+// State chooses which state of the history in a snapshot is meant. Without one, it is the newest.
 type State struct {
 	Moment Moment
 	before int64
 }
 
+// Flags returns --at, --rev and --before.
 func (o *State) Flags() []cli.Flag {
 	return append(o.Moment.Flags(),
 		&cli.Int64Flag{Name: "before", Destination: &o.before, Usage: "the cluster as it was before revision `N`, likewise"})
@@ -186,6 +189,7 @@ func (o *State) Flags() []cli.Flag {
 
 func (o *State) isGiven(c *cmdline.Call) bool { return c.IsSet("before") || o.Moment.IsGiven(c) }
 
+// Check refuses an invalid state, and turns --before into a revision.
 func (o *State) Check(c *cmdline.Call) error {
 	switch {
 	case !c.IsSet("before"):

@@ -10,9 +10,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const CategoryKeys = "keys" // a topic of the help
+// CategoryKeys is the topic of the help that has the flags for keys.
+const CategoryKeys = "keys"
 
-// Seal are how a new backup is compressed, encrypted and signed.
+// Seal has the flags for how a new backup is compressed, encrypted and signed.
 type Seal struct {
 	Recipients     cli.StringSlice
 	RecipientFiles cli.StringSlice
@@ -21,6 +22,7 @@ type Seal struct {
 	level          int
 }
 
+// Flags returns the flags for compression, encryption and signatures.
 func (o *Seal) Flags() []cli.Flag {
 	return append(o.KeyFlags(),
 		&cli.StringFlag{Name: "compress", Destination: &o.compression, Value: string(seal.Zstd), Usage: "zstd or none", EnvVars: []string{"ETCDHA_COMPRESS"}},
@@ -28,7 +30,7 @@ func (o *Seal) Flags() []cli.Flag {
 	)
 }
 
-// KeyFlags are the flags without those of the compression.
+// KeyFlags returns the flags without those of the compression.
 func (o *Seal) KeyFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "encrypt-to", Destination: &o.Recipients, Action: cmdline.NoneEmpty("encrypt-to"), Usage: "`RECIPIENT` that can decrypt the backup: age1..., ssh-ed25519 ... or ssh-rsa ...; may be repeated", EnvVars: []string{"ETCDHA_ENCRYPT_TO"}, Category: CategoryKeys},

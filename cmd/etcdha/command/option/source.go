@@ -24,7 +24,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Source are for a command whose argument is a snapshot: a backup in the store or, for most commands, a
+// Source has the flags of a command whose argument is a snapshot: a backup in the store or, for most commands, a
 // file. The live cluster decides which lineage of backups is meant.
 type Source struct {
 	Store Store
@@ -34,8 +34,10 @@ type Source struct {
 	Lenient bool            // changes are applied although a HashKV differs
 }
 
+// FileOrID names the argument of a command with a [Source].
 const FileOrID = "FILE|ID"
 
+// Flags returns the flags of the store and of the connection.
 func (o *Source) Flags() []cli.Flag { return slices.Concat(o.Store.Flags(), o.Etcd.Flags()) }
 
 // OpenOnly opens the only argument.
@@ -100,6 +102,7 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 	return src, err
 }
 
+// OpenBackup opens the backup that an argument names, such as "latest".
 func (o *Source) OpenBackup(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog, arg string) (*source.Source, error) {
 	b, err := o.Resolve(ctx, c, catalog, arg)
 	if err != nil {

@@ -23,7 +23,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Store choose a store, the backups of one cluster in it, and the keys that open them.
+// Store chooses a store, the backups of one cluster in it, and the keys that open them.
 type Store struct {
 	URLs       cli.StringSlice
 	Cluster    string // NAME or NAME/LINEAGE
@@ -32,6 +32,7 @@ type Store struct {
 	params     []*StoreParam
 }
 
+// Flags returns --store, --cluster, the keys, and the parameters of all kinds of store.
 func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of the backups") }
 
 // FlagsFor returns the flags with another usage of --store. The flag can be repeated for every command,
@@ -49,7 +50,7 @@ func (o *Store) FlagsFor(usage string) []cli.Flag {
 	return flags
 }
 
-// KeyFlags are the flags for the keys that open and verify backups.
+// KeyFlags returns the flags for the keys that open and verify backups.
 func (o *Store) KeyFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "identity", Destination: &o.Identities, Action: cmdline.NoneEmpty("identity"), Usage: "`FILE` with a private key, of age or ssh, that opens encrypted backups; may be repeated", EnvVars: []string{"ETCDHA_IDENTITY"}, Category: CategoryKeys},

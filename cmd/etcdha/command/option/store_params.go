@@ -35,6 +35,7 @@ func StoreParams() []*StoreParam {
 	return all
 }
 
+// Name returns the name of the flag.
 func (p *StoreParam) Name() string { return p.Kind.Scheme + "-" + p.Param.Name }
 
 func (p *StoreParam) names() []string {
@@ -44,6 +45,7 @@ func (p *StoreParam) names() []string {
 	return []string{p.Name()}
 }
 
+// Flag returns the flag that sets the parameter.
 func (p *StoreParam) Flag() cli.Flag {
 	aliases := p.names()[1:]
 	var variables []string

@@ -9,10 +9,12 @@ import (
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
+// EtcdFlag returns --etcd.
 func EtcdFlag(etcd *string) cli.Flag {
 	return &cli.StringFlag{Name: "etcd", Destination: etcd, Usage: "etcd `BINARY` to run (default: the etcd built into etcdha)"}
 }
 
+// SpoolFlag returns --spool-dir.
 func SpoolFlag(dir *string) cli.Flag {
 	return &cli.StringFlag{Name: "spool-dir", Destination: dir, Usage: "`DIR` for temporary files as large as the db (default: the temporary directory)", EnvVars: []string{"ETCDHA_SPOOL_DIR"}}
 }

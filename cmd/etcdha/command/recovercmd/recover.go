@@ -38,6 +38,7 @@ type recoverOptions struct {
 	store       option.Store
 }
 
+// Command returns etcdha recover.
 func Command() *cli.Command {
 	o := new(recoverOptions)
 	return &cli.Command{

@@ -62,6 +62,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())
 }
 
+// Command returns etcdha restore.
 func Command() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{

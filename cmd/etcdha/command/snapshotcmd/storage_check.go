@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/storage/probe"
 )
 
+// StorageCommand returns etcdha storage.
 func StorageCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "storage",
