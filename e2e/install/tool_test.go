@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// go install gives the tool of the archive, over an older one, and that takes a verified backup.
+// go install gives the tool of the archive, over an older one, and that takes a verified backup. The test compiles, so it
+// does not run beside the others.
 func TestGoInstall(t *testing.T) {
-	t.Parallel()
 	settings, err := output("go", "env", "GOROOT", "GOMODCACHE", "GOCACHE", "GOFLAGS")
 	check(t, err)
 	env := strings.Split(settings+"\n", "\n")
