@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // Days of schedules with everything that can go wrong: instances are killed, stopped and started; the lock changes hands or is
@@ -27,7 +28,7 @@ func TestRandomDays(t *testing.T) {
 	for _, day := range days {
 		t.Run(day.name, func(t *testing.T) {
 			t.Parallel()
-			for seed := range uint64(10) {
+			for seed := range rounds.Of[uint64](10, 1) {
 				randomStory(t, seed, day.zone, day.start, 30*time.Hour, []config.Job{
 					zonedIn(t, jobname.Snapshot, "0 * * * *", day.zone), zonedIn(t, jobname.VerifySample, "30 2 * * *", day.zone),
 					zonedIn(t, jobname.Prune, "*/20 * * * *", day.zone), zonedIn(t, jobname.Defrag, "15 1,2,3,4 * * *", day.zone),
@@ -38,7 +39,7 @@ func TestRandomDays(t *testing.T) {
 	}
 	t.Run("a month of weeks", func(t *testing.T) {
 		t.Parallel()
-		for seed := range uint64(2) {
+		for seed := range rounds.Of[uint64](2, 1) {
 			randomStory(t, seed, "America/New_York", "2026-10-15T00:00:00Z", 31*24*time.Hour, []config.Job{
 				zonedIn(t, jobname.Snapshot, "@daily", "America/New_York"), zonedIn(t, jobname.Verify, "30 1 * * 0", "America/New_York"),
 				zonedIn(t, jobname.Rehearse, "30 2 * * sun", "America/New_York"), zonedIn(t, jobname.Prune, "@every 9h", "UTC"),

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
@@ -113,9 +114,10 @@ func wantWhole(t testing.TB, store storage.Store, all older, want ...string) {
 // second fault on a slow machine.
 func everyOperation(t *testing.T, run func(ctx context.Context, t *testing.T, arrange func(storage.Store) *storagetest.Faulty)) {
 	var giveUp context.CancelFunc // of the current run
-	for _, f := range failures(func() { giveUp() }) {
+	step := rounds.Of(1, 5)       // with -short, the faults take turns
+	for i, f := range failures(func() { giveUp() }) {
 		for _, op := range f.of {
-			for nth := 1; ; nth++ {
+			for nth := 1 + i%step; ; nth += step {
 				var faulty *storagetest.Faulty
 				ok := t.Run(fmt.Sprintf("%s %d %s", op, nth, f.name), func(t *testing.T) {
 					var ctx context.Context

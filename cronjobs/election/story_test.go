@@ -8,20 +8,19 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // Random failures of instances and of etcd, and work that stops slowly: two instances never act at the same
 // time, none may act after its term, and in the end the preferred one is active.
 func TestStories(t *testing.T) {
-	for seed := range uint64(stories) {
+	for seed := range rounds.Of[uint64](500, 25) {
 		synctest.Test(t, func(t *testing.T) { story(t, seed) })
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
 		}
 	}
 }
-
-const stories = 500
 
 func story(t *testing.T, seed uint64) {
 	w, r := newWorld(t, seed, 11, 22, 33), rand.New(rand.NewPCG(seed, 7))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // judgement counts how often the apiserver may have been restarted, only from the observed members.
@@ -96,7 +97,7 @@ func (n *followed) happen(r *rand.Rand) {
 // and once for each. In the end, its list is up to date. No report omits a member that the apiserver may
 // still use.
 func TestRandomHistories(t *testing.T) {
-	restarts, stories := 0, 80
+	restarts, stories := 0, rounds.Of(80, 8)
 	for seed := range uint64(stories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 5))
@@ -135,7 +136,7 @@ func TestRandomHistories(t *testing.T) {
 // If restarts fail sometimes, the list is still up to date in the end, with no more attempts than the pauses
 // allow.
 func TestRandomHistoriesWithFailures(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range rounds.Of[uint64](4, 1) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 6))
 			n := newPlain(t)

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // roleRewire is the first argument with which the test binary rewires a saved node, and is killed on the way.
@@ -62,7 +64,10 @@ func TestKilledAnywhere(t *testing.T) {
 				n.Broken = broken
 				return n
 			}
-			for _, point := range points(start()) {
+			for i, point := range points(start()) {
+				if i%rounds.Of(1, 8) != 0 {
+					continue
+				}
 				n := start()
 				if end := killAt(n, point); end != "" {
 					t.Errorf("at point %d it %s", point, end)

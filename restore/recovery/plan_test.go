@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -102,7 +103,7 @@ func TestPlans(t *testing.T) {
 func TestEveryPlanIsSafe(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	disks := []string{"whole", "whole off", "behind", "behind off", "empty", "empty off", "founded", "founded off", "founded bare", "empty expired", "behind expired"}
-	for range 20_000 {
+	for range rounds.Of(20_000, 500) {
 		var hosts []string
 		for range 1 + random.IntN(5) {
 			hosts = append(hosts, disks[random.IntN(len(disks))])

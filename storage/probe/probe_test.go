@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
 	"github.com/etcdha/etcdha/storage/probe"
@@ -83,7 +84,7 @@ func TestStoresThatReportFalseSuccess(t *testing.T) {
 		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "other bytes"},
 		{"what is removed stays", storagetest.Delete, 1, storagetest.Lie(), "removal", "can still be opened"},
 	}
-	for _, test := range tests {
+	for _, test := range rounds.Of(tests, tests[2:4]) { // with -short, only faults of concurrent writers
 		t.Run(test.name, func(t *testing.T) {
 			s := storagetest.NewFaulty(openDir(t))
 			s.On(test.op, test.nth, test.fault)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -39,6 +40,16 @@ var puts = []struct {
 }{
 	{"small", 1000, []step{look, create, confirm}},
 	{"multipart", part + 1000, []step{look, begin, first, second, complete, confirm}},
+}
+
+// faultsAt returns the kinds of faults for a step of a Put. With -short, each step gets every third kind.
+func faultsAt(step int, all []s3test.Kind) (kinds []s3test.Kind) {
+	for i, kind := range all {
+		if (step+i)%rounds.Of(1, 3) == 0 {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
 }
 
 // A Put sends exactly the requests above.
@@ -79,8 +90,8 @@ func TestPutWithOneFault(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	for _, p := range puts {
-		for _, step := range p.steps {
-			for _, kind := range s3test.Kinds {
+		for i, step := range p.steps {
+			for _, kind := range faultsAt(i, s3test.Kinds) {
 				if kind == s3test.CorruptAnswer {
 					continue // only TLS protects these bytes; the content of objects also has checksums
 				}

@@ -149,8 +149,8 @@ func TestCancelledAtAnyStep(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 	for _, p := range puts {
-		for _, step := range p.steps {
-			for _, kind := range []s3test.Kind{s3test.Stall, s3test.StallAnswer, s3test.LateRequest} {
+		for i, step := range p.steps {
+			for _, kind := range faultsAt(i, []s3test.Kind{s3test.Stall, s3test.StallAnswer, s3test.LateRequest}) {
 				t.Run(p.name+"/"+step.name+"/"+string(kind), func(t *testing.T) {
 					t.Parallel()
 					prefix := newPrefix()

@@ -13,6 +13,7 @@ import (
 	seekable "github.com/SaveTheRbtz/zstd-seekable-format-go/pkg"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -47,8 +48,9 @@ func TestEveryFlippedBitIsRefused(t *testing.T) {
 		t.Parallel()
 		plain := plains["text"][:60]
 		stored := s.sealed(t, plain)
-		seen := 0
-		for i := range len(stored) * 8 {
+		seen, flipped := 0, 0
+		for i := 0; i < len(stored)*8; i += rounds.Of(1, 17) {
+			flipped++
 			damaged := slices.Clone(stored)
 			damaged[i/8] ^= 1 << (i % 8)
 			if err := s.refused(t, damaged, stored, plain); err != nil {
@@ -58,12 +60,12 @@ func TestEveryFlippedBitIsRefused(t *testing.T) {
 		least := 0
 		switch f := s.options.Format(); {
 		case f.Encrypted:
-			least = len(stored) * 8 // age authenticates every bit
+			least = flipped // age authenticates every bit
 		case f.Compression == seal.Zstd:
-			least = (len(stored) - tableSize(1)) * 8 * 9 / 10 // reading does not need the table
+			least = flipped * (len(stored) - tableSize(1)) / len(stored) * 9 / 10 // reading does not need the table
 		}
 		if seen < least {
-			t.Errorf("Read saw %d of %d flipped bits, want %d at least", seen, len(stored)*8, least)
+			t.Errorf("Read saw %d of %d flipped bits, want %d at least", seen, flipped, least)
 		}
 	})
 }
@@ -74,7 +76,10 @@ func TestEveryTruncationIsRefused(t *testing.T) {
 		for _, name := range []string{"nothing", "text", "random bytes"} {
 			plain := plains[name]
 			stored := s.sealed(t, plain)
-			for _, n := range truncations(len(stored)) {
+			for i, n := range truncations(len(stored)) {
+				if i%rounds.Of(1, 17) != 0 {
+					continue
+				}
 				if err := s.refused(t, stored[:n], stored, plain); err == nil && s.options.Format() != (seal.Format{Compression: seal.None}) {
 					t.Errorf("%s: the first %d of %d bytes opened without an error", name, n, len(stored))
 				}
@@ -257,7 +262,7 @@ func twoBlocks(t *testing.T, plain []byte) []byte {
 
 // A few kilobytes can expand to any number of plain bytes, but with little memory.
 func TestMemoryOfABombIsBounded(t *testing.T) {
-	const size = 256 << 20
+	size := rounds.Of[int64](256<<20, 48<<20)
 	s := sealers(t)[".zst"]
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	if err != nil {

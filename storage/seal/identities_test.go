@@ -182,6 +182,9 @@ func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
 // A wrong passphrase is not damage, and the next read asks again.
 func TestWrongPassphraseIsNotDamage(t *testing.T) {
 	for kind, l := range lockedFiles(t) {
+		if testing.Short() && kind == "ssh" {
+			continue // each attempt runs bcrypt
+		}
 		stored := to(t, recipients(t, l.recipient))
 		for name, c := range map[string]struct {
 			ask  *person

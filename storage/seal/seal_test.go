@@ -16,6 +16,7 @@ import (
 
 	"filippo.io/age"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -138,6 +139,9 @@ func (s sealer) open(t testing.TB, stored io.Reader) *seal.Opened {
 func TestSealedAndOpened(t *testing.T) {
 	forEachFormat(t, func(t *testing.T, s sealer) {
 		for name, plain := range plains {
+			if testing.Short() && len(plain) > 2<<20 {
+				continue
+			}
 			stored := s.sealed(t, plain)
 			for _, r := range []io.Reader{bytes.NewReader(stored), iotest.HalfReader(bytes.NewReader(stored)), iotest.DataErrReader(bytes.NewReader(stored))} {
 				o := s.open(t, r)
@@ -195,7 +199,7 @@ func TestSumAfterAPartialRead(t *testing.T) {
 }
 
 func TestLevels(t *testing.T) {
-	plain := snapshotLike(2 << 20)
+	plain := snapshotLike(rounds.Of(2<<20, 256<<10))
 	sizes := map[int]int{}
 	for _, level := range []int{0, 1, 4, 7, 22} {
 		s := sealer{options: seal.Options{Level: level}}
@@ -265,8 +269,8 @@ func TestMaxSizeIsAnUpperBound(t *testing.T) {
 	largest.options.Recipients = recipients(t, largestRSA(t))
 	all[".age to the largest key"] = largest
 	for name, s := range all {
-		for _, n := range []int{0, 1, 64 << 10, 64<<10 + 1, 1 << 20, 1<<20 + 1, 2<<20 + 5} {
-			for _, level := range []int{1, 22} {
+		for _, n := range rounds.Of([]int{0, 1, 64 << 10, 64<<10 + 1, 1 << 20, 1<<20 + 1, 2<<20 + 5}, []int{0, 1<<20 + 1}) {
+			for _, level := range rounds.Of([]int{1, 22}, []int{1}) {
 				s.options.Level = level
 				r, err := seal.NewReader(t.Context(), bytes.NewReader(random(n)), int64(n), s.options)
 				if err != nil {

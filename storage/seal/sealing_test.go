@@ -11,6 +11,7 @@ import (
 	"testing/iotest"
 	"testing/synctest"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -230,7 +231,7 @@ func allocated(f func()) uint64 {
 // Sealing needs memory for a few frames, however long the snapshot is. The test measures all allocations,
 // which are more than the memory in use.
 func TestMemoryOfSealingIsBounded(t *testing.T) {
-	const size = 128 << 20
+	size := rounds.Of[int64](128<<20, 16<<20)
 	forEachFormat(t, func(t *testing.T, s sealer) {
 		got := allocated(func() {
 			r := s.reader(t, io.LimitReader(&endless{}, size))
