@@ -60,8 +60,9 @@ build: ## build bin/etcdha, one static binary
 	$(Q)mkdir -p bin
 	$(Q)$(hurry) go run -ldflags '-s -w -X main.version=$(VERSION)' -exec 'install -C' ./cmd/etcdha $(CURDIR)/bin/etcdha
 
-empty :=
-either = ^($(subst $(empty) ,|,$(strip $(1))))$$
+# Tests have limits in real time, so a target that tests several packages compiles all of them first. go test reports the
+# errors. It also links: Go does not keep test binaries, so linking first would double that work.
+compile = $(hurry) go list -e -test -export >/dev/null
 
 # The packages that test the binary with real clusters. members takes longest. deploy is next, because it starts the
 # fewest clusters beside the soak in members.
@@ -75,6 +76,8 @@ packages = $(filter-out ./e2e/controlplane ./e2e/install,$(patsubst $(shell go l
 
 .PHONY: test
 test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
+	$(say) compile './...'
+	$(Q)$(compile) $(packages)
 	$(say) test './...'
 	$(Q)$(call beside,-timeout 10m -skip '_long$$',$(packages),-p 2 -parallel 4,-p 3 -parallel 8)
 
@@ -88,26 +91,26 @@ with_long = $(shell git grep -lE --untracked '^func Test\w+_long\b' -- '*_test.g
 .PHONY: test-long
 test-long: build packages tools
 	$(Q)e2e/packages.sh prometheus-alertmanager
+	$(Q)$(compile) $(with_long)
 	$(say) test 'the tests that make test skips'
 	$(Q)$(call beside,-timeout 40m -run '_long$$',$(with_long),-p 2 -parallel 3,-p 1 -parallel 6)
 
-# Packages with concurrent code.
-CONCURRENT := ./cronjobs ./cronjobs/election ./cronjobs/notify ./cronjobs/server ./cronjobs/jobs ./cmd/etcdha/command \
-  ./internal/... ./membership ./membership/apiserver ./restore/... ./snapshot ./snapshot/capture ./snapshot/changelog ./storage/file ./storage/probe ./storage/s3 ./storage/azblob ./storage/internal/... ./storage/seal
-# The race detector needs its own build of every package. These do not import etcd's server, so they build fast.
-# make soak tests all concurrent packages.
-RACES := ./cronjobs ./cronjobs/election ./cronjobs/notify ./cronjobs/server \
-  ./internal/atomicfile ./internal/fail ./internal/listen ./internal/timer ./storage/file ./storage/probe ./storage/seal
-# Tests with many rounds or much data: make test runs them without the race detector, and make soak with it.
-ROUNDS := TestRandomDays TestStories TestRandomHistories TestRandomHistoriesWithFailures TestKilledAnywhere TestKilledByChance TestRandomPlans \
-  TestEveryFlippedBitIsRefused TestEveryTruncationIsRefused TestMemoryOfABombIsBounded TestMemoryOfSealingIsBounded \
-  TestSaveThroughEveryFault TestCopyThroughEveryFault TestPruneThroughEveryFault TestPutWithOneFault TestCancelledAtAnyStep \
-  TestStoresThatReportFalseSuccess TestSealedAndOpened TestMaxSizeIsAnUpperBound TestLevels TestWrongPassphraseIsNotDamage
+# The packages outside of e2e that start a goroutine or import sync, and all stores, which are called concurrently.
+concurrent = ./storage/... $$(git grep -lE --untracked '^[[:space:]]+go [[:alpha:]]|\.Go\(|"sync(/atomic)?"$$' \
+  -- '*.go' ':!*_test.go' ':!e2e' ':!*/testdata/*' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
+# $(call race,FLAGS) tests them under the race detector. By default, it lets each process sleep for a second at its exit.
+define race
+	$(say) compile 'concurrent packages for the race detector'
+	$(Q)CGO_ENABLED=1 $(compile) -race $(concurrent)
+	$(say) test 'concurrent packages under the race detector'
+	$(Q)CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -vet=off -race -p 3 -parallel 4 $(1) $(concurrent)
+endef
+
+# With -short, tests play fewer rounds with less data. make test plays all of them without the race detector.
 .PHONY: test-race
-test-race:
-	$(say) test 'under the race detector'
-	$(Q)CGO_ENABLED=1 go test -vet=off -p 4 -parallel 8 -race -timeout 30m -skip '$(call either,$(ROUNDS))' $(RACES)
+test-race: packages $(VERSITYGW)
+	$(call race,-timeout 15m -short -skip '_long$$')
 
 # Never from the cache: go does not see that a program outside of the module has changed.
 .PHONY: test-page
@@ -171,9 +174,8 @@ test-chaos: build tools $(KUBERNETES) ## play random stories: a hundred of membe
 FOR := 15m
 
 .PHONY: soak
-soak: build tools ## let a daemon back up for 15 minutes while everything around it fails
-	$(say) test 'concurrent packages under the race detector'
-	$(Q)CGO_ENABLED=1 go test -vet=off -p 4 -parallel 8 -race -timeout 60m $(CONCURRENT)
+soak: build packages tools ## let a daemon back up for 15 minutes while everything around it fails
+	$(call race,-timeout 60m)
 	$(say) test './e2e/members, TestSoak_long for $(FOR)'
 	$(Q)CGO_ENABLED=1 go test -race -timeout 0 ./e2e/members -run '^TestSoak_long$$' -v -soak=$(FOR) -soak-seed=$$(date +%s)
 
@@ -196,17 +198,17 @@ fmt: $(LINT) ## format the code
 # checks this machine's own platform.
 .PHONY: cross
 cross: $(TYPES) ## type-check the code for every other platform
-	$(Q)for p in $(filter-out $(shell go env GOHOSTOS)/$(shell go env GOHOSTARCH),$(PLATFORMS)); do \
+	$(Q)status=0; for p in $(filter-out $(shell go env GOHOSTOS)/$(shell go env GOHOSTARCH),$(PLATFORMS)); do \
 	  printf '  %-9s %s\n' cross "$$p"; \
-	  out=$$($(hurry) GOOS=$${p%/*} GOARCH=$${p#*/} $(TYPES) -mode=allsyntax ./...) || exit 1; \
-	  ! printf '%s\n' "$$out" | grep -E '\.go:[0-9]+:[0-9]+: ' || exit 1; \
-	done
+	  out=$$($(hurry) GOOS=$${p%/*} GOARCH=$${p#*/} $(TYPES) -mode=allsyntax ./...) || status=1; \
+	  ! printf '%s\n' "$$out" | grep -E '\.go:[0-9]+:[0-9]+: ' || status=1; \
+	done; exit $$status
 
 .PHONY: clean
 clean: ## remove bin
 	$(Q)rm -rf bin
 
-# The parts of check.
+# The parts of check. Each goes on after a failure in one module, and make -k check runs all parts.
 
 .PHONY: format
 format: $(LINT)
@@ -215,18 +217,18 @@ format: $(LINT)
 
 .PHONY: lint
 lint: $(LINT)
-	$(Q)$(LINT) config verify
-	$(Q)for m in . e2e/outside e2e/page e2e/tools/versitygw; do \
+	$(Q)status=0; $(LINT) config verify || status=1; \
+	for m in . e2e/outside e2e/page e2e/tools/versitygw; do \
 	  printf '  %-9s %s\n' lint "$$m/..."; \
-	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || exit 1; \
-	done
+	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || status=1; \
+	done; exit $$status
 
 .PHONY: tidy
 tidy:
-	$(Q)for m in $(MODULES); do \
+	$(Q)status=0; for m in $(MODULES); do \
 	  printf '  %-9s %s\n' tidy "$$m/go.mod"; \
-	  go -C "$$m" mod tidy -diff || { echo "not tidy: run 'go mod tidy' in $$m" >&2; exit 1; }; \
-	done
+	  go -C "$$m" mod tidy -diff || { echo "not tidy: run 'go mod tidy' in $$m" >&2; status=1; }; \
+	done; exit $$status
 
 # First looks for packages with known vulnerabilities, and only if there are any for calls to them, which is slow. A
 # database that cannot be reached is no error; any other failure is.
