@@ -1,15 +1,16 @@
 package daemon
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A file that hangs, as on a dead mount, delays its reader only for a limited time, and counts as unchanged.
@@ -52,17 +53,15 @@ func TestFileIsMountedAgain(t *testing.T) {
 	clock := time.Now()
 	w := &configWatch{path: name, files: files{now: func() time.Time { return clock }}, sums: map[string]contentSum{name: {1}}}
 	w.files.reading(name)
-	for { // the read has begun as soon as there can be a writer, which keeps silent
-		server, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-		if err == nil {
-			defer server.Close()
-			break
+	var server *os.File // keeps silent
+	wait.Until(t, "the read has begun, so that there can be a writer", func(context.Context) (err error) {
+		server, err = os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		if err != nil && !errors.Is(err, syscall.ENXIO) {
+			return wait.Final(err)
 		}
-		if !errors.Is(err, syscall.ENXIO) {
-			t.Fatal(err)
-		}
-		runtime.Gosched()
-	}
+		return err
+	})
+	defer server.Close()
 	clock = clock.Add(fileWait)
 	if w.changed() {
 		t.Error("the hanging file counts as changed")

@@ -1,15 +1,16 @@
 package etcdflags_test
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 func write(t *testing.T, name, content string) string {
@@ -62,12 +63,10 @@ func TestSettingsOfAProcess(t *testing.T) {
 			t.Fatal(err)
 		}
 		var seen []string
-		for range 1000 { // at first, a process has no command line
-			if seen = etcdflags.OfProcess(cmd.Process.Pid); seen != nil {
-				break
-			}
-			time.Sleep(time.Millisecond)
-		}
+		wait.Until(t, "the process has a command line", func(context.Context) error { // at first, it has none
+			seen = etcdflags.OfProcess(cmd.Process.Pid)
+			return wait.That(seen != nil, "process %d shows no flags", cmd.Process.Pid)
+		})
 		got := slices.DeleteFunc(seen, func(word string) bool { return word == "-c" || word == "read line" })
 		_ = input.Close()
 		_ = cmd.Wait() // its input has ended

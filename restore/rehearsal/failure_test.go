@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/snapshot"
@@ -136,9 +137,8 @@ func TestInterruptedRehearsal(t *testing.T) {
 		{"while it boots", func(s *stage) {
 			s.options.Command = []string{self(), silentCommand, s.pids}
 			go func() {
-				for s.ctx.Err() == nil && len(s.started()) == 0 {
-					time.Sleep(10 * time.Millisecond)
-				}
+				// After an error, the test finds that no process ran.
+				_ = wait.For(s.ctx, wait.Patience, func(context.Context) error { return wait.That(len(s.started()) > 0, "no process has started") })
 				s.cancel()
 			}()
 		}, []string{"restore"}, 1},

@@ -2,6 +2,7 @@ package s3_test
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -34,18 +36,14 @@ func TestServerEndsWithItsProcess(t *testing.T) {
 	if !started {
 		t.Fatalf("it prints %q, %v", endpoint, err)
 	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for late := time.After(30 * time.Second); ; {
+	err = wait.For(t.Context(), 30*time.Second, func(context.Context) error {
 		conn, err := net.Dial("tcp", address)
-		if err != nil {
-			return
+		if err == nil {
+			conn.Close()
 		}
-		conn.Close()
-		select {
-		case <-tick.C:
-		case <-late:
-			t.Fatal("the server still answers")
-		}
+		return wait.That(err != nil, "the server still answers at %s", address)
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -2,15 +2,17 @@ package remote
 
 import (
 	"bufio"
+	"context"
 	"encoding/gob"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A script has its variables and files, and ends with the connection, together with what it has started.
@@ -61,16 +63,12 @@ func TestServe(t *testing.T) {
 		defer f.Close()
 		return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil
 	}
-	for !held() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.Until(t, "the script takes its lock", func(context.Context) error { return wait.That(held(), "%s is not locked", lock) })
 	if err := in.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Error(err)
 	}
-	for held() {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.Until(t, "the script ends", func(context.Context) error { return wait.That(!held(), "%s is still locked", lock) })
 }

@@ -4,6 +4,7 @@ package azblobtest
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/base64"
@@ -27,6 +28,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/tied"
 )
 
@@ -62,9 +64,6 @@ type Server struct {
 	cert tls.Certificate
 }
 
-// startTime is much longer than Node.js needs to load the server on a busy machine.
-const startTime = 3 * time.Minute
-
 var listens = regexp.MustCompile(`listens on (https://\S+)\s`)
 
 // Start runs the azurite-blob at path, and creates the [Container].
@@ -95,20 +94,19 @@ func Start(t testing.TB, path string) *Server {
 // endpointIn waits until the log of a server has its address.
 func endpointIn(t testing.TB, log string, ended <-chan struct{}) string {
 	t.Helper()
-	for deadline := time.After(startTime); ; {
-		said, _ := os.ReadFile(log)
-		if found := listens.FindSubmatch(said); found != nil {
-			return string(found[1])
-		}
+	var found [][]byte
+	wait.Until(t, "Azurite listens", func(context.Context) error {
 		select {
 		case <-ended:
-			said, _ = os.ReadFile(log)
-			t.Fatalf("Azurite has ended:\n%s", said)
-		case <-deadline:
-			t.Fatalf("Azurite does not listen within %v:\n%s", startTime, said)
-		case <-time.After(20 * time.Millisecond):
+			said, _ := os.ReadFile(log)
+			return wait.Final(fmt.Errorf("it has ended:\n%s", said))
+		default:
 		}
-	}
+		said, _ := os.ReadFile(log)
+		found = listens.FindSubmatch(said)
+		return wait.That(found != nil, "its log has no address:\n%s", said)
+	})
+	return string(found[1])
 }
 
 func (s *Server) transport() *http.Transport {

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -26,6 +25,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/tied"
 )
 
@@ -94,27 +94,23 @@ const startTime = 30 * time.Second
 
 func (s *Server) answers(ctx context.Context, ended <-chan struct{}) error {
 	client := &http.Client{Transport: s.transport(), Timeout: startTime}
-	deadline, tick := time.After(startTime), time.NewTicker(10*time.Millisecond)
-	defer tick.Stop()
-	for {
+	return wait.For(ctx, startTime, func(ctx context.Context) error {
+		select {
+		case <-ended:
+			return wait.Final(errors.New("it has ended"))
+		default:
+		}
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Endpoint+"/health", nil)
+		if err != nil {
+			return wait.Final(err)
+		}
+		response, err := client.Do(request)
 		if err != nil {
 			return err
 		}
-		if response, err := client.Do(request); err == nil {
-			response.Body.Close()
-			if response.StatusCode == http.StatusOK {
-				return nil
-			}
-		}
-		select {
-		case <-ended:
-			return errors.New("it has ended")
-		case <-deadline:
-			return fmt.Errorf("it does not answer within %v", startTime)
-		case <-tick.C:
-		}
-	}
+		response.Body.Close()
+		return wait.That(response.StatusCode == http.StatusOK, "its health is %s", response.Status)
+	})
 }
 
 // Name is another name in the certificates of the servers. No resolver knows it, so that requests for it need
