@@ -1,8 +1,9 @@
 package audit
 
 import (
-	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // A load balancer needs the addresses of all apiservers, also of those that are down.
@@ -23,8 +24,10 @@ func TestAPIServers(t *testing.T) {
 	} {
 		step.change()
 		got, err := APIServers(t.Context(), kubeconfig)
-		if err != nil || !slices.Equal(got, []APIServer{step.want}) {
+		if err != nil {
 			t.Errorf("%s: %+v, %v, expected %+v", step.what, got, err, step.want)
+		} else if diff := cmp.Diff([]APIServer{step.want}, got); diff != "" {
+			t.Errorf("%s: apiservers (-want +got):\n%s", step.what, diff)
 		}
 	}
 }

@@ -1,17 +1,21 @@
 package audit
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -60,8 +64,8 @@ func TestEtcdWithoutRights(t *testing.T) {
 	same := func() []string {
 		t.Helper()
 		got, want := audit(reader), audit(root)
-		if !slices.Equal(got, want) {
-			t.Errorf("the reader gets\n%s\nand root gets\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("findings without the rights of root (-want +got):\n%s", diff)
 		}
 		return got
 	}
@@ -72,15 +76,13 @@ func TestEtcdWithoutRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for { // the cluster learns its version some seconds after the start
-		if _, err = etcd.Downgrade(t.Context(), clientv3.DowngradeEnable, "3.6"); err == nil {
-			break
+	wait.Until(t, "the cluster learns its version", func(ctx context.Context) error {
+		_, err := etcd.Downgrade(ctx, clientv3.DowngradeEnable, "3.6")
+		if err != nil && !strings.Contains(err.Error(), "cluster version") && !strings.Contains(err.Error(), "invalid downgrade target") {
+			return wait.Final(err)
 		}
-		if !strings.Contains(err.Error(), "cluster version") && !strings.Contains(err.Error(), "invalid downgrade target") {
-			t.Fatal(err)
-		}
-		time.Sleep(100 * time.Millisecond)
-	}
+		return err
+	})
 	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_CORRUPT}
 	if _, err := pb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
 		t.Fatal(err)

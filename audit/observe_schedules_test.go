@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -55,8 +57,8 @@ func TestSchedulesOfAHost(t *testing.T) {
 	}
 	f := &files{t.Context(), slog.New(slog.DiscardHandler)}
 	want := []schedule{{name: "cron file backups on cp-1", host: "cp-1"}, {name: "systemd timer save.timer on cp-1", host: "cp-1"}}
-	if got := f.schedules(root, "cp-1"); !slices.Equal(got, want) {
-		t.Errorf("got %+v, expected %+v", got, want)
+	if diff := cmp.Diff(want, f.schedules(root, "cp-1"), cmp.AllowUnexported(schedule{})); diff != "" {
+		t.Errorf("schedules (-want +got):\n%s", diff)
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -197,8 +199,8 @@ func TestWebhooks(t *testing.T) {
 		"changes of jobs, pods are refused, because the webhook pods.example.com does not answer: no Pod of the Service ops/pods is ready",
 		"changes of all objects of cert-manager.io are refused, because the webhook certs.example.com does not answer: no Pod of the Service ops/pods is ready",
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
+	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("results (-want +got):\n%s", diff)
 	}
 }
 

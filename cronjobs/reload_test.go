@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -92,8 +94,10 @@ func TestReloadKeepsWhatIsKnown(t *testing.T) {
 			t.Errorf("shown as %+v", c)
 		}
 		known := []status.Store{{Name: "comes"}, {Name: "local"}, {Name: "s3", URL: "s3://etcd", Read: read, Backups: []status.Backup{{ID: "b1"}}}}
-		if c := n.of("c"); !reflect.DeepEqual(c.Stores, known) || c.ID != "c1" || c.Observed.IsZero() {
+		if c := n.of("c"); c.ID != "c1" || c.Observed.IsZero() {
 			t.Errorf("shown as %+v", c)
+		} else if !reflect.DeepEqual(c.Stores, known) {
+			t.Errorf("stores (-want +got):\n%s", cmp.Diff(known, c.Stores))
 		}
 		w.change(func() {
 			w.opens = nil
@@ -104,8 +108,10 @@ func TestReloadKeepsWhatIsKnown(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.until("10:10:00")
-		if c := n.of("c"); !reflect.DeepEqual(c.Stores, known) || c.Err != "" {
+		if c := n.of("c"); c.Err != "" {
 			t.Errorf("seen as %+v", c)
+		} else if !reflect.DeepEqual(c.Stores, known) {
+			t.Errorf("stores (-want +got):\n%s", cmp.Diff(known, c.Stores))
 		}
 		n.stop()
 		w.same("records", w.records(jobname.Verify), []string{"10T09:00 by a", "10T10:00 by a"})

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"reflect"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore"
@@ -29,8 +30,8 @@ func TestCopiedMemberEqualsRestoredOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustRestore(t, good, restored)
-	if got, want := names(copied.DataDir), names(restored.DataDir); !reflect.DeepEqual(got, want) {
-		t.Errorf("files %q, want %q", got, want)
+	if diff := cmp.Diff(names(restored.DataDir), names(copied.DataDir)); diff != "" {
+		t.Errorf("files (-want +got):\n%s", diff)
 	}
 	wantSameFiles(t, copied, restored)
 	wantSameDB(t, copied, restored)

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
@@ -63,8 +63,8 @@ func TestRestoreEqualsEtcdutl(t *testing.T) {
 			etcdutl(t, test.snap, theirs)
 
 			got, want := names(filepath.Dir(ours.DataDir)), names(filepath.Dir(theirs.DataDir))
-			if !reflect.DeepEqual(got, want) {
-				t.Fatalf("files %q, etcdutl's %q", got, want)
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Fatalf("files, compared with etcdutl (-want +got):\n%s", diff)
 			}
 			wantSameFiles(t, ours, theirs)
 			wantSameDB(t, ours, theirs)
@@ -97,8 +97,10 @@ func wantSameFiles(t testing.TB, ours, theirs restore.Options) {
 	if ours.InitialCluster == oneMember && !bytes.Equal(our.Data, their.Data) {
 		t.Errorf("raft snapshot of %d bytes is not etcdutl's of %d", len(our.Data), len(their.Data))
 	}
-	if got, want := membersIn(our.Data), membersIn(their.Data); !reflect.DeepEqual(got, want) || len(got) == 0 {
+	if got, want := membersIn(our.Data), membersIn(their.Data); len(got) == 0 {
 		t.Errorf("raft snapshot with members %q, etcdutl's %q", got, want)
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("members of the raft snapshot, compared with etcdutl (-want +got):\n%s", diff)
 	}
 	if our.Metadata.String() != their.Metadata.String() {
 		t.Errorf("raft snapshot %v, etcdutl's %v", our.Metadata, their.Metadata)
@@ -132,8 +134,8 @@ func wantSameDB(t testing.TB, ours, theirs restore.Options) {
 	t.Helper()
 	got, want := pairs(filepath.Join(snapDir(ours), "db")), pairs(filepath.Join(snapDir(theirs), "db"))
 	for bucket := range want {
-		if !reflect.DeepEqual(got[bucket], want[bucket]) {
-			t.Errorf("bucket %s\n%q\netcdutl's\n%q", bucket, got[bucket], want[bucket])
+		if diff := cmp.Diff(want[bucket], got[bucket]); diff != "" {
+			t.Errorf("%s: bucket, compared with etcdutl (-want +got):\n%s", bucket, diff)
 		}
 	}
 	if len(got) != len(want) || len(want["key"]) < 5 || len(want["meta"]) == 0 || len(want["alarm"]) != 1 {

@@ -6,9 +6,10 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
@@ -175,8 +176,10 @@ func TestTheFlagsToStartWith(t *testing.T) {
 			"--listen-peer-urls=" + urls, "--wal-dir=/disk/wal"}
 	}
 	want := [][]string{member("m1", "https://10.0.0.1:2380,https://192.168.0.1:2380"), member("m2", "https://10.0.0.2:2380")}
-	if err != nil || !reflect.DeepEqual(got, want) {
+	if err != nil {
 		t.Errorf("%q, want %q, error %v", got, want, err)
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("flags (-want +got):\n%s", diff)
 	}
 }
 
@@ -212,8 +215,10 @@ func TestDefaultDataDir(t *testing.T) {
 		}
 	}
 	o.DataDir = "m1.etcd" // the default, given as an option
-	if spelled, err := restore.StartFlags(o); err != nil || !reflect.DeepEqual(spelled, flags) {
+	if spelled, err := restore.StartFlags(o); err != nil {
 		t.Errorf("%q, want %q, error %v", spelled, flags, err)
+	} else if diff := cmp.Diff(flags, spelled); diff != "" {
+		t.Errorf("flags (-want +got):\n%s", diff)
 	}
 	o.DataDir = ""
 	t.Chdir(t.TempDir())

@@ -8,12 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	bolt "go.etcd.io/bbolt"
 	"golang.org/x/sys/unix"
 
@@ -147,8 +147,8 @@ func TestDirectoriesThatAreEmptyEnough(t *testing.T) {
 			}
 			inode := inodeOf(dir)
 			mustRestore(t, newSnapshot(t), options(dir, oneMember))
-			if got := names(dir)[1:]; !reflect.DeepEqual(got, test.want) {
-				t.Errorf("%q, want %q", got, test.want)
+			if diff := cmp.Diff(test.want, names(dir)[1:]); diff != "" {
+				t.Errorf("files (-want +got):\n%s", diff)
 			}
 			if after := inodeOf(dir); inode != 0 && after != inode {
 				t.Error("the directory was replaced, which is impossible with a mount point")
@@ -199,8 +199,8 @@ func TestPlacesForTheWAL(t *testing.T) {
 			slices.Sort(want)
 			got := names(root)
 			slices.Sort(got)
-			if !reflect.DeepEqual(got, want) {
-				t.Errorf("%q, want %q", got, want)
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("files (-want +got):\n%s", diff)
 			}
 		})
 	}
@@ -248,8 +248,8 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 	want := append([]string{".", "data", "data/wal", "data/wal/0000000000000000-0000000000000000.wal"},
 		"data/member", "data/member/snap", "data/member/snap/0000000000000001-0000000000000001.snap", "data/member/snap/db")
 	slices.Sort(want)
-	if got := names(root); !reflect.DeepEqual(got, want) {
-		t.Errorf("left are %q", got)
+	if diff := cmp.Diff(want, names(root)); diff != "" {
+		t.Errorf("files that are left (-want +got):\n%s", diff)
 	}
 }
 

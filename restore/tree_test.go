@@ -7,10 +7,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // files has everything below a directory, by path: mode, owner, inode and content.
@@ -48,8 +49,8 @@ func names(root string) []string {
 func wantTree(t testing.TB, root string, before files) {
 	t.Helper()
 	after := tree(root)
-	if !reflect.DeepEqual(after.names(), before.names()) {
-		t.Errorf("left are %q, before there were %q", after.names(), before.names())
+	if diff := cmp.Diff(before.names(), after.names()); diff != "" {
+		t.Errorf("files (-before +after):\n%s", diff)
 		return
 	}
 	for name, was := range before {

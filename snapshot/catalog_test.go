@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -73,17 +75,19 @@ func TestBackupsAreListedOldestFirst(t *testing.T) {
 	catalog := &snapshot.Catalog{Store: store, Cluster: "prod"}
 	backups, problems := list(t, catalog)
 	want := []string{"20260105T000000Z-r8-beef", "20260102T000000Z-r8-beef", "20260103T000000Z-r8-beef", "20260104T000000Z-r8-beef"}
-	if got := ids(backups); !reflect.DeepEqual(got, want) || len(problems) != 0 {
+	if got := ids(backups); len(problems) != 0 {
 		t.Errorf("backups %q, problems %v", got, problems)
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("backups (-want +got):\n%s", diff)
 	}
 	if !reflect.DeepEqual(backups[0].Manifest, late) {
-		t.Errorf("manifest %s, want %s", asJSON(backups[0].Manifest), asJSON(late))
+		t.Errorf("manifest (-want +got):\n%s", cmp.Diff(late, backups[0].Manifest))
 	}
 
 	catalog.Lineage = "c1-bbbbbbbb"
 	backups, _ = list(t, catalog)
-	if got := ids(backups); !reflect.DeepEqual(got, []string{other.ID}) {
-		t.Errorf("in one lineage: %q", got)
+	if diff := cmp.Diff([]string{other.ID}, ids(backups)); diff != "" {
+		t.Errorf("backups in one lineage (-want +got):\n%s", diff)
 	}
 }
 
@@ -182,8 +186,8 @@ func TestProblemsAreListed(t *testing.T) {
 			store.objects[keyOf(manifestAt("20260102T000000Z"), "manifest.json")] = test.manifest
 			catalog := &snapshot.Catalog{Store: store, Cluster: "prod"}
 			backups, problems := list(t, catalog)
-			if got := ids(backups); !reflect.DeepEqual(got, []string{good.ID}) {
-				t.Errorf("backups %q", got)
+			if diff := cmp.Diff([]string{good.ID}, ids(backups)); diff != "" {
+				t.Errorf("backups (-want +got):\n%s", diff)
 			}
 			if len(problems) != 1 || problems[0].ID != "20260102T000000Z-r8-beef" {
 				t.Fatalf("problems %v", problems)

@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -42,8 +43,8 @@ func (c *copying) copy(t testing.TB, to storage.Store) (snapshot.Copied, error) 
 // wantSame checks that the target equals the source, byte for byte.
 func (c *copying) wantSame(t testing.TB, what string) {
 	t.Helper()
-	if !reflect.DeepEqual(c.to.objects, c.from.objects) {
-		t.Errorf("%s: the target has %q, the source %q", what, c.to.keys(), c.from.keys())
+	if diff := cmp.Diff(c.from.objects, c.to.objects); diff != "" {
+		t.Errorf("%s: objects of the target (-want +got):\n%s", what, diff)
 	}
 }
 
@@ -67,8 +68,10 @@ func TestACopyIsTheSameByteForByte(t *testing.T) {
 	// A copy of the copy, to a third store.
 	third := newMemory()
 	backups, _ := list(t, c.catalog(c.to))
-	if _, err := c.catalog(c.to).Copy(t.Context(), backups[0], third); err != nil || !reflect.DeepEqual(third.objects, c.from.objects) {
+	if _, err := c.catalog(c.to).Copy(t.Context(), backups[0], third); err != nil {
 		t.Errorf("the copy of the copy has %q, error %v", third.keys(), err)
+	} else if diff := cmp.Diff(c.from.objects, third.objects); diff != "" {
+		t.Errorf("objects of the copy of the copy (-want +got):\n%s", diff)
 	}
 }
 
@@ -167,8 +170,8 @@ func TestAnotherBackupWithTheSameIDIsNotTouched(t *testing.T) {
 	if copied, err := c.copy(t, c.to); !errors.Is(err, fail.ErrVerification) || copied != (snapshot.Copied{}) || !strings.Contains(err.Error(), "another backup with the same id is there") {
 		t.Errorf("%+v, error %v", copied, err)
 	}
-	if !reflect.DeepEqual(c.to.objects, before) {
-		t.Errorf("the target has %q", c.to.keys())
+	if diff := cmp.Diff(before, c.to.objects); diff != "" {
+		t.Errorf("objects of the target (-want +got):\n%s", diff)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -35,7 +37,7 @@ func TestPeriods(t *testing.T) {
 		{Lineage: "a", Since: at(40), Until: at(49), First: 500, Last: 650, Backups: 2},
 	}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("periods\n%+v\nwant\n%+v", got, want)
+		t.Errorf("periods (-want +got):\n%s", cmp.Diff(want, got))
 	}
 }
 

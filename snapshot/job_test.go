@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -32,8 +34,10 @@ func TestJobRecords(t *testing.T) {
 	if err := c.AddJobRecord(t.Context(), at(1), ran{1, "failed"}); !errors.Is(err, storage.ErrExist) {
 		t.Errorf("another record for the slot: %v", err)
 	}
-	if all, err := c.JobRecords(t.Context(), "verify"); err != nil || !reflect.DeepEqual(all, []snapshot.JobRecord{at(0), at(1), at(2)}) {
+	if all, err := c.JobRecords(t.Context(), "verify"); err != nil {
 		t.Errorf("records %v, %v", all, err)
+	} else if !reflect.DeepEqual(all, []snapshot.JobRecord{at(0), at(1), at(2)}) {
+		t.Errorf("records (-want +got):\n%s", cmp.Diff([]snapshot.JobRecord{at(0), at(1), at(2)}, all))
 	}
 	var got ran
 	if err := c.ReadJobRecord(t.Context(), at(1), &got); err != nil || got.Word != "passed" {
@@ -50,7 +54,9 @@ func TestJobRecords(t *testing.T) {
 		t.Errorf("damaged: %v", err)
 	}
 	must(c.RemoveJobRecord(t.Context(), at(1)))
-	if all, err := c.JobRecords(t.Context(), "verify"); err != nil || !reflect.DeepEqual(all, []snapshot.JobRecord{at(0), at(2)}) {
+	if all, err := c.JobRecords(t.Context(), "verify"); err != nil {
 		t.Errorf("records %v, %v", all, err)
+	} else if !reflect.DeepEqual(all, []snapshot.JobRecord{at(0), at(2)}) {
+		t.Errorf("records (-want +got):\n%s", cmp.Diff([]snapshot.JobRecord{at(0), at(2)}, all))
 	}
 }

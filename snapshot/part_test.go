@@ -8,10 +8,10 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"filippo.io/age"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -91,8 +91,10 @@ func TestOnlyTheHistoryIsRead(t *testing.T) {
 	store.gone = true
 	stream := e.Snapshot()
 	whole := must1(dbfile.Open(bytes.NewReader(stream), int64(len(stream))))
-	if got, want := records(t, h.DB, b.CompactRevision+1), records(t, whole, b.CompactRevision+1); len(want) != 101 || !slices.Equal(got, want) {
+	if got, want := records(t, h.DB, b.CompactRevision+1), records(t, whole, b.CompactRevision+1); len(want) != 101 {
 		t.Errorf("%d records, want %d", len(got), len(want))
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("records (-want +got):\n%s", diff)
 	}
 	if h.Read != store.read || store.read > b.Stored.Size/4 {
 		t.Errorf("%d bytes were read of %d, and %d counted", store.read, b.Stored.Size, h.Read)

@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -185,8 +186,8 @@ func TestChangesSinceThePlan(t *testing.T) {
 			if !errors.Is(err, snapshot.ErrChanged) || !strings.HasPrefix(err.Error(), "remove backup "+first.ID+": ") || !strings.HasSuffix(err.Error(), text) {
 				t.Errorf("error %v", err)
 			}
-			if !reflect.DeepEqual(store.objects, before) {
-				t.Errorf("left are %q", store.keys())
+			if diff := cmp.Diff(before, store.objects); diff != "" {
+				t.Errorf("objects that are left (-want +got):\n%s", diff)
 			}
 			must(apply(t.Context(), p, remove[1])) // the other decisions are still valid
 		})

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -133,8 +135,10 @@ func TestPlanHasOneLineage(t *testing.T) {
 		{Lineage: survivor, Backups: 1, Newest: emergency.Started},
 		{Lineage: future, Backups: 2, Newest: must1(time.Parse(idTime, "20270102T000000Z"))},
 	}
-	if p.Lineage != life || days(p, false) != "03 02 01" || !reflect.DeepEqual(p.Others, want) || len(p.Leftovers) != 0 {
+	if p.Lineage != life || days(p, false) != "03 02 01" || len(p.Leftovers) != 0 {
 		t.Errorf("lineage %s, removes %s, others %+v, leftovers %+v", p.Lineage, days(p, false), p.Others, p.Leftovers)
+	} else if !reflect.DeepEqual(p.Others, want) {
+		t.Errorf("other lineages (-want +got):\n%s", cmp.Diff(want, p.Others))
 	}
 	carryOut(t, p)
 	if len(store.objects) != before-6 {

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -49,8 +51,10 @@ func TestAReportIsReadBackAsItWasWritten(t *testing.T) {
 	again, _ := list(t, c)
 	for name, backup := range map[string]*snapshot.Backup{"the same": b, "as listed anew": again[0]} {
 		got, err := c.LatestReport(t.Context(), backup, snapshot.ReportVerification)
-		if err != nil || !reflect.DeepEqual(*got, want) {
+		if err != nil {
 			t.Errorf("%s: %+v, error %v", name, got, err)
+		} else if !reflect.DeepEqual(*got, want) {
+			t.Errorf("%s: report (-want +got):\n%s", name, cmp.Diff(want, *got))
 		}
 		if none, err := c.LatestReport(t.Context(), backup, snapshot.ReportRehearsal); none != nil || err != nil {
 			t.Errorf("%s: a rehearsal that never was: %+v, error %v", name, none, err)

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/klauspost/compress/zstd"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
@@ -160,7 +161,7 @@ func TestManifest(t *testing.T) {
 		Etcdha:      "v1.2.3",
 	}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("manifest\n%s\nwant\n%s", asJSON(got), asJSON(want))
+		t.Errorf("manifest (-want +got):\n%s", cmp.Diff(want, got))
 	}
 	if !got.Finished.After(got.Started) || got.Finished.Location() != got.Started.Location() {
 		t.Errorf("started %s, finished %s", got.Started, got.Finished)
@@ -263,8 +264,8 @@ func wantChecks(t testing.TB, checks etcdha.Checks, want ...string) {
 	for _, c := range checks {
 		got = append(got, c.Name+" "+string(c.Verdict))
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("checks %q, want %q: %+v", got, want, checks)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("checks (-want +got):\n%s", diff)
 	}
 }
 

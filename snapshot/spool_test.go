@@ -12,6 +12,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -101,8 +104,10 @@ func TestConcurrentWritesDoNotMix(t *testing.T) {
 	got := <-reader
 	lines := strings.Split(strings.TrimSuffix(string(got.data), "\n"), "\n")
 	slices.Sort(lines)
-	if got.err != nil || !slices.Equal(lines, want) {
+	if got.err != nil {
 		t.Errorf("%d lines of %d, error %v", len(lines), len(want), got.err)
+	} else if diff := cmp.Diff(want, lines, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("lines (-want +got):\n%s", diff)
 	}
 }
 

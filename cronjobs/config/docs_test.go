@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -54,8 +55,8 @@ func documentation(t *testing.T) (sections [][]string, descriptions map[string]s
 // The documentation has all keys, in the same sections and order as the reader.
 func TestDocumentationHasAllKeys(t *testing.T) {
 	got, _ := documentation(t)
-	if want := config.Keys(); !reflect.DeepEqual(got, want) {
-		t.Errorf("documented are\n%v\nand known\n%v", got, want)
+	if diff := cmp.Diff(config.Keys(), got); diff != "" {
+		t.Errorf("documented keys (-want +got):\n%s", diff)
 	}
 }
 

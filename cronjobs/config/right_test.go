@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -66,8 +68,10 @@ func TestDefaultsAreTaken(t *testing.T) {
 	if got := storeNames(c); got != "a b" || c.Stores[1].URL != dir+"backups" {
 		t.Errorf("it stores in %s, %+v", got, c.Stores)
 	}
-	if !reflect.DeepEqual(c.Zones, map[string]string{"m1": "a", "m2": "b"}) || c.Sample != 0.2 || c.Rehearsal != (config.Rehearsal{Members: 5, Kubernetes: true}) {
+	if c.Sample != 0.2 || c.Rehearsal != (config.Rehearsal{Members: 5, Kubernetes: true}) {
 		t.Errorf("cluster is %+v", c)
+	} else if diff := cmp.Diff(map[string]string{"m1": "a", "m2": "b"}, c.Zones); diff != "" {
+		t.Errorf("zones (-want +got):\n%s", diff)
 	}
 	if got := jobsOf(c); got != "snapshot 0 * * * * 5m0s 30m0s, rehearse @weekly 0s 12h0m0s, prune 30 2 * * * 0s 1h0m0s, health @every 1m 0s 1m0s" {
 		t.Errorf("its jobs are %s", got)
@@ -86,8 +90,8 @@ func TestClusterOverridesKeyByKey(t *testing.T) {
 	if c.User != "root" || c.Password.Reveal() != "hunter2" {
 		t.Errorf("it logs in as %s", c.User)
 	}
-	if !reflect.DeepEqual(c.Zones, map[string]string{"n1": "x"}) {
-		t.Errorf("zones are merged: %v", c.Zones)
+	if diff := cmp.Diff(map[string]string{"n1": "x"}, c.Zones); diff != "" {
+		t.Errorf("zones are merged (-want +got):\n%s", diff)
 	}
 	if got := storeNames(c); got != "c" || c.Stores[0].URL != "file:///var/backups" {
 		t.Errorf("it stores in %s, %+v", got, c.Stores)
@@ -175,8 +179,8 @@ webhooks: [{name: on-call, url: "https://example.com/${SECRET}"}]
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []config.Reference{{Kind: config.Variable, Name: "SECRET", Line: 3}}; !reflect.DeepEqual(file.References(), want) {
-		t.Errorf("references are %v", file.References())
+	if diff := cmp.Diff([]config.Reference{{Kind: config.Variable, Name: "SECRET", Line: 3}}, file.References()); diff != "" {
+		t.Errorf("references (-want +got):\n%s", diff)
 	}
 }
 
@@ -248,8 +252,8 @@ func TestSecretFilesAreReadOnce(t *testing.T) {
 	if err != nil || file.Clusters[4].Password.Reveal() != "hunter2" {
 		t.Fatal(err)
 	}
-	if want := map[string]int{"key": 1, "password": 1}; !reflect.DeepEqual(reads, want) {
-		t.Errorf("files were read: %v", reads)
+	if diff := cmp.Diff(map[string]int{"key": 1, "password": 1}, reads); diff != "" {
+		t.Errorf("reads of files (-want +got):\n%s", diff)
 	}
 }
 

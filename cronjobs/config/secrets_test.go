@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -64,8 +64,9 @@ func TestReferencesWithoutSecrets(t *testing.T) {
 		if strings.HasPrefix(path, "testdata/wrong") {
 			continue
 		}
-		if with := read(t, path, world); !reflect.DeepEqual(file.References(), with.References()) {
-			t.Errorf("%s: references %v without the secrets, %v with them", path, file.References(), with.References())
+		with := read(t, path, world)
+		if diff := cmp.Diff(with.References(), file.References()); diff != "" {
+			t.Errorf("%s: references without the secrets (-want +got):\n%s", path, diff)
 		}
 	}
 	var lines []string
@@ -108,8 +109,8 @@ clusters:
 	}
 	refs := read(t, path, config.Options{ReadFile: func(string) ([]byte, error) { return []byte("other"), nil }}).References()
 	want := []config.Reference{{Kind: config.Literal, Name: "defaults.auth.password", Line: 3}, {Kind: config.SecretFile, Name: filepath.Join(dir, "password"), Line: 7}}
-	if !reflect.DeepEqual(refs, want) {
-		t.Errorf("references are %+v, want %+v", refs, want)
+	if diff := cmp.Diff(want, refs); diff != "" {
+		t.Errorf("references (-want +got):\n%s", diff)
 	}
 }
 
@@ -155,14 +156,16 @@ clusters:
 		t.Fatal(err)
 	}
 	a, b := file.Stores[0], file.Stores[1]
-	if want := map[string]string{"connectionString": "AccountName=x;AccountKey=hunter2+/=="}; !reflect.DeepEqual(a.Secrets(), want) {
-		t.Errorf("the secrets are %v, want %v", a.Secrets(), want)
+	if diff := cmp.Diff(map[string]string{"connectionString": "AccountName=x;AccountKey=hunter2+/=="}, a.Secrets()); diff != "" {
+		t.Errorf("secrets (-want +got):\n%s", diff)
 	}
 	if printed := fmt.Sprintf("%v %#v", a, a); strings.Contains(printed, "hunter2") {
 		t.Errorf("the store is printed as %s", printed)
 	}
 	want := []config.Reference{{Kind: config.Literal, Name: "stores.a.connectionString", Line: 2}, {Kind: config.PlainFile, Name: "/etc/etcdha/azure.pem", Line: 3}}
-	if !reflect.DeepEqual(file.References(), want) || !slices.Contains(b.Files(), want[1].Name) {
+	if !slices.Contains(b.Files(), want[1].Name) {
 		t.Errorf("references are %+v and files %q, want %+v", file.References(), b.Files(), want)
+	} else if diff := cmp.Diff(want, file.References()); diff != "" {
+		t.Errorf("references (-want +got):\n%s", diff)
 	}
 }

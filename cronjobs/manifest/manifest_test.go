@@ -4,11 +4,10 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -170,8 +169,10 @@ func TestJSON(t *testing.T) {
 		if err := yaml.UnmarshalStrict(data, &list); err != nil {
 			t.Fatal(err)
 		}
-		if list.APIVersion != "v1" || list.Kind != "List" || !reflect.DeepEqual(list.Items, objects(t, m)) {
+		if list.APIVersion != "v1" || list.Kind != "List" {
 			t.Errorf("%s: the JSON form has other objects:\n%s", name, data)
+		} else if diff := cmp.Diff(objects(t, m), list.Items); diff != "" {
+			t.Errorf("%s: objects of the JSON form (-want +got):\n%s", name, diff)
 		}
 	}
 }
@@ -205,8 +206,8 @@ func confined(t *testing.T, name string, pod any) {
 		"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
 		"capabilities": map[string]any{"drop": []any{"ALL"}},
 	}
-	if !reflect.DeepEqual(security, want) {
-		t.Errorf("%s: the container may %v", name, security)
+	if diff := cmp.Diff(want, security); diff != "" {
+		t.Errorf("%s: security context (-want +got):\n%s", name, diff)
 	}
 	if at(pod, "automountServiceAccountToken") != false {
 		t.Errorf("%s: the pod has a token of Kubernetes", name)
@@ -284,7 +285,7 @@ func TestPaths(t *testing.T) {
 		t.Errorf("the absolute file is at %v", got)
 	}
 	want := []string{"kubectl -n kube-system create secret generic c --from-file=secrets/c/ca.crt"}
-	if got := m.Prepare(); !slices.Equal(got, want) {
-		t.Errorf("commands %q, expected %q", got, want)
+	if diff := cmp.Diff(want, m.Prepare()); diff != "" {
+		t.Errorf("commands (-want +got):\n%s", diff)
 	}
 }

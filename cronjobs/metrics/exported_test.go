@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
@@ -86,8 +86,8 @@ func TestTheDocumentation(t *testing.T) {
 			got = append(got, strings.TrimSpace(line))
 		}
 	}
-	if !slices.Equal(got, want) {
-		t.Errorf("docs/metrics.md should have these rows, in this order:\n%s", strings.Join(want, "\n"))
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("rows of docs/metrics.md (-want +got):\n%s", diff)
 	}
 }
 

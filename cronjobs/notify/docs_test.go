@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 )
 
 // The example in the documentation is an event as it is sent.
@@ -25,7 +27,7 @@ func TestDocumentationIsTrue(t *testing.T) {
 	want := failure("production")
 	want.Text, want.Time = e.Text, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 	if !reflect.DeepEqual(e, want) {
-		t.Errorf("documented is %+v, and %+v is sent", e, want)
+		t.Errorf("documented event (-want +got):\n%s", cmp.Diff(want, e))
 	}
 	again, err := json.MarshalIndent(e, "", "  ")
 	if err != nil || strings.TrimSpace(example) != string(again) {

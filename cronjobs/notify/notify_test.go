@@ -16,6 +16,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/timer"
 )
@@ -29,8 +31,10 @@ func TestEventIsSent(t *testing.T) {
 	n.Tell(sent)
 	<-n.done
 	<-n.done
-	if other.clusters() != "a" || len(chat.received) != 1 || !reflect.DeepEqual(chat.received[0], sent) {
+	if other.clusters() != "a" || len(chat.received) != 1 {
 		t.Errorf("received: %+v, %q", chat.received, other.clusters())
+	} else if !reflect.DeepEqual(chat.received[0], sent) {
+		t.Errorf("received event (-want +got):\n%s", cmp.Diff(sent, chat.received[0]))
 	}
 	r := chat.requests[0]
 	if r.Method != http.MethodPost || r.URL.Path != secretPath || r.Header.Get("Authorization") != "Bearer h1dden" || r.Header.Get("Content-Type") != "application/json" {
@@ -44,8 +48,8 @@ func TestEventIsSent(t *testing.T) {
 		"kind": "failure", "time": "2026-03-01T12:00:00Z", "instance": "cp-1", "cluster": "a", "job": "snapshot",
 		"text": "a: snapshot failed", "error": "no member answers", "hint": "look at the members",
 	}
-	if !reflect.DeepEqual(fields, want) {
-		t.Errorf("body: %s", chat.bodies[0])
+	if diff := cmp.Diff(want, fields); diff != "" {
+		t.Errorf("body (-want +got):\n%s", diff)
 	}
 }
 
@@ -62,8 +66,8 @@ func TestRetries(t *testing.T) {
 	if got := w.clusters(); got != "a a a a a a b" {
 		t.Errorf("received: %s", got)
 	}
-	if want := []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}; !reflect.DeepEqual(n.pauses, want) {
-		t.Errorf("pauses: %v", n.pauses)
+	if diff := cmp.Diff([]time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second, 16 * time.Second}, n.pauses); diff != "" {
+		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
 	n.end()
 	for _, says := range []string{"it answered 500", "the connection ended without an answer", "it answered 429"} {
@@ -104,8 +108,8 @@ func TestRetryAfter(t *testing.T) {
 	n.start()
 	n.Tell(failure("a"))
 	n.want("chat", "") // two hours are too long, so it is tried earlier
-	if want := []time.Duration{1000 * time.Second, 30 * time.Second, 4 * time.Second, 8 * time.Second, maxPause}; !reflect.DeepEqual(n.pauses, want) {
-		t.Errorf("pauses: %v", n.pauses)
+	if diff := cmp.Diff([]time.Duration{1000 * time.Second, 30 * time.Second, 4 * time.Second, 8 * time.Second, maxPause}, n.pauses); diff != "" {
+		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
 }
 

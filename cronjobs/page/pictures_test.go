@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"golang.org/x/net/html"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -66,8 +67,8 @@ func TestRungsHaveDifferentShapes(t *testing.T) {
 		shapes = append(shapes, attr(m, "href"))
 	}
 	want := []string{"#r-damaged", "#r-verified", "#r-sampled", "#r-verified-again", "#r-rehearsed"}
-	if got := shapes[len(shapes)-5:]; !slices.Equal(got, want) {
-		t.Errorf("they are %q", got)
+	if diff := cmp.Diff(want, shapes[len(shapes)-5:]); diff != "" {
+		t.Errorf("shapes (-want +got):\n%s", diff)
 	}
 }
 

@@ -1,11 +1,12 @@
 package status_test
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -174,8 +175,8 @@ func TestEmergencyAfterRestart(t *testing.T) {
 	if i := slices.IndexFunc(want.Reasons, nobody); i < 0 || want.Reasons[i].Level != status.Danger {
 		t.Errorf("the old instance: %+v", want.Reasons)
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("the new instance: %+v, the old one: %+v", got, want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("verdict of the new instance (-want +got):\n%s", diff)
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
@@ -88,8 +90,10 @@ func TestKubeadm(t *testing.T) {
 					Key:       filepath.Join(dir, c.want+".key"),
 				}
 			}
-			if is, ok := etcdclient.Kubeadm(pki); ok != (c.want != "") || !reflect.DeepEqual(is, want) {
+			if is, ok := etcdclient.Kubeadm(pki); ok != (c.want != "") {
 				t.Errorf("found %+v, %t; want %+v", is, ok, want)
+			} else if diff := cmp.Diff(want, is); diff != "" {
+				t.Errorf("configuration (-want +got):\n%s", diff)
 			}
 		})
 	}

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -44,8 +46,10 @@ func TestView(t *testing.T) {
 		"cp-2: 1 of 3 not ready, not ready: etcd failed",
 		"cp-3: 0 of 1 not ready, " + anonymous.ErrSilent.Error(),
 	}
-	if !slices.Equal(got, want) || v.Connections != 7 || v.Unanswered != 1 || !errors.Is(v.Err, refused) {
+	if v.Connections != 7 || v.Unanswered != 1 || !errors.Is(v.Err, refused) {
 		t.Errorf("%+v\n%s", v, strings.Join(got, "\n"))
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("servers (-want +got):\n%s", diff)
 	}
 }
 

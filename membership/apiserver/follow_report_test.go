@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -65,8 +67,10 @@ func TestAgentReportsItsEnd(t *testing.T) {
 	want := n.lastReport()
 	n.follower.Retire(t.Context())
 	want.Agent = false
-	if r := n.lastReport(); !reflect.DeepEqual(r, want) || r.Followed(n.clock) {
+	if r := n.lastReport(); r.Followed(n.clock) {
 		t.Errorf("report: %+v, want %+v", r, want)
+	} else if !reflect.DeepEqual(r, want) {
+		t.Errorf("report (-want +got):\n%s", cmp.Diff(want, r))
 	}
 	n.start()
 	n.run(time.Minute)

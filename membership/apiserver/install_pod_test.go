@@ -13,6 +13,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -95,8 +96,10 @@ func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 		t.Errorf("pod: %+v", p)
 	}
 	want := []string{"etcdha", "apiserver", "follow", "--file=" + followedFile, "--copies=/var/lib/etcdha/apiserver", "--listen=127.0.0.1:8383"}
-	if !slices.Equal(c.Command, want) || c.Image != "registry.example.com/etcdha:v1" {
+	if c.Image != "registry.example.com/etcdha:v1" {
 		t.Errorf("it runs %v in %s", c.Command, c.Image)
+	} else if diff := cmp.Diff(want, c.Command); diff != "" {
+		t.Errorf("command (-want +got):\n%s", diff)
 	}
 	if get := c.LivenessProbe.HTTPGet; get.Scheme != "HTTPS" || get.Host != "127.0.0.1" || get.Port != 8383 || get.Path != "/healthz" {
 		t.Errorf("probe: %+v", get)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -26,8 +27,10 @@ func TestRegistry(t *testing.T) {
 	}
 	put(t, e, "/registry/"+endpointsKey, string(stored(t, "endpoints.pb")))
 	put(t, e, "/registry/"+leasesPrefix+"192.0.2.10", string(stored(t, "masterlease.pb")))
-	if found, err := r.Endpoints(t.Context()); err != nil || !reflect.DeepEqual(found, []Endpoint{{Address: "192.0.2.10", Port: 47581}}) {
+	if found, err := r.Endpoints(t.Context()); err != nil {
 		t.Errorf("with Kubernetes: %+v, %v", found, err)
+	} else if diff := cmp.Diff([]Endpoint{{Address: "192.0.2.10", Port: 47581}}, found, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints with Kubernetes (-want +got):\n%s", diff)
 	}
 
 	m3 := Withdrawal{ID: 0x133fa8dea51b8a15, Name: "m3", Who: "ops@cp-1", Since: morning}
@@ -44,8 +47,10 @@ func TestRegistry(t *testing.T) {
 		t.Fatalf("marks %+v, %v", marks, err)
 	}
 	m3.Revision = marks[0].Revision
-	if !reflect.DeepEqual(marks[0], m3) || m3.Revision == 0 || m3.Revision != marks[1].Revision || revision <= m3.Revision {
+	if m3.Revision == 0 || m3.Revision != marks[1].Revision || revision <= m3.Revision {
 		t.Errorf("the first mark is %+v, read at %d", marks[0], revision)
+	} else if !reflect.DeepEqual(marks[0], m3) {
+		t.Errorf("first mark (-want +got):\n%s", cmp.Diff(m3, marks[0]))
 	}
 
 	report := Report{Host: "cp-1", Addresses: []string{"192.0.2.10"}, File: "/etc/kubernetes/manifests/kube-apiserver.yaml", Topology: External,
@@ -58,7 +63,7 @@ func TestRegistry(t *testing.T) {
 		t.Fatalf("with a report: %+v, %v", found, err)
 	}
 	if !reflect.DeepEqual(*found[0].Report, report) {
-		t.Errorf("got  %+v\nwant %+v", *found[0].Report, report)
+		t.Errorf("report (-want +got):\n%s", cmp.Diff(report, *found[0].Report))
 	}
 	if left := Unconfirmed(found, report.ClusterID, m3, nil); len(left) != 0 {
 		t.Errorf("not confirmed: %+v", left)
@@ -107,8 +112,10 @@ func TestRegistryReadsBelowThePrefix(t *testing.T) {
 	} {
 		r := NewRegistry(ways{e.endpoint: e}.conn, []string{e.endpoint}, prefix)
 		found, err := r.Endpoints(t.Context())
-		if err != nil || !reflect.DeepEqual(found, want) {
+		if err != nil {
 			t.Errorf("%q: %+v, %v", prefix, found, err)
+		} else if diff := cmp.Diff(want, found, cmp.AllowUnexported(Endpoint{})); diff != "" {
+			t.Errorf("%s: endpoints (-want +got):\n%s", prefix, diff)
 		}
 		if kept, err := r.Kubernetes(t.Context()); err != nil || kept != (want != nil) {
 			t.Errorf("%q: Kubernetes is kept there: %v, %v", prefix, kept, err)

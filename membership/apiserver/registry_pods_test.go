@@ -1,11 +1,11 @@
 package apiserver
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
@@ -60,8 +60,10 @@ func TestRegistryReadsPods(t *testing.T) {
 		t.Errorf("%+v, %v", found, err)
 	}
 	put(t, e, "/registry/"+endpointsKey, string(stored(t, "endpoints.pb")))
-	if found, err = r.Endpoints(t.Context()); err != nil || !reflect.DeepEqual(found, []Endpoint{{Address: "192.0.2.10", Port: 47581}}) {
+	if found, err = r.Endpoints(t.Context()); err != nil {
 		t.Errorf("on another port: %+v, %v", found, err)
+	} else if diff := cmp.Diff([]Endpoint{{Address: "192.0.2.10", Port: 47581}}, found, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints on another port (-want +got):\n%s", diff)
 	}
 }
 

@@ -1,9 +1,11 @@
 package apiserver
 
 import (
-	"slices"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 // said returns a report.
@@ -68,8 +70,8 @@ func TestReportsFindTheirApiserver(t *testing.T) {
 		for _, e := range withReports(c.named, c.reports, 0xc1) {
 			got = append(got, e.Label())
 		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s:\ngot  %q\nwant %q", name, got, c.want)
+		if diff := cmp.Diff(c.want, got, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s: reports (-want +got):\n%s", name, diff)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -95,8 +96,10 @@ func TestDecodeEndpoints(t *testing.T) {
 		"masterlease.json": {{Address: "192.0.2.10"}},
 	} {
 		got, err := decodeEndpoints(stored(t, name))
-		if err != nil || !reflect.DeepEqual(got, want) {
+		if err != nil {
 			t.Errorf("%s: %+v, %v", name, got, err)
+		} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+			t.Errorf("%s: endpoints (-want +got):\n%s", name, diff)
 		}
 	}
 	// Several subsets, and an address that is not ready, which still uses etcd.
@@ -104,11 +107,15 @@ func TestDecodeEndpoints(t *testing.T) {
 		{"addresses":[{"ip":"10.0.0.1"},{"ip":"10.0.0.2"}],"ports":[{"name":"https","port":6443}]},
 		{"notReadyAddresses":[{"ip":"10.0.0.3"}],"ports":[{"name":"https","port":6444}]}]}`
 	want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.2", Port: 6443}, {Address: "10.0.0.3", Port: 6444}}
-	if got, err := decodeEndpoints([]byte(json)); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := decodeEndpoints([]byte(json)); err != nil {
 		t.Errorf("JSON: %+v, %v", got, err)
+	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints from JSON (-want +got):\n%s", diff)
 	}
-	if got, err := decodeEndpoints(inProtobuf(t, json)); err != nil || !reflect.DeepEqual(got, want) {
+	if got, err := decodeEndpoints(inProtobuf(t, json)); err != nil {
 		t.Errorf("protobuf: %+v, %v", got, err)
+	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints from protobuf (-want +got):\n%s", diff)
 	}
 }
 
@@ -130,8 +137,10 @@ func TestEndpointsThatCannotBeRead(t *testing.T) {
 		// The keys of the leases are never encrypted.
 		got, err := namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(value)}},
 			[]*mvccpb.KeyValue{{Key: []byte("/registry/masterleases/192.0.2.10"), Value: []byte("k8s:enc:")}})
-		if want := []Endpoint{{Address: "192.0.2.10"}}; err != nil || !reflect.DeepEqual(got, want) {
+		if want := []Endpoint{{Address: "192.0.2.10"}}; err != nil {
 			t.Errorf("%s, with a lease: %+v, %v", name, got, err)
+		} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+			t.Errorf("%s: endpoints with a lease (-want +got):\n%s", name, diff)
 		}
 	}
 }
@@ -142,14 +151,18 @@ func TestApiserversWithLease(t *testing.T) {
 	got, err := namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: stored(t, "endpoints.pb")}},
 		[]*mvccpb.KeyValue{lease("192.0.2.10"), lease("192.0.2.11"), lease("2001:db8::1")})
 	want := []Endpoint{{Address: "192.0.2.10", Port: 47581}, {Address: "192.0.2.11", Port: 47581}, {Address: "2001:db8::1", Port: 47581}}
-	if err != nil || !reflect.DeepEqual(got, want) {
+	if err != nil {
 		t.Errorf("%+v, %v", got, err)
+	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
 	// Two apiservers share an address, so the holder of the lease is ambiguous.
 	shared := `{"kind":"Endpoints","subsets":[{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6443}]},{"addresses":[{"ip":"10.0.0.1"}],"ports":[{"port":6444}]}]}`
 	got, err = namedEndpoints([]*mvccpb.KeyValue{{Key: []byte(endpointsKey), Value: []byte(shared)}}, []*mvccpb.KeyValue{lease("10.0.0.1")})
-	if want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.1", Port: 6444}}; err != nil || !reflect.DeepEqual(got, want) {
+	if want := []Endpoint{{Address: "10.0.0.1", Port: 6443}, {Address: "10.0.0.1", Port: 6444}}; err != nil {
 		t.Errorf("%+v, %v", got, err)
+	} else if diff := cmp.Diff(want, got, cmp.AllowUnexported(Endpoint{})); diff != "" {
+		t.Errorf("endpoints (-want +got):\n%s", diff)
 	}
 }
 

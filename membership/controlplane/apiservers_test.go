@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -109,8 +110,10 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 		t.Fatalf("marks %v, %v", r.marks, err)
 	}
 	used, ok := errors.AsType[*membership.StillUsed](a.Withdraw(t.Context(), clusterID, []membership.Listed{m3}))
-	if !ok || !reflect.DeepEqual(used, foreseen) {
+	if !ok {
 		t.Fatalf("waits for %+v, and foresaw %+v", used, foreseen)
+	} else if diff := cmp.Diff(foreseen, used); diff != "" {
+		t.Fatalf("hosts that are awaited and foreseen (-want +got):\n%s", diff)
 	}
 	if want := []string{"cp-1", "cp-2", "cp-4", "cp-5", "192.0.2.3"}; !slices.Equal(used.Hosts, want) || !slices.Equal(used.Members, []string{"m3"}) {
 		t.Errorf("%+v", used)
@@ -121,8 +124,8 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 		"etcdha apiserver rewire --topology external  # on cp-5; or, if it leaves with its member, repeat this command with --unconfirmed cp-5",
 		"etcdha apiserver rewire --from-members  # on 192.0.2.3",
 	}
-	if !slices.Equal(used.Type, want) {
-		t.Errorf("to type:\n%s", strings.Join(used.Type, "\n"))
+	if diff := cmp.Diff(want, used.Type); diff != "" {
+		t.Errorf("lines to type (-want +got):\n%s", diff)
 	}
 
 	r.apiservers = nil

@@ -3,10 +3,10 @@ package preview_test
 import (
 	"bytes"
 	"encoding/json"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
@@ -122,16 +122,17 @@ func TestPreview(t *testing.T) {
 		return objects.ID{Type: objects.Type{Resource: resource}, Namespace: namespace}
 	}
 	deployments := objects.Type{Group: "apps", Resource: "deployments"}
-	if want := map[objects.ID]int{
+	gone := map[objects.ID]int{
 		core("nodes", ""): 1, core("namespaces", ""): 1, core("persistentvolumes", ""): 1, {Type: deployments, Namespace: "blog"}: 2, {Type: deployments, Namespace: "shop"}: 1,
-	}; !reflect.DeepEqual(p.Gone, want) {
-		t.Errorf("gone: %v", p.Gone)
+	}
+	if diff := cmp.Diff(gone, p.Gone); diff != "" {
+		t.Errorf("gone (-want +got):\n%s", diff)
 	}
 	if p.Back[core("nodes", "")] != 2 || p.Back[core("secrets", "shop")] != 1 || p.Back[core("persistentvolumes", "")] != 3 {
 		t.Errorf("back: %v", p.Back)
 	}
-	if !reflect.DeepEqual(p.Nodes, []string{"w2"}) {
-		t.Errorf("nodes %v", p.Nodes)
+	if diff := cmp.Diff([]string{"w2"}, p.Nodes); diff != "" {
+		t.Errorf("nodes (-want +got):\n%s", diff)
 	}
 	if len(p.Volumes) != 1 || p.Volumes[0].Name != "pv-1" || p.Volumes[0].Claim != "shop/data" || p.Volumes[0].Now != "shop/data-new" {
 		t.Errorf("volumes %+v", p.Volumes)
@@ -169,7 +170,7 @@ func wantBlockers(t *testing.T, p *preview.Preview, want string) {
 	for line := range strings.Lines(strings.TrimSpace(want)) {
 		lines = append(lines, strings.TrimSpace(line))
 	}
-	if !reflect.DeepEqual(got, lines) {
-		t.Errorf("blockers\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(lines, "\n"))
+	if diff := cmp.Diff(lines, got); diff != "" {
+		t.Errorf("blockers (-want +got):\n%s", diff)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -80,7 +81,7 @@ func (s *stage) run(snap rehearsal.Snapshot) (snapshot.Checks, []string, error) 
 	s.Helper()
 	checks, logs, err := rehearsal.Run(s.ctx, snap, s.options)
 	if !reflect.DeepEqual(checks, s.seen) {
-		s.Errorf("checks %+v, reported %+v", checks, s.seen)
+		s.Errorf("checks, compared with those reported (-want +got):\n%s", cmp.Diff(s.seen, checks))
 	}
 	if len(s.processes()) > 0 {
 		s.Errorf("processes %v are left", s.processes())
@@ -89,8 +90,8 @@ func (s *stage) run(snap rehearsal.Snapshot) (snapshot.Checks, []string, error) 
 	for _, e := range must1(os.ReadDir(s.options.Dir)) {
 		left = append(left, filepath.Join(s.options.Dir, e.Name()))
 	}
-	if !reflect.DeepEqual(left, slices.Sorted(slices.Values(logs))) {
-		s.Errorf("left are %q, logs %q", left, logs)
+	if diff := cmp.Diff(slices.Sorted(slices.Values(logs)), left); diff != "" {
+		s.Errorf("files that are left (-want +got):\n%s", diff)
 	}
 	return checks, logs, err
 }

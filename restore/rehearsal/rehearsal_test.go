@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"golang.org/x/sys/unix"
@@ -48,8 +48,8 @@ func TestAGoodSnapshotPassesEveryStage(t *testing.T) {
 			s.options.Kubernetes = true
 			snap := verified(t, good, good, good)
 			checks := s.mustPass(snap)
-			if got := stageNames(checks); !reflect.DeepEqual(got, allStages) {
-				t.Errorf("stages %q", got)
+			if diff := cmp.Diff(allStages, stageNames(checks)); diff != "" {
+				t.Errorf("stages (-want +got):\n%s", diff)
 			}
 			if n := len(s.started()); n != 2*members {
 				t.Errorf("%d processes ran", n)
@@ -152,8 +152,8 @@ func TestKeepCluster(t *testing.T) {
 	kept := 0
 	s.options.Keep = func(ctx context.Context, c *throwaway.Cluster) error {
 		kept++
-		if got := stageNames(s.seen); !reflect.DeepEqual(got, allStages) {
-			t.Errorf("stages %q", got)
+		if diff := cmp.Diff(allStages, stageNames(s.seen)); diff != "" {
+			t.Errorf("stages (-want +got):\n%s", diff)
 		}
 		if alive := s.processes(); len(alive) != 1 || len(c.Members) != 1 {
 			t.Errorf("processes %v of members %v", alive, c.Members)

@@ -9,11 +9,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -132,8 +132,10 @@ func TestRecordsAreThoseOfEtcd(t *testing.T) {
 		"00000000000000025f0000000000000000 0a037075741002180220012a01323007 1800000002",
 		"00000000000000025f000000000000000174 0a04676f6e65 1800000002",
 	}
-	if err != nil || !slices.Equal(got, want) {
+	if err != nil {
 		t.Errorf("%q, %v", got, err)
+	} else if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("records (-want +got):\n%s", diff)
 	}
 }
 

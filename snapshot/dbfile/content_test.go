@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"reflect"
 	"strings"
 	"testing"
 
 	"github.com/coreos/go-semver/semver"
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/version"
 	"go.etcd.io/etcd/server/v3/lease"
@@ -47,11 +47,12 @@ func TestContentOfFurnishedCluster(t *testing.T) {
 		Leases:  2,
 		Alarms:  []dbfile.Alarm{{MemberID: 0x1001, Type: etcdserverpb.AlarmType_NOSPACE}},
 	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got  %+v\nwant %+v", got, want)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("content (-want +got):\n%s", diff)
 	}
-	if r := inspect(t, m.Snapshot()); !reflect.DeepEqual(r.Content, *want) {
-		t.Errorf("Inspect says %+v", r.Content)
+	r := inspect(t, m.Snapshot())
+	if diff := cmp.Diff(*want, r.Content); diff != "" {
+		t.Errorf("content of Inspect (-want +got):\n%s", diff)
 	}
 }
 
@@ -73,8 +74,10 @@ func TestContentDuringADowngrade(t *testing.T) {
 
 func TestContentOfBareStore(t *testing.T) {
 	got, err := open(t, newMember(t).Snapshot()).Content(t.Context())
-	if err != nil || !reflect.DeepEqual(got, &dbfile.Content{}) {
+	if err != nil {
 		t.Errorf("got %+v, %v", got, err)
+	} else if diff := cmp.Diff(&dbfile.Content{}, got); diff != "" {
+		t.Errorf("content (-want +got):\n%s", diff)
 	}
 }
 

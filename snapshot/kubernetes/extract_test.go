@@ -6,10 +6,11 @@ import (
 	"crypto/cipher"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"golang.org/x/crypto/nacl/secretbox"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -149,8 +150,8 @@ func TestDeletedNamespace(t *testing.T) {
 			t.Errorf("manifest %d is\n%s\nwant\n%s", i, manifests[i], want[i])
 		}
 	}
-	if !slices.Equal(terminating, manifests) {
-		t.Errorf("while the namespace ends, its objects are not as before:\n%s", terminating)
+	if diff := cmp.Diff(manifests, terminating, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("objects while the namespace ends (-want +got):\n%s", diff)
 	}
 	if manifests, _ := s.extract("pod/web-1", "shop", kubernetes.ExtractOptions{Revision: last, MadeAnew: true}); len(manifests) != 1 {
 		t.Errorf("a named pod: %q", manifests)

@@ -2,9 +2,11 @@ package etcdservers
 
 import (
 	"os"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
 // systemd accepts every unit of the corpus, before and after a change, and parses the same words.
@@ -32,8 +34,8 @@ func TestUnitsAreSoundToSystemd(t *testing.T) {
 				if l.err != nil {
 					t.Errorf("%s: %v\n%s", when, l.err, l.complaints)
 				}
-				if got := wordsOf(t, now); !slices.Equal(got, l.commands) {
-					t.Errorf("%s: got\n%s\nwant\n%s", when, strings.Join(got, "\n"), strings.Join(l.commands, "\n"))
+				if diff := cmp.Diff(l.commands, wordsOf(t, now), cmpopts.EquateEmpty()); diff != "" {
+					t.Errorf("%s: commands (-want +got):\n%s", when, diff)
 				}
 			}
 		})
