@@ -170,11 +170,11 @@ func contained[T any](log *slog.Logger, do func() (T, error)) (value T, err erro
 
 // within calls do for a store, and abandons the call when it has not returned within grace after the end of ctx.
 func within[T any](ctx context.Context, log *slog.Logger, grace time.Duration, do func() (T, error)) (T, error) {
-	return wait(ctx, timer.Start(func() (T, error) { return contained(log, do) }), grace)
+	return await(ctx, timer.Start(func() (T, error) { return contained(log, do) }), grace)
 }
 
-// wait is [timer.Call.Wait] for a call to a store.
-func wait[T any](ctx context.Context, call *timer.Call[T], grace time.Duration) (T, error) {
+// await is [timer.Call.Wait] for a call to a store.
+func await[T any](ctx context.Context, call *timer.Call[T], grace time.Duration) (T, error) {
 	value, err := call.Wait(ctx, grace, nil)
 	if errors.Is(err, timer.ErrAbandoned) {
 		err = silent(ctx)

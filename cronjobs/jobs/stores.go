@@ -122,7 +122,7 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched,
 	case store != nil && !stale:
 		return store, nil
 	}
-	opened, err := wait(ctx, going, 0)
+	opened, err := await(ctx, going, 0)
 	if err != nil && store != nil {
 		o.Log.Warn("a store cannot be opened again, and is used as before", "store", name, "error", err)
 		return store, nil
