@@ -1,12 +1,14 @@
 package membership_test
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -48,7 +50,7 @@ func TestAuthentication(t *testing.T) {
 	if got := seen(look(t, reader, at)); got != "m1 leader able" {
 		t.Errorf("the reader sees %s", got)
 	}
-	lock := sure(t, func() (membership.Lock, error) { return root.Lock(t.Context(), []string{at}, "root") }) // its client certificate has this name
+	lock := acquire(t, func() (membership.Lock, error) { return root.Lock(t.Context(), []string{at}, "root") }) // its client certificate has this name
 	if err := lock.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -77,7 +79,10 @@ func observeLearner(t *testing.T, c *throwaway.Cluster, root *membership.EtcdCli
 	reader := connect(t, config)
 	sees := func(want string) {
 		t.Helper()
-		until(t, want, func() bool { return slices.Contains(strings.Split(seen(look(t, reader, voter.ClientURL)), ", "), want) })
+		wait.Until(t, want, func(context.Context) error {
+			got := seen(look(t, reader, voter.ClientURL))
+			return wait.That(slices.Contains(strings.Split(got, ", "), want), "%s", got)
+		})
 	}
 	sees("m2 learner able")
 	if !root.Listens(t.Context(), m.PeerURL) { // the same client tries again
@@ -108,5 +113,8 @@ func observeLearner(t *testing.T, c *throwaway.Cluster, root *membership.EtcdCli
 		t.Fatal(err)
 	}
 	sees("m2 able")
-	sure(t, func() (membership.List, error) { return reader.Members(t.Context(), m.ClientURL, true) }) // with a login of its own
+	wait.Until(t, "the new voter lists the members", func(context.Context) error { // with a login of its own
+		_, err := reader.Members(t.Context(), m.ClientURL, true)
+		return err
+	})
 }

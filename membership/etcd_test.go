@@ -1,9 +1,9 @@
 package membership_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,13 +13,11 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
-
-// patience is a time limit for what takes seconds on an idle machine.
-const patience = 3 * time.Minute
 
 // startCluster starts real members, and a client of them.
 func startCluster(t *testing.T, members int, quota int64) (*throwaway.Cluster, *membership.EtcdClient) {
@@ -44,40 +42,23 @@ func look(t *testing.T, c *membership.EtcdClient, endpoints ...string) *membersh
 	return o
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, is func() bool) {
+// acquire repeats a request for a lock until it succeeds: after a lost answer, the lock is taken until its lease ends.
+func acquire(t *testing.T, take func() (membership.Lock, error)) (lock membership.Lock) {
 	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !is() {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: waited for %s", what)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
-// sure repeats a request until it is answered: on a busy host, an answer can take too long, or etcd elects
-// another leader.
-func sure[T any](t *testing.T, ask func() (T, error)) T {
-	t.Helper()
-	var got T
-	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if got, err = ask(); err == nil {
-			return got
-		}
-	}
-	t.Fatal(err)
-	return got
+	wait.Until(t, "the lock is acquired", func(context.Context) (err error) {
+		lock, err = take()
+		return err
+	})
+	return lock
 }
 
 // refused tries to take a lock until another operator has it, and returns that error.
 func refused(t *testing.T, ask func() (membership.Lock, error)) *membership.LockedError {
 	t.Helper()
 	var locked *membership.LockedError
-	until(t, "somebody who has the lock", func() bool {
+	wait.Until(t, "another operator has the lock", func(context.Context) error {
 		_, err := ask()
-		return errors.As(err, &locked)
+		return wait.That(errors.As(err, &locked), "the request returns %v", err)
 	})
 	return locked
 }
@@ -101,10 +82,18 @@ func TestRealMembersAreLost(t *testing.T) {
 	one := c.Members[0]
 
 	var o *membership.Observation
-	until(t, "all to answer in time", func() bool {
+	wait.Until(t, "all members answer in time", func(context.Context) error {
 		client = connect(t, c.Config()) // a new client reads the clock of each member once
 		o = look(t, client, one.ClientURL)
-		return o.State().Count().Able == 3 && !slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Status.ClockAhead == nil })
+		if o.State().Count().Able != 3 {
+			return errors.New(seen(o))
+		}
+		for _, m := range o.Members {
+			if m.Status.ClockAhead == nil {
+				return fmt.Errorf("the clock of %s is not known", m.Name)
+			}
+		}
+		return nil
 	})
 	if count := o.State().Count(); !o.HasQuorum || count != (quorum.Count{Voters: 3, Able: 3}) {
 		t.Fatalf("of three: %s, %s", count, seen(o))
@@ -131,16 +120,16 @@ func TestRealMembersAreLost(t *testing.T) {
 
 	c.KillMember(c.Members[2])
 	refused := c.Members[2].ClientURL + ": connection refused" // a request during the kill gets another error
-	until(t, "two to go on", func() bool {
+	wait.Until(t, "two members go on", func(context.Context) error {
 		o = look(t, client, endpoints...)
 		down := o.Members[indexOf(o, "m3")]
-		return o.State().Count() == quorum.Count{Voters: 3, Able: 2} && down.Status == nil && down.Err.Error() == refused
+		return wait.That(o.State().Count() == quorum.Count{Voters: 3, Able: 2} && down.Status == nil && down.Err.Error() == refused, "%s", seen(o))
 	})
 
 	c.KillMember(c.Members[1])
-	until(t, "quorum to be lost", func() bool {
+	wait.Until(t, "quorum is lost", func(context.Context) error {
 		o = look(t, client, one.ClientURL)
-		return !o.HasQuorum && o.Leader == 0
+		return wait.That(!o.HasQuorum && o.Leader == 0, "%s", seen(o))
 	})
 	left := o.Members[indexOf(o, "m1")]
 	if left.Status == nil || len(o.Members) != 3 || len(o.Lists) != 1 {
@@ -155,7 +144,10 @@ func TestRealMembersAreLost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	until(t, "all to be back", func() bool { return look(t, client, one.ClientURL).State().Count().Able == 3 })
+	wait.Until(t, "all members are back", func(context.Context) error {
+		o := look(t, client, one.ClientURL)
+		return wait.That(o.State().Count().Able == 3, "%s", seen(o))
+	})
 }
 
 func nameIndex(name string) int { return int(name[1] - '1') }
@@ -174,7 +166,7 @@ func TestRealChanges(t *testing.T) {
 	t.Parallel()
 	c, client := startCluster(t, 3, 0)
 	roles := func() (leader, follower *membership.Member) {
-		until(t, "a leader", func() bool {
+		wait.Until(t, "a member leads", func(context.Context) error {
 			o := look(t, client, c.Config().Endpoints...)
 			leader = o.Member(o.Leader)
 			for i := range o.Members {
@@ -182,7 +174,7 @@ func TestRealChanges(t *testing.T) {
 					follower = &o.Members[i]
 				}
 			}
-			return leader != nil
+			return wait.That(leader != nil, "%s", seen(o))
 		})
 		return leader, follower
 	}
@@ -193,12 +185,12 @@ func TestRealChanges(t *testing.T) {
 	}
 	ask := func(endpoint string, s membership.Step, want error) {
 		t.Helper()
-		lost := false                                                            // an answer was lost; the change may have taken effect
-		until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func() bool { // the server first has to see that the members are healthy
+		lost := false                                                                                 // an answer was lost; the change may have taken effect
+		wait.Until(t, fmt.Sprintf("the answer %v to %s", want, s.Kind), func(context.Context) error { // the server first has to see that the members are healthy
 			err := client.Change(t.Context(), endpoint, s)
 			done := lost && want == nil && (errors.Is(err, membership.ErrExists) || errors.Is(err, membership.ErrNotFound))
 			lost = err != nil && !errors.Is(err, membership.ErrUnhealthy)
-			return done || errors.Is(err, want)
+			return wait.That(done || errors.Is(err, want), "got %v", err)
 		})
 	}
 	at := leader.Endpoint
@@ -229,9 +221,9 @@ func TestRealChanges(t *testing.T) {
 		t.Errorf("now it is %s", seen(o))
 	}
 	c.KillMember(c.Members[nameIndex(leader.Name)])
-	until(t, "the server to refuse a fourth member beside one that is down", func() bool {
+	wait.Until(t, "the server refuses a fourth member beside one that is down", func(context.Context) error {
 		err := client.Change(t.Context(), follower.Endpoint, step(quorum.AddLearner, 0, follower.PeerURLs...))
-		return errors.Is(err, membership.ErrUnhealthy) // it is a member already, so the request changes nothing
+		return wait.That(errors.Is(err, membership.ErrUnhealthy), "got %v", err) // it is a member already, so the request changes nothing
 	})
 }
 
@@ -246,11 +238,14 @@ func TestClusterWithoutSpace(t *testing.T) {
 			return client.LockAt(t.Context(), membership.LockOptions{Key: membership.LockKey, Endpoints: []string{at}, Who: who, TTL: longTTL})
 		}
 	}
-	early := sure(t, lock("who came before the alarm"))
+	early := acquire(t, lock("who came before the alarm"))
 	value := strings.Repeat("x", 256<<10)
-	until(t, "the alarm", func() bool {
-		_, err := etcd.Put(t.Context(), "key", value)
-		return err != nil
+	wait.Until(t, "etcd refuses a write", func(context.Context) error {
+		put, err := etcd.Put(t.Context(), "key", value)
+		if err == nil {
+			return fmt.Errorf("etcd has accepted revision %d", put.Header.Revision)
+		}
+		return nil
 	})
 	o := look(t, client, at)
 	if !o.Alarmed(membership.NoSpace) || len(o.Members[0].Alarms) != 1 || o.State().Count().Able != 1 {
@@ -265,9 +260,9 @@ func TestClusterWithoutSpace(t *testing.T) {
 	if err := errors.Join(early.Held(time.Second), early.Release(t.Context())); err != nil {
 		t.Errorf("the lock from before the alarm: %v", err)
 	}
-	until(t, "the alarm to forbid a lock", func() bool {
+	wait.Until(t, "the alarm forbids a lock", func(context.Context) error {
 		_, err := lock("one")()
-		return errors.Is(err, membership.ErrAlarmed)
+		return wait.That(errors.Is(err, membership.ErrAlarmed), "got %v", err)
 	})
 	if _, err := etcd.Compact(t.Context(), o.Members[0].Status.Revision, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
@@ -278,7 +273,7 @@ func TestClusterWithoutSpace(t *testing.T) {
 	if err := client.Disarm(t.Context(), at, o.Alarms[0]); err != nil {
 		t.Fatal(err)
 	}
-	if err := sure(t, lock("one")).Release(t.Context()); err != nil {
+	if err := acquire(t, lock("one")).Release(t.Context()); err != nil {
 		t.Error(err)
 	}
 }

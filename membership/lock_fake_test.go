@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -133,6 +134,15 @@ func lockInMemory(t *testing.T, m *member) (membership.Lock, error) {
 	return client.LockAt(t.Context(), ofDaemon(inMemory))
 }
 
+// awaitRenewals waits until the member has got at least that many renewals in all.
+func (m *member) awaitRenewals(t *testing.T, want int64) {
+	t.Helper()
+	wait.Until(t, "the lock is renewed", func(context.Context) error {
+		got := m.renewed.Load()
+		return wait.That(got >= want, "%d renewals of %d", got, want)
+	})
+}
+
 // whileLocked runs a test with a fake clock and a lock.
 func whileLocked(t *testing.T, test func(*testing.T, *member, membership.Lock)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -149,12 +159,14 @@ func whileLocked(t *testing.T, test func(*testing.T, *member, membership.Lock)) 
 // same lease, and the holder could renew it. The lock still counts as lost.
 func TestLockOfAClusterThatIsRestored(t *testing.T) {
 	whileLocked(t, func(t *testing.T, m *member, lock membership.Lock) {
-		until(t, "renewals", func() bool { return m.renewed.Load() > 3 })
+		m.awaitRenewals(t, 4)
 		if err := lock.Held(0); err != nil {
 			t.Errorf("before: %v", err)
 		}
 		m.cluster.Store(2)
-		until(t, "the lock to be lost", func() bool { return lock.Held(0) != nil })
+		wait.Until(t, "the lock is lost", func(context.Context) error {
+			return wait.That(lock.Held(0) != nil, "it is held after %d renewals", m.renewed.Load())
+		})
 		renewed := m.renewed.Load()
 		if err := lock.Release(t.Context()); err != nil || m.renewed.Load() > renewed {
 			t.Errorf("release: %v, after %d renewals of the lost lock", err, m.renewed.Load()-renewed)
@@ -165,7 +177,7 @@ func TestLockOfAClusterThatIsRestored(t *testing.T) {
 // Renewals share a stream. When it ends, they continue on a new one.
 func TestLockIsRenewedOnOneStream(t *testing.T) {
 	whileLocked(t, func(t *testing.T, m *member, lock membership.Lock) {
-		until(t, "renewals", func() bool { return m.renewed.Load() >= 4*perStream })
+		m.awaitRenewals(t, 4*perStream)
 		if err := lock.Held(0); err != nil {
 			t.Error(err)
 		}
@@ -191,13 +203,15 @@ func TestLockOfTwoClusters(t *testing.T) {
 // After a failed renewal, the remaining time is used only for renewals.
 func TestLockThatIsNotRenewed(t *testing.T) {
 	whileLocked(t, func(t *testing.T, m *member, lock membership.Lock) {
-		until(t, "a request for the members", func() bool { return m.lists.Load() > 0 })
+		wait.Until(t, "the members are requested", func(context.Context) error {
+			return wait.That(m.lists.Load() > 0, "not after %d renewals", m.renewed.Load())
+		})
 		m.deaf.Store(true)
 		renewed := m.renewed.Load()
-		until(t, "one more", func() bool { return m.renewed.Load() > renewed+1 })
+		m.awaitRenewals(t, renewed+2)
 		lists := m.lists.Load()
 		renewed = m.renewed.Load()
-		until(t, "and more", func() bool { return m.renewed.Load() > renewed+3 })
+		m.awaitRenewals(t, renewed+4)
 		if n := m.lists.Load(); n != lists {
 			t.Errorf("members were listed %d times meanwhile", n-lists)
 		}

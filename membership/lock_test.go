@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -28,7 +29,7 @@ func TestRealLock(t *testing.T) {
 			return client.LockAt(t.Context(), membership.LockOptions{Key: membership.LockKey, Endpoints: endpoints, Who: who, TTL: longTTL})
 		}
 	}
-	lock := sure(t, of(first, "admin@cp1, process 42", endpoints[0]))
+	lock := acquire(t, of(first, "admin@cp1, process 42", endpoints[0]))
 	if err := lock.Held(longTTL / 2); err != nil {
 		t.Errorf("a new lock: %v", err)
 	}
@@ -48,12 +49,10 @@ func TestRealLock(t *testing.T) {
 	// After each renewal, the client requests the member list. After the second renewal, it has the first
 	// answer.
 	for range 2 {
-		until(t, "time to pass", func() bool { return lock.Held(longTTL-2*time.Second) != nil })
-		until(t, "a renewal", func() bool { return lock.Held(longTTL-time.Second) == nil })
+		awaitRenewal(t, "a renewal", lock)
 	}
 	c.KillMember(c.Members[0])
-	until(t, "time to pass", func() bool { return lock.Held(longTTL-2*time.Second) != nil })
-	until(t, "a renewal through another member", func() bool { return lock.Held(longTTL-time.Second) == nil })
+	awaitRenewal(t, "a renewal through another member", lock)
 	_ = refused(t, of(second, "admin@cp2", endpoints...))
 
 	if err := lock.Release(t.Context()); err != nil {
@@ -62,9 +61,19 @@ func TestRealLock(t *testing.T) {
 	if err := lock.Held(0); !errors.Is(err, membership.ErrLockLost) {
 		t.Errorf("after the release: %v, want %v", err, membership.ErrLockLost)
 	}
-	if err := sure(t, of(second, "admin@cp2", endpoints...)).Release(t.Context()); err != nil {
+	if err := acquire(t, of(second, "admin@cp2", endpoints...)).Release(t.Context()); err != nil {
 		t.Errorf("release: %v", err)
 	}
+}
+
+// awaitRenewal waits until the lease of a lock has aged, and then until it is fresh again.
+func awaitRenewal(t *testing.T, what string, lock membership.Lock) {
+	t.Helper()
+	const aged = longTTL - 2*time.Second
+	wait.Until(t, "the lease ages", func(context.Context) error {
+		return wait.That(lock.Held(aged) != nil, "it is valid for more than %v", aged)
+	})
+	wait.Until(t, what, func(context.Context) error { return lock.Held(longTTL - time.Second) })
 }
 
 // The lock of a killed operator lasts until its lease ends, and no longer. Before that,
@@ -74,18 +83,18 @@ func TestRealLockOfAKilledHolder(t *testing.T) {
 	c, client := startCluster(t, 1, 0)
 	endpoints := c.Config().Endpoints
 	killed, kill := context.WithCancel(t.Context())
-	lock := sure(t, func() (membership.Lock, error) { return client.Lock(killed, endpoints, "killed") })
+	lock := acquire(t, func() (membership.Lock, error) { return client.Lock(killed, endpoints, "killed") })
 	kill()
 	began := time.Now()
 	var next membership.Lock
-	until(t, "the lease to end", func() bool {
+	wait.Until(t, "the lease ends", func(context.Context) error {
 		held := lock.Held(0) == nil
 		var err error
 		next, err = client.Lock(t.Context(), endpoints, "next")
 		if err == nil && held && lock.Held(0) == nil {
 			t.Error("two operators have the lock")
 		}
-		return err == nil
+		return err
 	})
 	if took := time.Since(began); took < membership.LockTTL/2 || took > membership.LockWait {
 		t.Errorf("that took %s", took)
@@ -122,8 +131,8 @@ func TestRealLockThatIsWaitedFor(t *testing.T) {
 		return membership.LockOptions{Key: key, Endpoints: endpoints, Who: who, TTL: longTTL}
 	}
 	none := func(l *membership.LockedError) { t.Errorf("it waits for %v", l) }
-	lock := sure(t, func() (membership.Lock, error) { return first.WaitLock(t.Context(), of("cp-1"), none) })
-	other := sure(t, func() (membership.Lock, error) { return second.Lock(t.Context(), endpoints, "admin@cp1") }) // the lock of the membership
+	lock := acquire(t, func() (membership.Lock, error) { return first.WaitLock(t.Context(), of("cp-1"), none) })
+	other := acquire(t, func() (membership.Lock, error) { return second.Lock(t.Context(), endpoints, "admin@cp1") }) // the lock of the membership
 	if err := other.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -142,7 +151,7 @@ func TestRealLockThatIsWaitedFor(t *testing.T) {
 
 	looks := 0
 	waiting, end := context.WithCancel(t.Context())
-	next := sure(t, func() (membership.Lock, error) {
+	next := acquire(t, func() (membership.Lock, error) {
 		return second.WaitLock(waiting, of("cp-2"), func(locked *membership.LockedError) {
 			if looks++; locked.Who != "cp-1" {
 				t.Errorf("it waits for %v", locked)
@@ -159,8 +168,7 @@ func TestRealLockThatIsWaitedFor(t *testing.T) {
 	}
 	// The lock outlives ctx, because a change may have to be reverted after it.
 	end()
-	until(t, "time to pass", func() bool { return next.Held(longTTL-2*time.Second) != nil })
-	until(t, "a renewal", func() bool { return next.Held(longTTL-time.Second) == nil })
+	awaitRenewal(t, "a renewal", next)
 	if err := next.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -176,7 +184,7 @@ func TestRealLockOfADeadOwner(t *testing.T) {
 		return membership.LockOptions{Key: "etcdha/apiserver", Endpoints: c.Config().Endpoints, Who: who, Owner: owner, TTL: time.Hour}
 	}
 	killed, kill := context.WithCancel(t.Context())
-	left := sure(t, func() (membership.Lock, error) { return client.LockAt(killed, of("killed", "cp-1's")) })
+	left := acquire(t, func() (membership.Lock, error) { return client.LockAt(killed, of("killed", "cp-1's")) })
 	kill()
 	if err := left.Held(membership.LockTTL); err != nil {
 		t.Errorf("a long lease: %v", err)
@@ -186,7 +194,7 @@ func TestRealLockOfADeadOwner(t *testing.T) {
 			t.Errorf("%s: %v", who, locked)
 		}
 	}
-	again := sure(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("again", "cp-1's")) })
+	again := acquire(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("again", "cp-1's")) })
 	if err := again.Release(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -205,7 +213,7 @@ func TestRealLockOfADeadOwner(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	restored := sure(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("after a restore", "cp-2's")) }) // the lock is of another cluster
+	restored := acquire(t, func() (membership.Lock, error) { return client.LockAt(t.Context(), of("after a restore", "cp-2's")) }) // the lock is of another cluster
 	if err := restored.Release(t.Context()); err != nil {
 		t.Error(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // hanging is a store that hangs after the first bytes of a Put.
@@ -53,7 +54,10 @@ func (w *world) recovers(b *hanging) {
 	w.Helper()
 	b.hangs.Store(false)
 	close(b.end)
-	w.until("the abandoned calls have returned", func() bool { return w.going("hung") == 0 })
+	wait.Until(w, "the abandoned calls have returned", func(context.Context) error {
+		n := w.going("hung")
+		return wait.That(n == 0, "%d are left", n)
+	})
 }
 
 // going returns the number of current calls to a store.

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -67,9 +68,9 @@ func (c *captures) write(stores ...string) {
 	c.w.put("/registry/leases/node", "renewed")
 	written := c.w.now()
 	for _, store := range stores {
-		c.w.until(store+" has the change", func() bool {
+		wait.Until(c.w, store+" has the change", func(context.Context) error {
 			complete, ok := c.complete.Load(store)
-			return ok && complete.(time.Time).After(written)
+			return wait.That(ok && complete.(time.Time).After(written), "it is complete up to %v, and the change is of %v", complete, written)
 		})
 	}
 }
@@ -79,7 +80,7 @@ func (w *world) compact() {
 	w.Helper()
 	w.put("/registry/leases/node", "lost")
 	w.put("/registry/leases/node", "lost as well")
-	last := sure(w, func(ctx context.Context) (*clientv3.PutResponse, error) {
+	last := wait.Etcd(w, func(ctx context.Context) (*clientv3.PutResponse, error) {
 		return w.client.Put(ctx, "compact_rev_key", "")
 	})
 	_, err := w.client.Compact(w.Context(), last.Header.Revision)
@@ -172,7 +173,10 @@ func TestCaptureThroughOtherMembers(t *testing.T) {
 	w.config.Capture, w.config.Endpoints = []string{"local"}, []string{w.cluster.Members[2].ClientURL}
 	worker := w.worker()
 	worker.etcd.DialTimeout = dialTimeout // one member will not answer
-	w.until("the members are seen", func() bool { return worker.ObserveMembers(t.Context()).Err == "" })
+	wait.Until(w, "the members are seen", func(context.Context) error {
+		seen := worker.ObserveMembers(t.Context())
+		return wait.That(seen.Err == "", "%s", seen.Err)
+	})
 	c := w.capture(worker)
 	c.write("local")
 	w.cluster.KillMember(w.cluster.Members[2])

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -82,11 +83,11 @@ func newStoresWorld(t testing.TB, stores ...string) *world {
 
 // hung returns a store whose calls do not end with their context, as on a mount whose server is down.
 func hung(until <-chan struct{}) *faulty {
-	wait := func() error { <-until; return errors.New("too late") }
+	hang := func() error { <-until; return errors.New("too late") }
 	return &faulty{
-		open: func(context.Context, string) error { return wait() },
-		list: func(context.Context) error { return wait() },
-		put:  func(context.Context, string) error { return wait() },
+		open: func(context.Context, string) error { return hang() },
+		list: func(context.Context) error { return hang() },
+		put:  func(context.Context, string) error { return hang() },
 	}
 }
 
@@ -200,17 +201,20 @@ func TestInterruptedRefreshKeepsWhatItRead(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan status.Store)
 	go func() { s, _, _ := worker.backups(ctx, worker.shelves[0]); done <- s }()
-	w.until("two backups were read, and the third hangs", func() bool {
+	wait.Until(w, "two backups were read, and the third hangs", func(context.Context) error {
 		all := 0
 		asked.Range(func(any, any) bool { all++; return true })
-		return all == len(ids) && len(w.stores.reads) == 1
+		return wait.That(all == len(ids) && len(w.stores.reads) == 1, "%d of %d were requested, and %d reads are in progress", all, len(ids), len(w.stores.reads))
 	})
 	cancel()
 	if s := <-done; s.Err == "" || !s.Read.IsZero() {
 		t.Errorf("interrupted refresh: %+v", s)
 	}
 	slow.Store(&ids[0])
-	w.until("two backups are known", func() bool { _, all := worker.shelves[0].cache.last(); return len(all) == 2 })
+	wait.Until(w, "two backups are known", func(context.Context) error {
+		_, all := worker.shelves[0].cache.last()
+		return wait.That(len(all) == 2, "%d are known", len(all))
+	})
 	s, all, err := worker.backups(t.Context(), worker.shelves[0]) // it would hang if it read the first one again
 	if err != nil || len(all) != 3 || s.Read.IsZero() {
 		t.Errorf("%d known: %+v, %v", len(all), s, err)

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // Key files on a dead mount delay a worker only for keysWait, and not again with each reload. A FIFO without
@@ -30,12 +32,12 @@ func TestKeyFilesHang(t *testing.T) {
 	f, err := os.OpenFile(name, os.O_WRONLY, 0) // the mount answers again
 	w.must(err)
 	w.must(f.Close())
-	w.until("the keys are read", func() bool {
-		w.stores.keysWait = patience
+	wait.Until(w, "the keys are read", func(context.Context) error {
+		w.stores.keysWait = wait.Patience
 		w.must(os.RemoveAll(name))
 		w.must(os.WriteFile(name, []byte("not a key"), 0o600))
 		_, err := New(w.config, w.options())
-		return errors.Is(err, fail.ErrUsage)
+		return expect(err, fail.ErrUsage)
 	})
 	if n := len(w.stores.files); n != 0 {
 		t.Errorf("%d calls are remembered", n)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -29,9 +29,9 @@ func TestHealth(t *testing.T) {
 	}
 	w.cluster.KillMember(w.cluster.Members[2])
 	var err error
-	w.until("the next failure costs quorum", func() bool { // after an election, if the leader was killed
+	wait.Until(w, "the next failure costs quorum", func(context.Context) error { // after an election, if the leader was killed
 		_, err = w.do(jobname.Health, w.slot())
-		return err != nil && strings.Contains(err.Error(), "the next failure costs quorum")
+		return wait.That(err != nil && strings.Contains(err.Error(), "the next failure costs quorum"), "the job returns %v", err)
 	})
 	if !strings.Contains(err.Error(), "(and ") || !strings.Contains(fail.Hint(err), "bring the members back") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
@@ -58,7 +58,7 @@ func TestSnapshotWaitsForDefragmentation(t *testing.T) {
 	lockFor := func(who string) func(context.Context) (membership.Lock, error) {
 		return func(ctx context.Context) (membership.Lock, error) { return client.Lock(ctx, w.config.Endpoints, who) }
 	}
-	lock := sure(w, lockFor("somebody who defragments"))
+	lock := acquire(w, lockFor("somebody who defragments"))
 	beside := cronjobs.Run{Job: jobname.Snapshot, Slot: w.slot(), Beside: true}
 	if _, err := worker.Do(t.Context(), beside); err == nil || !strings.Contains(err.Error(), "somebody who defragments") {
 		t.Errorf("during a defragmentation: %v", err)
@@ -70,19 +70,7 @@ func TestSnapshotWaitsForDefragmentation(t *testing.T) {
 	beside.Slot = w.slot()
 	_, err := worker.Do(t.Context(), beside)
 	w.must(err)
-	w.must(sure(w, lockFor("next")).Release(t.Context())) // the snapshot has released it
-}
-
-// until waits for a condition.
-func (w *world) until(what string, is func() bool) {
-	w.Helper()
-	deadline := time.Now().Add(patience)
-	for !is() {
-		if time.Now().After(deadline) {
-			w.Fatalf("timeout: waited until %s", what)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+	w.must(acquire(w, lockFor("next")).Release(t.Context())) // the snapshot has released it
 }
 
 // Defrag calls MayAct before each member, and reports the size before and after. After an interruption, the
@@ -93,7 +81,7 @@ func TestDefrag(t *testing.T) {
 	for i := range 10 {
 		w.put(fmt.Sprintf("/registry/large-%d", i), strings.Repeat("x", 1<<20))
 	}
-	sure(w, func(ctx context.Context) (*clientv3.CompactResponse, error) {
+	wait.Etcd(w, func(ctx context.Context) (*clientv3.CompactResponse, error) {
 		deleted, err := w.client.Delete(ctx, "/registry/large-", clientv3.WithPrefix())
 		if err != nil {
 			return nil, err
@@ -101,10 +89,21 @@ func TestDefrag(t *testing.T) {
 		w.put("/registry/next", "") // so that the next attempt has a later revision
 		return w.client.Compact(ctx, deleted.Header.Revision, clientv3.WithCompactPhysical())
 	})
-	w.until("all have compacted", func() bool {
+	wait.Until(w, "all have compacted", func(context.Context) error {
 		w.put("/registry/next", "") // pages are free one commit later
 		o, err := w.worker().observe(t.Context())
-		return err == nil && !slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Status == nil || m.Status.DBSizeInUse > 5<<20 })
+		if err != nil {
+			return err
+		}
+		for _, m := range o.Members {
+			if m.Status == nil {
+				return fmt.Errorf("%s has no status: %w", m.Name, m.Err)
+			}
+			if m.Status.DBSizeInUse > 5<<20 {
+				return fmt.Errorf("%s uses %d bytes", m.Name, m.Status.DBSizeInUse)
+			}
+		}
+		return nil
 	})
 	asked := 0
 	run := cronjobs.Run{Job: jobname.Defrag, Slot: w.slot(), MayAct: func() error {
@@ -133,9 +132,15 @@ func TestOnlyEndpointFails(t *testing.T) {
 	w := newWorld(t, 3, "local")
 	w.config.Endpoints = w.config.Endpoints[:1]
 	worker := w.worker()
-	w.until("all are seen", func() bool { return worker.Observe(t.Context()).Margin == 1 })
+	wait.Until(w, "all are seen", func(context.Context) error {
+		seen := worker.Observe(t.Context())
+		return wait.That(seen.Margin == 1, "margin %d, error %q", seen.Margin, seen.Err)
+	})
 	w.cluster.KillMember(w.cluster.Members[0])
-	w.until("two are left", func() bool { seen := worker.Observe(t.Context()); return seen.Quorum && seen.Margin == 0 })
+	wait.Until(w, "two are left", func(context.Context) error {
+		seen := worker.Observe(t.Context())
+		return wait.That(seen.Quorum && seen.Margin == 0, "quorum %t, margin %d, error %q", seen.Quorum, seen.Margin, seen.Err)
+	})
 	summary, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Snapshot, Slot: w.slot()})
 	if err != nil || !strings.Contains(summary, "in local, verified") {
 		t.Errorf("%q, %v", summary, err)

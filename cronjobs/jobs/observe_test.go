@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"reflect"
 	"runtime"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -32,9 +34,10 @@ func TestObserve(t *testing.T) {
 	}
 	w.cluster.KillMember(w.cluster.Members[2])
 	var c status.Observation
-	w.until("m3 is seen to be down", func() bool {
+	wait.Until(w, "m3 is seen to be down", func(context.Context) error {
 		c = worker.Observe(t.Context())
-		return c.Margin == 0 && c.Quorum && len(c.Certificates) == 4
+		return wait.That(c.Margin == 0 && c.Quorum && len(c.Certificates) == 4,
+			"margin %d, quorum %t, %d certificates, error %q", c.Margin, c.Quorum, len(c.Certificates), c.Err)
 	})
 	if !c.Quorum || len(c.Members) != 3 || len(c.Findings) == 0 || c.Findings[0].Remedy == "" {
 		t.Errorf("%+v", c)
@@ -155,5 +158,8 @@ func TestIdleWorkersHoldNoConnections(t *testing.T) {
 			t.Error(c.Err)
 		}
 	}
-	w.until("connections are closed", func() bool { return runtime.NumGoroutine() <= before })
+	wait.Until(w, "connections are closed", func(context.Context) error {
+		n := runtime.NumGoroutine()
+		return wait.That(n <= before, "%d goroutines, and %d before", n, before)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // If the member on a host is replaced, the entry with the old member is lost, and the next one has the new
@@ -22,34 +23,37 @@ func TestRegistryMemberIsReplaced_long(t *testing.T) {
 	w.config.Endpoints = w.config.Endpoints[:2]
 	w.config.Local = w.cluster.Members[2].ClientURL
 	r, other := w.registry("cp-3"), w.registry("cp-1")
-	entry := sure(w, r.Attend)
+	entry := acquire(w, r.Attend)
 	w.listed(other, election.Instance{Name: "cp-3", Member: w.memberID(2)})
 
 	w.replaceLast()
-	w.until("the entry is lost", func() bool { return errors.Is(entry.Held(0), errMoved) })
+	wait.Until(w, "the entry is lost", func(context.Context) error { return expect(entry.Held(0), errMoved) })
 	w.must(entry.Release(t.Context()))
 	w.listed(other)
-	entry = sure(w, r.Attend)
+	entry = acquire(w, r.Attend)
 	before := w.memberID(3)
 	w.listed(other, election.Instance{Name: "cp-3", Member: before})
 
 	w.alarm(pb.AlarmRequest_ACTIVATE)
 	w.replaceLast()
-	w.until("the new member is known", func() bool {
+	wait.Until(w, "the new member is known", func(context.Context) error {
 		a, err := r.Attending(t.Context())
-		return err == nil && a.Alarmed && a.Self.Member == w.memberID(4)
+		if err != nil {
+			return err
+		}
+		return wait.That(a.Alarmed && a.Self.Member == w.memberID(4), "alarmed: %t, this instance is %+v", a.Alarmed, a.Self)
 	})
 	w.must(entry.Held(0))
 	w.listed(other, election.Instance{Name: "cp-3", Member: before})
 	w.alarm(pb.AlarmRequest_DEACTIVATE)
-	w.until("the entry is lost after the alarm", func() bool { return errors.Is(entry.Held(0), errMoved) })
+	wait.Until(w, "the entry is lost after the alarm", func(context.Context) error { return expect(entry.Held(0), errMoved) })
 	w.must(entry.Release(t.Context()))
 }
 
 // listed checks the attendance list.
 func (w *world) listed(r *Registry, want ...election.Instance) {
 	w.Helper()
-	if a := sure(w, r.Attending); !slices.Equal(a.Instances, want) {
+	if a := w.attendance(r); !slices.Equal(a.Instances, want) {
 		w.Errorf("on the list: %+v, want %+v", a.Instances, want)
 	}
 }
@@ -82,11 +86,13 @@ func (w *world) replaceLast() {
 // retried repeats a request to etcd until it succeeds.
 func (w *world) retried(what string, ask func(context.Context) error) {
 	w.Helper()
-	w.until(what, func() bool {
-		ctx, cancel := context.WithTimeout(w.Context(), registryRequest)
+	wait.Until(w, what, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, registryRequest)
 		defer cancel()
 		err := ask(ctx)
-		// The change may have taken effect although the answer was lost.
-		return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound) || errors.Is(err, rpctypes.ErrPeerURLExist)
+		if errors.Is(err, rpctypes.ErrMemberNotFound) || errors.Is(err, rpctypes.ErrPeerURLExist) {
+			return nil // the change has taken effect, although the answer was lost
+		}
+		return err
 	})
 }

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -45,20 +46,20 @@ func TestRegistryKeys(t *testing.T) {
 	w.put("etcdha/daemon/production-2/active", `{"who":"cp-8"}`)
 	one, two := w.registry("cp-1"), w.registry("cp-2")
 	id := w.memberID(0)
-	a := sure(w, two.Attending)
+	a := w.attendance(two)
 	if want := (election.Attendance{Voters: []uint64{id}, Self: &election.Instance{Name: "cp-2"}}); !reflect.DeepEqual(a, want) {
 		t.Errorf("at first: %+v, want %+v", a, want)
 	}
 
 	one.local = w.config.Endpoints[0]
-	active, entry := sure(w, one.Lead), sure(w, one.Attend)
-	if a = sure(w, two.Attending); a.Active != "cp-1" || !reflect.DeepEqual(a.Instances, []election.Instance{{Name: "cp-1", Member: id}}) {
+	active, entry := acquire(w, one.Lead), acquire(w, one.Attend)
+	if a = w.attendance(two); a.Active != "cp-1" || !reflect.DeepEqual(a.Instances, []election.Instance{{Name: "cp-1", Member: id}}) {
 		t.Errorf("with one: %+v", a)
 	}
 	w.takenBy("cp-1", two)
 	w.must(active.Release(t.Context()))
 	w.must(entry.Release(t.Context()))
-	if a = sure(w, two.Attending); a.Active != "" || len(a.Instances) != 0 {
+	if a = w.attendance(two); a.Active != "" || len(a.Instances) != 0 {
 		t.Errorf("in the end: %+v", a)
 	}
 }
@@ -69,10 +70,12 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 	t.Parallel() // it mostly waits
 	w := newWorld(t, 1)
 	holder, other := w.registry("cp-1"), w.registry("cp-2")
-	lock, entry := sure(w, holder.Lead), sure(w, holder.Attend)
+	lock, entry := acquire(w, holder.Lead), acquire(w, holder.Attend)
 	w.alarmOf(pb.AlarmType_CORRUPT, pb.AlarmRequest_ACTIVATE)
-	w.until("the lease is no longer fresh", func() bool { return lock.Held(freshLease) != nil })
-	w.until("the lease is renewed", func() bool { return lock.Held(freshLease) == nil })
+	wait.Until(w, "the lease is no longer fresh", func(context.Context) error {
+		return wait.That(lock.Held(freshLease) != nil, "it is valid for more than %v", freshLease)
+	})
+	wait.Until(w, "the lease is renewed", func(context.Context) error { return lock.Held(freshLease) })
 	w.takenBy("cp-1", other)
 	freed := make(chan error, 1)
 	go func() { freed <- other.Freed(t.Context()) }()
@@ -81,51 +84,68 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 			t.Error("Release succeeded")
 		}
 	}
-	w.until("the lock does not count any more", func() bool {
+	wait.Until(w, "the lock does not count any more", func(context.Context) error {
 		err := second(other.Lead(t.Context()))
-		return errors.Is(err, election.ErrAlarmed) && errors.Is(err, membership.ErrAlarmed)
+		return errors.Join(expect(err, election.ErrAlarmed), expect(err, membership.ErrAlarmed))
 	})
 	w.must(<-freed)
 	found, err := w.client.Get(t.Context(), registryPrefix, clientv3.WithPrefix())
 	if err != nil || found.Count != 2 {
 		t.Errorf("%d keys are left, %v", found.Count, err)
 	}
-	w.until("nobody attends", func() bool {
+	wait.Until(w, "nobody attends", func(context.Context) error {
 		a, err := other.Attending(t.Context())
-		return err == nil && a.Alarmed && a.Active == "" && len(a.Instances) == 0
+		if err != nil {
+			return err
+		}
+		return wait.That(a.Alarmed && a.Active == "" && len(a.Instances) == 0, "%+v", a)
 	})
 	w.alarmOf(pb.AlarmType_CORRUPT, pb.AlarmRequest_DEACTIVATE)
-	w.until("etcd revokes the leases, and a lock is possible again", func() bool {
+	wait.Until(w, "etcd revokes the leases, and a lock is possible again", func(context.Context) error {
 		lock, err := other.Lead(t.Context())
 		if err == nil {
 			w.must(lock.Release(t.Context()))
 		}
-		return err == nil
+		return err
 	})
 }
 
 func second[T any](_ T, err error) error { return err }
 
-// sure repeats a request until it is answered: on a busy host, an answer can take too long, or etcd elects
-// another leader.
-func sure[T any](w *world, ask func(context.Context) (T, error)) T {
+// expect returns an error that says what err is, unless it is want.
+func expect(err, want error) error {
+	return wait.That(errors.Is(err, want), "got %v, want %v", err, want)
+}
+
+// acquire repeats a request for a lock until it succeeds: after a lost answer, the lock is taken until its lease ends.
+// The lock is renewed until the test ends.
+func acquire[L any](w *world, take func(context.Context) (L, error)) (lock L) {
 	w.Helper()
-	var got T
-	w.until("there is an answer", func() bool {
-		var err error
-		if got, err = ask(w.Context()); err != nil {
-			w.Log(err)
-		}
-		return err == nil
+	wait.Until(w, "the lock is acquired", func(context.Context) (err error) {
+		lock, err = take(w.Context())
+		return err
 	})
-	return got
+	return lock
+}
+
+// attendance reads the attendance list, also while members start or elect a leader.
+func (w *world) attendance(r *Registry) (a election.Attendance) {
+	w.Helper()
+	wait.Until(w, "the attendance list is read", func(ctx context.Context) (err error) {
+		a, err = r.Attending(ctx)
+		return err
+	})
+	return a
 }
 
 // takenBy checks that another instance cannot get the lock, and that the error names the holder.
 func (w *world) takenBy(holder string, other *Registry) {
 	w.Helper()
 	var taken *election.TakenError
-	w.until("the lock is taken", func() bool { return errors.As(second(other.Lead(w.Context())), &taken) })
+	wait.Until(w, "the lock is taken", func(context.Context) error {
+		_, err := other.Lead(w.Context())
+		return wait.That(errors.As(err, &taken), "Lead returns %v", err)
+	})
 	if taken.Who != holder {
 		w.Errorf("%s has the lock, want %s", taken.Who, holder)
 	}
@@ -137,7 +157,7 @@ func TestRegistryWithoutLocalMember(t *testing.T) {
 	w := newWorld(t, 2)
 	w.config.Local = w.cluster.Members[1].ClientURL
 	r := w.registry("cp-2")
-	if a := sure(w, r.Attending); a.Self != nil {
+	if a := w.attendance(r); a.Self != nil {
 		t.Errorf("before: %+v", a)
 	}
 	r.local = "https://127.0.0.1:1"
@@ -145,8 +165,8 @@ func TestRegistryWithoutLocalMember(t *testing.T) {
 		t.Errorf("without an answer: %v", err)
 	}
 	r.local = w.config.Local
-	w.must(sure(w, r.Attend).Release(t.Context()))
-	if a := sure(w, r.Attending); a.Self == nil || a.Self.Member != w.memberID(1) {
+	w.must(acquire(w, r.Attend).Release(t.Context()))
+	if a := w.attendance(r); a.Self == nil || a.Self.Member != w.memberID(1) {
 		t.Errorf("after: %+v", a)
 	}
 }
@@ -157,9 +177,9 @@ func TestRegistryFreed_long(t *testing.T) {
 	w := newWorld(t, 3)
 	w.config.Endpoints = w.config.Endpoints[1:]
 	holder, waiting := w.registry("cp-1"), w.registry("cp-2")
-	w.until("the lock is free", func() bool { return waiting.Freed(t.Context()) == nil })
+	wait.Until(w, "the lock is free", func(context.Context) error { return waiting.Freed(t.Context()) })
 
-	lock := sure(w, holder.Lead)
+	lock := acquire(w, holder.Lead)
 	freed := make(chan struct{})
 	go func() {
 		defer close(freed)
@@ -167,8 +187,10 @@ func TestRegistryFreed_long(t *testing.T) {
 		}
 	}()
 	w.cluster.KillMember(w.cluster.Members[1]) // which may have answered until now
-	w.until("the lease is no longer fresh", func() bool { return lock.Held(freshLease) != nil })
-	w.until("the lease is renewed through another member", func() bool { return lock.Held(freshLease) == nil })
+	wait.Until(w, "the lease is no longer fresh", func(context.Context) error {
+		return wait.That(lock.Held(freshLease) != nil, "it is valid for more than %v", freshLease)
+	})
+	wait.Until(w, "the lease is renewed through another member", func(context.Context) error { return lock.Held(freshLease) })
 	select {
 	case <-freed:
 		t.Fatal("Freed returned too early")
@@ -177,7 +199,7 @@ func TestRegistryFreed_long(t *testing.T) {
 	w.must(lock.Release(t.Context()))
 	<-freed
 
-	lock = sure(w, holder.Lead)
+	lock = acquire(w, holder.Lead)
 	w.cluster.KillMember(w.cluster.Members[2])
 	if err := waiting.Freed(t.Context()); err == nil {
 		t.Error("Freed succeeded without quorum")

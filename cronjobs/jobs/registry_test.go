@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"slices"
 	"syscall"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // Three hosts with a member each. The active instance is killed, frozen and stopped; then etcd loses its
@@ -30,7 +32,10 @@ func TestRealElection_long(t *testing.T) {
 	settled := func() { // no handover is pending
 		preferred := election.Prefer(w.config.Name, []string{"cp-1", "cp-2", "cp-3"})
 		at := slices.IndexFunc(living, func(i *instance) bool { return i.name == preferred })
-		w.until("the preferred one is active", func() bool { return time.Since(living[at].last().At) < testRetry })
+		wait.Until(w, "the preferred one is active", func(context.Context) error {
+			last := living[at].last().At
+			return wait.That(time.Since(last) < testRetry, "the last act of %s was at %v", preferred, last)
+		})
 		active = living[at]
 	}
 	took := func(what string, since time.Time) {

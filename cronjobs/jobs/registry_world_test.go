@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // instanceCommand is the first argument with which this test binary runs an instance. The name of a file with
@@ -172,13 +174,16 @@ func (i *instance) last() (a act) {
 // next waits until an instance outside of among acts after a time, and returns it.
 func (w *world) next(after time.Time, among ...*instance) (next *instance) {
 	w.Helper()
-	w.until("the next instance is active", func() bool {
+	wait.Until(w, "the next instance is active", func(context.Context) error {
+		var seen []string
 		for _, i := range among {
-			if i.last().At.After(after) {
+			last := i.last().At
+			if last.After(after) {
 				next = i
 			}
+			seen = append(seen, fmt.Sprintf("%s at %v", i.name, last))
 		}
-		return next != nil
+		return wait.That(next != nil, "no act after %v; the last ones are of %s", after, strings.Join(seen, ", "))
 	})
 	return next
 }

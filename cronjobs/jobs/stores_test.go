@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -69,7 +70,10 @@ func TestUnusedStoresAreDropped(t *testing.T) {
 		t.Errorf("opened %d times", *opened)
 	}
 	staying.Close()
-	w.until("all stores are dropped after all workers were closed", func() bool { return w.referenced() == 0 })
+	wait.Until(w, "all stores are dropped after all workers were closed", func(context.Context) error {
+		n := w.referenced()
+		return wait.That(n == 0, "%d references", n)
+	})
 }
 
 // referenced returns the number of stores that are still referenced.
@@ -97,6 +101,9 @@ func TestBucketOpensTooLate(t *testing.T) {
 		worker.Close()
 		close(end)
 		synctest.Wait()
-		w.until("the bucket is dropped", func() bool { return w.referenced() == 0 })
+		wait.Until(w, "the bucket is dropped", func(context.Context) error {
+			n := w.referenced()
+			return wait.That(n == 0, "%d references", n)
+		})
 	})
 }

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"context"
 	"fmt"
 	"net/url"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -25,18 +27,21 @@ func TestQuorumLossWithPasswordsOnly(t *testing.T) {
 	w := &world{TB: t, spool: t.TempDir(), config: c}
 	worker := w.worker()
 	var first uint64
-	w.until("the member is known", func() bool {
+	wait.Until(w, "the member is known", func(context.Context) error {
 		m, err := worker.Local(t.Context())
 		if err == nil && m.Leader != 0 && m.Name == "m1" {
 			first = m.ID
 		}
-		return first != 0
+		return wait.That(first != 0, "%+v, error %v", m, err)
 	})
 	stop[1]()
 	stop[2]()
 	fresh := w.worker() // as of a daemon that starts during the outage
 	for name, worker := range map[string]*Worker{"m1": worker, c.Local: fresh} {
-		w.until("the member has no leader", func() bool { m, err := worker.Local(t.Context()); return err == nil && m.Leader == 0 })
+		wait.Until(w, "the member has no leader", func(context.Context) error {
+			m, err := worker.Local(t.Context())
+			return wait.That(err == nil && m.Leader == 0, "%+v, error %v", m, err)
+		})
 		m, err := worker.Local(t.Context())
 		if err != nil || m.Name != name || name == "m1" && m.ID != first {
 			t.Errorf("the local member is %+v, %v", m, err)
@@ -83,11 +88,11 @@ func startWithPassword(t *testing.T) (stop []func(), c config.Cluster) {
 	for _, m := range members {
 		select {
 		case <-m.Server.ReadyNotify():
-		case <-time.After(patience):
+		case <-time.After(wait.Patience):
 			t.Fatal("etcd is not ready")
 		}
 	}
-	client, err := etcdclient.Config{DialTimeout: patience, InsecureTransport: true}.Dial(endpoints[0])
+	client, err := etcdclient.Config{DialTimeout: wait.Patience, InsecureTransport: true}.Dial(endpoints[0])
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
@@ -34,7 +35,10 @@ func TestEmergencyBackup(t *testing.T) {
 	w.put("/registry/last", "before the end")
 	w.cluster.KillMember(w.cluster.Members[1])
 	w.cluster.KillMember(w.cluster.Members[2])
-	w.until("it has no leader", func() bool { m, err = worker.Local(t.Context()); return err == nil && m.Leader == 0 })
+	wait.Until(w, "it has no leader", func(context.Context) error {
+		m, err = worker.Local(t.Context())
+		return wait.That(err == nil && m.Leader == 0, "%+v, error %v", m, err)
+	})
 
 	_, err = w.do(jobname.Snapshot, w.slot()) // an ordinary backup is refused
 	says(t, "without a leader", err, "save what one survivor has: etcdha snapshot save FILE --emergency --endpoints=URL")
@@ -91,7 +95,10 @@ func TestEmergencyBackupWithPasswords(t *testing.T) {
 	w.cluster.KillMember(w.cluster.Members[1])
 	w.cluster.KillMember(w.cluster.Members[2])
 	worker := w.worker() // as of a daemon that starts during the outage
-	w.until("it has no leader", func() bool { m, err := worker.Local(t.Context()); return err == nil && m.Leader == 0 })
+	wait.Until(w, "it has no leader", func(context.Context) error {
+		m, err := worker.Local(t.Context())
+		return wait.That(err == nil && m.Leader == 0, "%+v, error %v", m, err)
+	})
 	id, err := worker.SaveEmergency(t.Context())
 	if err != nil || id == "" {
 		t.Errorf("%q, %v", id, err)
@@ -101,7 +108,7 @@ func TestEmergencyBackupWithPasswords(t *testing.T) {
 // restored restores a cluster from a backup, and returns the value of a key.
 func (w *world) restored(v *vault, b *snapshot.Backup, key string) string {
 	w.Helper()
-	ctx, cancel := context.WithTimeout(w.Context(), patience)
+	ctx, cancel := context.WithTimeout(w.Context(), wait.Patience)
 	defer cancel()
 	c := etcdtest.New(w, throwaway.Options{Members: 1, Token: "restored", Quota: 64 << 20})
 	m := c.Members[0]

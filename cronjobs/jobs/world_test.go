@@ -21,13 +21,11 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
-
-// patience limits a wait that usually takes seconds.
-const patience = 2 * time.Minute
 
 // world has a real cluster, stores, and a clock that can be set forward.
 type world struct {
@@ -90,7 +88,7 @@ func (w *world) must(err error) {
 
 func (w *world) put(key, value string) {
 	w.Helper()
-	sure(w, func(ctx context.Context) (*clientv3.PutResponse, error) { return w.client.Put(ctx, key, value) })
+	wait.Etcd(w, func(ctx context.Context) (*clientv3.PutResponse, error) { return w.client.Put(ctx, key, value) })
 }
 
 func (w *world) now() time.Time { return time.Now().Add(w.ahead) }
@@ -106,7 +104,7 @@ func (w *world) worker() *Worker {
 	w.Helper()
 	worker, err := New(w.config, w.options())
 	w.must(err)
-	worker.etcd.DialTimeout = patience // a login waits for a write
+	worker.etcd.DialTimeout = wait.Patience // a login waits for a write
 	w.Cleanup(worker.Close)
 	return worker
 }

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"regexp"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // breakage is a way in which a control plane breaks.
@@ -100,9 +103,10 @@ func TestCauses(t *testing.T) {
 				cp2.stopsEtcd()
 				replace := typed(cp1)
 				var settings []string
-				eventually(t, "the settings of the new member are printed", func() bool {
-					settings = regexp.MustCompile(`ETCD_INITIAL_CLUSTER="(.+)"`).FindStringSubmatch(replace.stdout())
-					return settings != nil
+				wait.Until(t, "the settings of the new member are printed", func(context.Context) error {
+					out := replace.stdout()
+					settings = regexp.MustCompile(`ETCD_INITIAL_CLUSTER="(.+)"`).FindStringSubmatch(out)
+					return wait.That(settings != nil, "%s%s", out, replace.stderr())
 				})
 				cp2.startEtcd(settings[1], "existing")
 				replace.waitDone()
@@ -181,16 +185,15 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 		flags = append(flags, "--skip="+design+"=the lab is like this")
 	}
 	for _, h := range s.cps {
-		first := ""
-		err := wait(t.Context(), patience, func() bool {
-			first = ""
+		err := wait.For(t.Context(), wait.Patience, func(context.Context) error {
+			first := ""
 			if r := h.audit(t, flags...).Results[0]; len(r.Findings) > 0 {
 				first, remedy = r.ID+": "+r.Findings[0].Text, r.Findings[0].Remedy
 			}
-			return strings.HasPrefix(first, cause) && (cause != "" || first == "")
+			return wait.That(strings.HasPrefix(first, cause) && (cause != "" || first == ""), "%q", first)
 		})
 		if err != nil {
-			t.Fatalf("%s: the first finding on %s is %q, expected %q\n%v", when, h.name, first, cause, h.run(append([]string{tool("etcdha"), "audit"}, flags...)...))
+			t.Fatalf("%s: the first finding on %s is not %q: %v\n%v", when, h.name, cause, err, h.run(append([]string{tool("etcdha"), "audit"}, flags...)...))
 		}
 	}
 	t.Logf("%s: found %q", when, cause)
@@ -201,7 +204,7 @@ func (s *audited) eventuallyFinds(t *testing.T, when, cause string) (remedy stri
 func (h *host) stopsEtcd() {
 	h.t.Helper()
 	check(h.t, os.Remove(h.path(etcdManifest)))
-	eventually(h.t, "etcd has ended", func() bool { return h.lives("etcd.yaml") == 0 })
+	wait.Until(h.t, "etcd has ended", func(context.Context) error { return h.hasLives("etcd.yaml", 0) })
 	check(h.t, os.RemoveAll(h.path("/var/lib/etcd/member")))
 }
 

@@ -14,20 +14,25 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // losesLeader kills the leading scheduler. Another process leads within the time that the audit has predicted.
 func (s *site) losesLeader(t *testing.T) {
 	t.Helper()
 	h := s.cps[1]
-	if s.leader(elected[1]) == s.cps[0].name { // the lease is short, and can have run out
+	if s.ledBy(elected[1], s.cps[0]) == nil { // the lease is short, and can have run out
 		h = s.cps[0]
 	}
 	costs := s.audit(t).costs(h)
 	predicted := costs[slices.IndexFunc(costs, func(c audit.Cost) bool { return c.Part == audit.PartScheduler })]
-	old, killed := s.holder(elected[1]), time.Now()
+	old, _ := s.holder(elected[1])
+	killed := time.Now()
 	check(t, h.call("Signal", SignalArgs{h.pid(elected[1]), unix.SIGKILL}, nil))
-	eventually(t, "another scheduler leads", func() bool { return s.holder(elected[1]) != old })
+	wait.Until(t, "another scheduler leads", func(context.Context) error {
+		holder, err := s.holder(elected[1])
+		return wait.That(holder != old, "%q leads, error %v", holder, err)
+	})
 	took, longest := time.Since(killed), time.Duration(predicted.Seconds)*time.Second
 	t.Logf("another scheduler leads after %v of at most %v", took.Round(time.Millisecond), longest)
 	if predicted.Effect != audit.Pauses || took > longest+slack {
@@ -42,13 +47,19 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 	lb := s.etcds[0]
 	s.cps[0].etcdha("member", "move-leader", h.name, "--yes")
 	costs := s.audit(t).costs(h)
-	works := map[string]func() bool{
-		audit.PartEtcd:        func() bool { return s.writes("cut-off") },
-		audit.PartControllers: func() bool { return s.leader(elected[0]) == s.cps[0].name },
-		audit.PartScheduler:   func() bool { return s.leader(elected[1]) == s.cps[0].name },
-		audit.PartAPI: func() bool { // people reach it through the load balancer, and Pods through this Service
+	works := map[string]func(context.Context) error{
+		audit.PartEtcd:        func(context.Context) error { return s.writes("cut-off") },
+		audit.PartControllers: func(context.Context) error { return s.ledBy(elected[0], s.cps[0]) },
+		audit.PartScheduler:   func(context.Context) error { return s.ledBy(elected[1], s.cps[0]) },
+		audit.PartAPI: func(context.Context) error { // people reach it through the load balancer, and Pods through this Service
 			_, body, err := s.get(s.cps[0], "/api/v1/namespaces/default/endpoints/kubernetes")
-			return err == nil && !strings.Contains(body, h.address) && s.answersAlways(lb)
+			if err != nil {
+				return err
+			}
+			if strings.Contains(body, h.address) {
+				return fmt.Errorf("the Service still has %s: %s", h.address, body)
+			}
+			return s.answersAlways(lb)
 		},
 	}
 	check(t, ip("link set "+h.port()+" down"))
@@ -60,7 +71,7 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 		if works[cost.Part] == nil {
 			continue
 		}
-		eventually(t, cost.Part+" works again", works[cost.Part])
+		wait.Until(t, cost.Part+" works again", works[cost.Part])
 		took, longest := time.Since(cut), time.Duration(cost.Seconds)*time.Second
 		t.Logf("%s works after %v of at most %v", cost.Part, took.Round(time.Millisecond), longest)
 		if cost.Effect != audit.Stays && cost.Effect != audit.Pauses || took > longest+slack {
@@ -77,20 +88,23 @@ func (s *site) fails(t *testing.T, h *host, during func()) {
 	check(t, ip("link set "+h.port()+" up"))
 }
 
-// writes reports whether the first apiserver has stored an object.
-func (s *site) writes(name string) bool {
+// writes returns an error unless the first apiserver has stored an object.
+func (s *site) writes(name string) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Second) // a write that has met no leader waits for longer
 	defer cancel()
-	code, _, err := s.ask(ctx, s.cps[0], http.MethodPost, configMaps, fmt.Sprintf(`{"metadata":{"name":%q}}`, name))
-	return err == nil && (code == http.StatusCreated || code == http.StatusConflict) // an earlier answer may have been late
+	code, body, err := s.ask(ctx, s.cps[0], http.MethodPost, configMaps, fmt.Sprintf(`{"metadata":{"name":%q}}`, name))
+	if err != nil {
+		return err
+	}
+	return wait.That(code == http.StatusCreated || code == http.StatusConflict, "status %d: %s", code, body) // an earlier answer may have been late
 }
 
-// answersAlways reports whether a load balancer leads only to apiservers that are ready. Each request has a new connection.
-func (s *site) answersAlways(lb *host) bool {
+// answersAlways returns an error unless a load balancer leads only to apiservers that are ready. Each request has a new connection.
+func (s *site) answersAlways(lb *host) error {
 	for range 2 * len(s.cps) {
-		if !s.ready(lb) {
-			return false
+		if err := s.checkReady(lb); err != nil {
+			return err
 		}
 	}
-	return true
+	return nil
 }

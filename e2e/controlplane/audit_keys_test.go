@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // One host has other keys than the others, a CA ends soon, or the disk of etcd is slow. The first line of the audit names each cause,
@@ -34,7 +37,10 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 		if id == "ca-certificates" { // only root on cp2 sees those of cp2
 			want = "not-checked"
 		}
-		eventually(t, id+" is "+want, func() bool { return s.audit(t).verdict(id) == want })
+		wait.Until(t, id+" is "+want, func(context.Context) error {
+			verdict := s.audit(t).verdict(id)
+			return wait.That(verdict == want, "it is %q", verdict)
+		})
 	}
 	if found := s.audit(t).findings(); slices.ContainsFunc([]string{"encryption-keys", "service-account-keys", "ca-certificates"}, func(id string) bool { return slices.Contains(found, id) }) {
 		t.Fatalf("before anything is wrong, the audit finds %v", found)
@@ -111,14 +117,11 @@ func (h *host) restartWith(flag string, number int) {
 func (s *site) findsFirst(t *testing.T, id, text string) {
 	t.Helper()
 	var report auditReport
-	err := wait(t.Context(), patience, func() bool {
+	wait.Until(t, fmt.Sprintf("the first finding is %s %q", id, text), func(context.Context) error {
 		report = s.cps[0].audit(t, "--kubeconfig="+superAdmin, "--skip=nodes-count=lab", "--skip=etcd-quorum=lab", "--skip=api-endpoint=lab",
 			"--skip=endpoint-servers=lab", "--skip=encryption-at-rest=lab", "--skip=etcd-disk-loss=lab", "--skip=endpoint-redundant=lab")
 		first := report.Results[0]
-		return first.ID == id && len(first.Findings) > 0 && strings.Contains(first.Findings[0].Text, text)
+		return wait.That(first.ID == id && len(first.Findings) > 0 && strings.Contains(first.Findings[0].Text, text), "%+v", report.Results)
 	})
-	if err != nil {
-		t.Fatalf("the first finding is not %s %q: %+v", id, text, report.Results)
-	}
 	t.Log(report.Results[0].Findings[0].Text)
 }

@@ -3,7 +3,9 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -17,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/audit"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The audit of a control plane with two nodes and three members of etcd, behind a load balancer. Each failure changes exactly
@@ -123,11 +126,7 @@ func (s *site) newLaptop(t *testing.T) *host {
 	laptop := newHost(t, "laptop", strings.TrimSuffix(cp1.address, ".10")+".200")
 	laptop.write("/etc/kubernetes/.kube/config", cp1.read(superAdmin)) // in its home directory
 	laptop.start(tool("etcd37/etcd"), "--data-dir=/var/lib/etcd/own")
-	eventually(t, "the etcd of the laptop serves", func() bool {
-		var status int
-		check(t, laptop.call("Probe", "http://127.0.0.1:2379/health", &status))
-		return status == http.StatusOK
-	})
+	wait.Until(t, "the etcd of the laptop serves", func(context.Context) error { return laptop.probe(t, "http://127.0.0.1:2379/health") })
 	return laptop
 }
 
@@ -155,13 +154,13 @@ func (s *site) seenFrom(t *testing.T, laptop *host) (outside auditReport) {
 // agree repeats a comparison of audits until they do not differ: the control plane can change between two of them.
 func agree(t *testing.T, compare func(differ func(format string, args ...any))) {
 	t.Helper()
-	var differences []string
-	if wait(t.Context(), patience, func() bool {
-		differences = nil
-		compare(func(format string, args ...any) { differences = append(differences, fmt.Sprintf(format, args...)) })
-		return differences == nil
-	}) != nil {
-		t.Error(strings.Join(differences, "\n"))
+	err := wait.For(t.Context(), wait.Patience, func(context.Context) error {
+		var differences []error
+		compare(func(format string, args ...any) { differences = append(differences, fmt.Errorf(format, args...)) })
+		return errors.Join(differences...)
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
 
@@ -241,23 +240,18 @@ func (r auditReport) costs(h *host) []audit.Cost {
 // finds waits until exactly these checks warn or fail. Those with a question mark may.
 func (s *site) finds(t *testing.T, when string, findings []string, more ...string) {
 	t.Helper()
-	var report auditReport
 	ids := append(slices.Clone(findings), more...)
-	var want []string
 	began := time.Now()
-	err := wait(t.Context(), patience, func() bool {
-		report = s.audit(t)
-		want = nil
+	wait.Until(t, when, func(context.Context) error {
+		report := s.audit(t)
+		var want []string
 		for _, id := range ids {
 			if name, optional := strings.CutSuffix(id, "?"); !optional || slices.Contains(report.findings(), name) {
 				want = append(want, name)
 			}
 		}
-		return slices.Equal(report.findings(), sorted(want))
+		return wait.That(slices.Equal(report.findings(), sorted(want)), "%v, expected %v: %+v", report.findings(), want, report.Results)
 	})
-	if err != nil {
-		t.Fatalf("%s: %v, expected %v: %+v", when, report.findings(), want, report.Results)
-	}
 	t.Logf("%s: found after %v", when, time.Since(began).Round(time.Millisecond))
 }
 

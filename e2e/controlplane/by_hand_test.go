@@ -3,10 +3,13 @@
 package controlplane
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // Without agents, a removal prints what to type on each host, waits for that, and then removes the member.
@@ -33,11 +36,11 @@ func TestRemovalWithoutAgents(t *testing.T) {
 
 	remove := cp1.start(append([]string{tool("etcdha"), "member", "remove", "e3", "--yes"}, etcdFlags(s.etcds...)...)...)
 	for _, h := range s.cps {
-		eventually(t, "it says what to type on "+h.name, func() bool {
+		wait.Until(t, "it says what to type on "+h.name, func(context.Context) error {
 			if remove.ended() {
 				t.Fatal(remove.wait())
 			}
-			return strings.Contains(remove.stderr(), "etcdha apiserver rewire --from-members") && strings.Contains(remove.stderr(), h.address)
+			return contains(remove.stderr(), "etcdha apiserver rewire --from-members", h.address)
 		})
 		if got := o.names(); !slices.Contains(got, "e3") {
 			t.Fatalf("e3 was removed while %s still used it: %v", h.name, got)
@@ -65,7 +68,7 @@ func TestRemovalWithoutAgents(t *testing.T) {
 func (s *site) rewiresSlowly(t *testing.T, h *host, members ...*host) {
 	t.Helper()
 	h.slowly()
-	eventually(t, "it is ready", func() bool { return s.ready(h) })
+	s.awaitReady(t, h)
 	began := time.Now()
 	h.etcdha("apiserver", "rewire", "--etcd-servers="+strings.Join(clientURLs(members...), ","), "--yes")
 	ended := time.Now()
@@ -74,7 +77,7 @@ func (s *site) rewiresSlowly(t *testing.T, h *host, members ...*host) {
 	if took := old.Ended.Sub(began); took < slowEnd {
 		t.Errorf("the old process ended after %v: kubelet was not slow", took)
 	}
-	if ended.Before(last.Started) || !slices.Equal(h.running(), clientURLs(members...)) || !s.ready(h) {
-		t.Errorf("the command ended at %v; the new process started at %v, has %v, and is ready: %v", ended, last.Started, h.running(), s.ready(h))
+	if ended.Before(last.Started) || !slices.Equal(h.running(), clientURLs(members...)) || s.checkReady(h) != nil {
+		t.Errorf("the command ended at %v; the new process started at %v, has %v, and its readiness check returns %v", ended, last.Started, h.running(), s.checkReady(h))
 	}
 }

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // logEnd is where a capture has ended.
@@ -25,8 +28,9 @@ func (s *site) captures(t *testing.T, store string, member *host, name string, f
 	h := s.cps[0]
 	capture := h.start(slices.Concat([]string{tool("etcdha"), "snapshot", "capture", "--store=" + store}, etcdFlags(member), flags)...)
 	created := number(t, `\d+`, s.creates(t, name))
-	eventually(t, "the log has "+name, func() bool {
-		return number(t, `\d+ to (\d+)`, h.etcdha("snapshot", "list", "--history", "--store="+store).stdout) >= created
+	wait.Until(t, "the log has "+name, func(context.Context) error {
+		history := h.etcdha("snapshot", "list", "--history", "--store="+store).stdout
+		return wait.That(number(t, `\d+ to (\d+)`, history) >= created, "the log ends before revision %d:\n%s", created, history)
 	})
 	capture.signal(unix.SIGTERM)
 	return logEnd{number(t, `up to revision (\d+)`, capture.waitDone().stdout), segmentsIn(t, store)}

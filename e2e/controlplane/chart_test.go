@@ -3,10 +3,13 @@
 package controlplane
 
 import (
+	"context"
 	"path"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const chartConfig = `
@@ -60,8 +63,8 @@ func TestChartInstalls(t *testing.T) {
 	p := k.podOf(t, "daemonset", "etcdha")
 	p.mount(t, k)
 	daemon := h.startPod(p, p.env(t, k), "")
-	eventually(t, "the first backup is verified", func() bool { // its run logs no success if the lock is lost right after it
-		return h.run(tool("etcdha"), "snapshot", "verify", "latest", "--store=/var/lib/backups", "--cluster=production").code == 0
+	wait.Until(t, "the first backup is verified", func(context.Context) error { // its run logs no success if the lock is lost right after it
+		return h.run(tool("etcdha"), "snapshot", "verify", "latest", "--store=/var/lib/backups", "--cluster=production").err()
 	})
 	if !strings.Contains(daemon.stderr(), `"msg":"this instance is active","cluster":"production"`) {
 		t.Errorf("the log is not JSON:\n%s", daemon.stderr())

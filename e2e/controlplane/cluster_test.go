@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -46,7 +47,7 @@ func startCluster(t *testing.T, encryption string) *cluster {
 	etcd, err := throwaway.New(throwaway.Options{Parent: dir, Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "objects", Quota: 1 << 30, Now: time.Now})
 	check(t, err)
 	t.Cleanup(func() { etcd.Close() })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	check(t, etcd.Start(ctx))
 	c := &cluster{t: t, dir: dir, etcd: etcd.Config()}
@@ -64,10 +65,7 @@ func startCluster(t *testing.T, encryption string) *cluster {
 		"--bind-address=127.0.0.1", "--advertise-address=192.0.2.1", "--secure-port=16443", "--cert-dir="+dir, "--token-auth-file="+filepath.Join(dir, "tokens"), "--authorization-mode=RBAC",
 		"--service-account-issuer=https://lab", "--service-account-key-file="+filepath.Join(dir, "accounts.key"), "--service-account-signing-key-file="+filepath.Join(dir, "accounts.key"),
 		"--service-cluster-ip-range=198.18.0.0/16", "--encryption-provider-config="+filepath.Join(dir, "encryption.yaml"))
-	eventually(t, "the apiserver is ready", func() bool {
-		_, err := c.try("kubectl", "get", "--raw", "/readyz")
-		return err == nil
-	})
+	wait.Until(t, "the apiserver is ready", func(context.Context) error { return withOutput(c.try("kubectl", "get", "--raw", "/readyz")) })
 	c.start("kube-controller-manager", "--kubeconfig="+filepath.Join(dir, "kubeconfig"), "--bind-address=127.0.0.1", "--secure-port=0", "--leader-elect=true",
 		"--service-account-private-key-file="+filepath.Join(dir, "accounts.key"))
 	return c
@@ -104,6 +102,9 @@ func (c *cluster) env() []string {
 		"ETCDCTL_ENDPOINTS="+c.etcd.Endpoints[0], "ETCDCTL_CACERT="+c.etcd.CACert, "ETCDCTL_CERT="+c.etcd.Cert, "ETCDCTL_KEY="+c.etcd.Key,
 		"ETCDHA_ENCRYPTION_CONFIG="+filepath.Join(c.dir, "encryption.yaml"))
 }
+
+// withOutput adds the output of a command to its error, which may be nil.
+func withOutput(out string, err error) error { return wait.That(err == nil, "%w: %s", err, out) }
 
 // try runs a command, and returns all its output.
 func (c *cluster) try(name string, args ...string) (string, error) {

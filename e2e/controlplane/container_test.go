@@ -4,6 +4,7 @@ package controlplane
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // startsAgent starts the static pod that apiserver install prints: from the image of deploy/Dockerfile, which has the
@@ -35,7 +38,7 @@ func (h *host) startsAgent(t *testing.T) {
 			h := h.in(t)
 			agent := h.startPod(p.Spec, env, binary)
 			for name, probe := range map[string]probe{"liveness": p.Spec.Containers[0].LivenessProbe, "readiness": p.Spec.Containers[0].ReadinessProbe} {
-				eventually(t, "the "+name+" probe passes", func() bool {
+				wait.Until(t, "the "+name+" probe passes", func(context.Context) error {
 					if agent.ended() {
 						t.Fatal(agent.wait())
 					}

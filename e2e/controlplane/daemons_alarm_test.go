@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // underAlarm checks that backups continue while an alarm forbids new locks: by the instance that has the
@@ -27,9 +28,9 @@ func (f *fleet) underAlarm(t *testing.T, w *watched) {
 		names = append(names, d.h.name)
 	}
 	var holder *term
-	eventually(t, "the preferred daemon is active", func() bool {
+	wait.Until(t, "the preferred daemon is active", func(context.Context) error {
 		holder = f.active()
-		return holder.by.h.name == election.Prefer(fleetCluster, names)
+		return wait.That(holder.by.h.name == election.Prefer(fleetCluster, names), "%s is active", holder.by.h.name)
 	})
 	f.allAttend(quick.lease + quick.retry) // only then an entry counts
 	f.alarm(pb.AlarmRequest_ACTIVATE)
@@ -52,7 +53,10 @@ func (f *fleet) underAlarm(t *testing.T, w *watched) {
 		f.goesOn(t, holder, w)
 	}
 	f.alarm(pb.AlarmRequest_DEACTIVATE)
-	eventually(t, "an ordinary term comes back", func() bool { next := f.active(); return !next.unlocked })
+	wait.Until(t, "an ordinary term comes back", func(context.Context) error {
+		next := f.active()
+		return wait.That(!next.unlocked, "%s is active without the lock", next.by.h.name)
+	})
 }
 
 // roundUnderAlarm lets the active daemon fail, waits for the next one, which is on the host of the lowest
@@ -63,11 +67,12 @@ func (f *fleet) roundUnderAlarm(t *testing.T, what failure, old *term) *term {
 	raft, began := f.raftTerm(), time.Now()
 	undo := what.do(f, old)
 	var next *term
-	eventually(t, "another term has begun, and takes backups", func() bool {
-		return slices.ContainsFunc(f.daemons, func(d *daemon) bool {
+	wait.Until(t, "another term has begun, and takes backups", func(context.Context) error {
+		found := slices.ContainsFunc(f.daemons, func(d *daemon) bool {
 			next = d.now()
 			return next != nil && next.from.After(began) && next.backups() > 0
 		})
+		return wait.That(found, "%s", f.describeTerms())
 	})
 	if there := f.attending(next.by.h, expected, 0); len(there) > 0 { // with an empty list, no instance knows of another
 		expected = there
@@ -96,7 +101,10 @@ func (f *fleet) roundUnderAlarm(t *testing.T, what failure, old *term) *term {
 // allAttend waits until all daemons have been on the attendance list for that long.
 func (f *fleet) allAttend(age time.Duration) {
 	f.t.Helper()
-	eventually(f.t, "all daemons attend", func() bool { return len(f.attending(f.etcds[0], f.daemons, age)) == len(f.daemons) })
+	wait.Until(f.t, "all daemons attend", func(context.Context) error {
+		n := len(f.attending(f.etcds[0], f.daemons, age))
+		return wait.That(n == len(f.daemons), "%d of %d", n, len(f.daemons))
+	})
 }
 
 // attending returns the daemons whose current processes have been on the attendance list for that long, as
@@ -104,12 +112,12 @@ func (f *fleet) allAttend(age time.Duration) {
 func (f *fleet) attending(on *host, daemons []*daemon, age time.Duration) []*daemon {
 	f.t.Helper()
 	since := make(map[string]time.Time)
-	eventually(f.t, "etcd has the list of daemons", func() bool {
-		ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
+	wait.Until(f.t, "etcd has the list of daemons", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, requestLimit)
 		defer cancel()
 		found, err := f.client(on).Get(ctx, "etcdha/daemon/"+fleetCluster+"/instances/", clientv3.WithPrefix())
 		if err != nil {
-			return false
+			return err
 		}
 		for _, kv := range found.Kvs {
 			var entry struct {
@@ -119,7 +127,7 @@ func (f *fleet) attending(on *host, daemons []*daemon, age time.Duration) []*dae
 			check(f.t, json.Unmarshal(kv.Value, &entry))
 			since[entry.Who] = entry.Since
 		}
-		return true
+		return nil
 	})
 	return slices.DeleteFunc(slices.Clone(daemons), func(d *daemon) bool {
 		s := since[d.h.name]
@@ -131,7 +139,7 @@ func (f *fleet) attending(on *host, daemons []*daemon, age time.Duration) []*dae
 func (f *fleet) goesOn(t *testing.T, in *term, w *watched) {
 	t.Helper()
 	since := time.Now()
-	eventually(t, in.by.h.name+" continues to take backups", func() bool {
+	wait.Until(t, in.by.h.name+" continues to take backups", func(context.Context) error {
 		if !f.same(in).to.IsZero() {
 			t.Fatalf("the term of %s ended", in.by.h.name)
 		}
@@ -141,7 +149,7 @@ func (f *fleet) goesOn(t *testing.T, in *term, w *watched) {
 				n++
 			}
 		}
-		return n >= 2
+		return wait.That(n >= 2, "%d backups", n)
 	})
 }
 
@@ -150,14 +158,14 @@ func (f *fleet) byMember() []*daemon {
 	f.t.Helper()
 	ids := make(map[*daemon]uint64)
 	for _, d := range f.daemons {
-		eventually(f.t, d.h.name+" reports its id", func() bool {
-			ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
+		wait.Until(f.t, d.h.name+" reports its id", func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, requestLimit)
 			defer cancel()
 			s, err := f.client(d.h).Status(ctx, d.h.clientURL())
 			if err == nil {
 				ids[d] = s.Header.MemberId
 			}
-			return err == nil
+			return err
 		})
 	}
 	return slices.SortedFunc(slices.Values(f.daemons), func(a, b *daemon) int { return cmp.Compare(ids[a], ids[b]) })
@@ -168,15 +176,15 @@ func (f *fleet) byMember() []*daemon {
 func (f *fleet) alarm(action pb.AlarmRequest_AlarmAction) {
 	f.t.Helper()
 	full := f.etcds[0]
-	eventually(f.t, "the alarm is "+action.String()+"d", func() bool {
-		ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
+	wait.Until(f.t, "the alarm is "+action.String()+"d", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, requestLimit)
 		defer cancel()
 		s, err := f.client(full).Status(ctx, full.clientURL())
 		if err != nil {
-			return false
+			return err
 		}
 		_, err = pb.NewMaintenanceClient(f.client(full).ActiveConnection()).Alarm(ctx, &pb.AlarmRequest{
 			Action: action, MemberID: s.Header.MemberId, Alarm: pb.AlarmType_NOSPACE})
-		return err == nil
+		return err
 	})
 }

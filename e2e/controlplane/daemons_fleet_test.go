@@ -21,6 +21,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // fleet is a cluster of etcd on three hosts, a daemon on each of them, and an S3
@@ -93,11 +95,11 @@ func (f *fleet) fill() {
 	value := make([]byte, 256<<10)
 	for i := range 16 {
 		_, _ = rnd.Read(value) // never an error
-		eventually(f.t, "etcd takes a write", func() bool {
-			ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
+		wait.Until(f.t, "etcd takes a write", func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, requestLimit)
 			defer cancel()
 			_, err := f.client(f.etcds[0]).Put(ctx, fmt.Sprintf("/registry/secrets/default/big-%d", i), string(value))
-			return err == nil
+			return err
 		})
 	}
 }
@@ -156,9 +158,9 @@ func newStore(h *host) *store {
 		Credentials: credentials.NewStaticCredentialsProvider(s.accessKey, s.secretKey, ""),
 		HTTPClient:  &http.Client{Transport: &http.Transport{TLSClientConfig: tlsOf(h.t, h)}, Timeout: requestLimit},
 	})
-	eventually(h.t, "the store makes a bucket", func() bool {
+	wait.Until(h.t, "the store makes a bucket", func(context.Context) error {
 		_, err := s.client.CreateBucket(h.t.Context(), &s3.CreateBucketInput{Bucket: aws.String(storeBucket)})
-		return err == nil
+		return err
 	})
 	return s
 }

@@ -3,11 +3,15 @@
 package controlplane
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // event is a line of a daemon's log.
@@ -107,11 +111,24 @@ func (d *daemon) now() *term {
 func (f *fleet) active(not ...*daemon) *term {
 	f.t.Helper()
 	var found *term
-	eventually(f.t, "a daemon is active, and takes backups", func() bool {
+	wait.Until(f.t, "a daemon is active, and takes backups", func(context.Context) error {
 		found = f.anyTerm(not)
-		return found != nil && found.backups() > 0
+		return wait.That(found != nil && found.backups() > 0, "%s", f.describeTerms())
 	})
 	return found
+}
+
+// describeTerms says which daemons are active, according to their logs.
+func (f *fleet) describeTerms() string {
+	var all []string
+	for _, d := range f.daemons {
+		state := "is not active"
+		if t := d.now(); t != nil {
+			state = fmt.Sprintf("has taken %d backups since %s", t.backups(), t.from.Format(time.TimeOnly))
+		}
+		all = append(all, d.h.name+" "+state)
+	}
+	return strings.Join(all, ", ")
 }
 
 func (f *fleet) anyTerm(not []*daemon) *term {

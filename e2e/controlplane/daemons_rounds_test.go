@@ -4,6 +4,7 @@ package controlplane
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // slack is the allowed delay beyond the limit of the election. Two cores run three members of etcd, three
@@ -95,8 +98,8 @@ func (f *fleet) killActiveAndLeader(t *term) func() {
 // noticed waits until the daemon has logged the end of the term.
 func (f *fleet) noticed(t *term) {
 	f.t.Helper()
-	eventually(f.t, t.by.h.name+" notices that its term is over", func() bool {
-		return t.life.logged("this instance is no longer active", t.from)
+	wait.Until(f.t, t.by.h.name+" notices that its term is over", func(context.Context) error {
+		return wait.That(t.life.logged("this instance is no longer active", t.from), "its log ends with:\n%s", tail(t.life.stderr()))
 	})
 }
 
@@ -124,17 +127,22 @@ func (h *host) ends(signal unix.Signal, containers ...string) {
 // etcdLeader returns the host of etcd's leader.
 func (f *fleet) etcdLeader() (leader *host) {
 	f.t.Helper()
-	eventually(f.t, "etcd has a leader", func() bool {
+	wait.Until(f.t, "etcd has a leader", func(context.Context) error {
+		var seen []error
 		for _, h := range f.etcds {
 			ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
 			s, err := f.client(h).Status(ctx, h.clientURL())
 			cancel()
-			if err == nil && s.Leader == s.Header.MemberId {
-				leader = h
-				return true
+			if err == nil {
+				err = wait.That(s.Leader == s.Header.MemberId, "it follows %x", s.Leader)
 			}
+			if err == nil {
+				leader = h
+				return nil
+			}
+			seen = append(seen, fmt.Errorf("%s: %w", h.name, err))
 		}
-		return false
+		return errors.Join(seen...)
 	})
 	return leader
 }
@@ -231,16 +239,16 @@ func (f *fleet) whole() {
 // allFollow waits until every member of etcd has a leader.
 func (f *fleet) allFollow() {
 	f.t.Helper()
-	eventually(f.t, "all members of etcd follow a leader", func() bool {
+	wait.Until(f.t, "all members of etcd follow a leader", func(context.Context) error {
 		for _, h := range f.etcds {
 			ctx, cancel := context.WithTimeout(f.t.Context(), requestLimit)
 			_, err := f.client(h).Get(ctx, "there")
 			cancel()
 			if err != nil {
-				return false
+				return fmt.Errorf("%s: %w", h.name, err)
 			}
 		}
-		return true
+		return nil
 	})
 }
 

@@ -3,12 +3,15 @@
 package controlplane
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // script returns the lines of the scripts below a heading of docs/disasters.md.
@@ -45,13 +48,13 @@ func (c *cluster) recover(heading, bad string, words ...string) (revision, all s
 		line = strings.NewReplacer(words...).Replace(line)
 		out := ""
 		start := time.Now()
-		eventually(c.t, line, func() bool {
+		wait.Until(c.t, line, func(context.Context) error {
 			var err error
 			out, err = c.shell(line)
 			if err != nil && !strings.Contains(line, "kubectl apply") { // which the page says to repeat
 				c.t.Fatalf("%s: %v\n%s", line, err, out)
 			}
-			return err == nil
+			return withOutput(out, err)
 		})
 		took += time.Since(start)
 		all += out

@@ -3,12 +3,16 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // elected are the components that elect a leader.
@@ -23,26 +27,33 @@ func (h *host) startElected(etcd string) {
 	}
 }
 
-// leader returns the name of the host whose instance of a component leads, or "".
-func (s *site) leader(component string) string {
-	name, _, _ := strings.Cut(s.holder(component), "_")
-	return name
+// ledBy returns an error unless the instance of a component on that host leads.
+func (s *site) ledBy(component string, h *host) error {
+	holder, err := s.holder(component)
+	if err != nil {
+		return err
+	}
+	name, _, _ := strings.Cut(holder, "_")
+	return wait.That(name == h.name, "%q leads", holder)
 }
 
-// holder returns the identity of the instance that leads, or "". Each process has another one.
-func (s *site) holder(component string) string {
+// holder returns the identity of the instance that leads. Each process has another one.
+func (s *site) holder(component string) (string, error) {
 	code, body, err := s.get(s.cps[0], "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/"+component)
-	var lease coordinationv1.Lease
-	if err != nil || code != http.StatusOK || json.Unmarshal([]byte(body), &lease) != nil || lease.Spec.HolderIdentity == nil {
-		return ""
+	if err != nil {
+		return "", err
 	}
-	return *lease.Spec.HolderIdentity
+	var lease coordinationv1.Lease
+	if code != http.StatusOK || json.Unmarshal([]byte(body), &lease) != nil || lease.Spec.HolderIdentity == nil {
+		return "", fmt.Errorf("status %d: %s", code, body)
+	}
+	return *lease.Spec.HolderIdentity, nil
 }
 
 // eventuallyLeads waits until a host has the leaders of all components.
 func (s *site) eventuallyLeads(t *testing.T, h *host) {
 	t.Helper()
 	for _, component := range elected {
-		eventually(t, component+" leads on "+h.name, func() bool { return s.leader(component) == h.name })
+		wait.Until(t, component+" leads on "+h.name, func(context.Context) error { return s.ledBy(component, h) })
 	}
 }

@@ -3,13 +3,17 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // An external etcd grows from three members to five and then loses the first three, while agents update both
@@ -60,7 +64,7 @@ func (h *host) installFollow() {
 	h.t.Helper()
 	pod := h.etcdha(append([]string{"apiserver", "install", "--render=static-pod", "--image=example.org/etcdha:1"}, impatient...)...)
 	h.write(manifests+"/etcdha.yaml", pod.stdout)
-	eventually(h.t, "kubelet runs the agent", func() bool { return h.lives("etcdha.yaml") == 1 })
+	wait.Until(h.t, "kubelet runs the agent", func(context.Context) error { return h.hasLives("etcdha.yaml", 1) })
 }
 
 // impatient has short times for the agents, because the membership changes within minutes.
@@ -107,9 +111,15 @@ func (s *site) eventuallyServe(t *testing.T, members ...*host) {
 	want := clientURLs(members...)
 	slices.Sort(want)
 	for _, h := range s.cps {
-		eventually(t, h.name+" has the servers "+strings.Join(want, ","), func() bool {
+		wait.Until(t, h.name+" has the servers "+strings.Join(want, ","), func(context.Context) error {
 			s.agentsRun(t)
-			return slices.Equal(sorted(h.written()), want) && slices.Equal(sorted(h.running()), want) && s.ready(h)
+			if written := sorted(h.written()); !slices.Equal(written, want) {
+				return fmt.Errorf("the manifest has %v", written)
+			}
+			if running := sorted(h.running()); !slices.Equal(running, want) {
+				return fmt.Errorf("the process has %v", running)
+			}
+			return s.checkReady(h)
 		})
 		if got := h.show(); !slices.Equal(sorted(got.Servers), want) {
 			t.Errorf("%s: show tells %+v", h.name, got)

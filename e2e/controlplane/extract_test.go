@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 var (
@@ -32,10 +35,9 @@ func TestLostObjectsComeBack(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, encryptedAtRest)
 	everything := c.everyType()
-	eventually(t, "every object is created", func() bool {
+	wait.Until(t, "every object is created", func(context.Context) error {
 		_, _ = c.try("kubectl", "apply", "--server-side", "-f", everything) // some need others, or an account that a controller creates
-		_, err := c.try("kubectl", "get", "-f", everything)
-		return err == nil
+		return withOutput(c.try("kubectl", "get", "-f", everything))
 	})
 	c.controllersHaveActed()
 	before := c.objects(everything)
@@ -120,16 +122,16 @@ func (c *cluster) badBatchJob(before []served) {
 // waitFor waits for a condition of objects, without a process for each look.
 func (c *cluster) waitFor(condition string, names ...string) {
 	c.t.Helper()
-	c.must("kubectl", append([]string{"-n=shop", "wait", "--timeout=" + patience.String(), "--for=" + condition}, names...)...)
+	c.must("kubectl", append([]string{"-n=shop", "wait", "--timeout=" + wait.Patience.String(), "--for=" + condition}, names...)...)
 }
 
 // controllersHaveActed waits until the claim has its volume, and every Pod exists. Then it returns the census.
 func (c *cluster) controllersHaveActed() (census numbers) {
 	c.t.Helper()
 	c.waitFor("jsonpath={.status.phase}=Bound", "pvc/data")
-	eventually(c.t, "every Pod exists", func() bool {
+	wait.Until(c.t, "every Pod exists", func(context.Context) error {
 		census = c.census()
-		return census["pod"] == 5
+		return wait.That(census["pod"] == 5, "%d Pods", census["pod"])
 	})
 	return census
 }
@@ -137,9 +139,9 @@ func (c *cluster) controllersHaveActed() (census numbers) {
 // pays removes the finalizer of a custom resource, when its deletion waits for that.
 func (c *cluster) pays() {
 	c.t.Helper()
-	eventually(c.t, "a deletion waits for the finalizer of a custom resource", func() bool {
+	wait.Until(c.t, "a deletion waits for the finalizer of a custom resource", func(context.Context) error {
 		out, _ := c.try("kubectl", "-n", "shop", "get", "orders", "first", "-o", "jsonpath={.metadata.deletionTimestamp}")
-		return strings.HasPrefix(out, "20")
+		return wait.That(strings.HasPrefix(out, "20"), "the deletion timestamp is %q", out)
 	})
 	c.must("kubectl", "-n", "shop", "patch", "orders", "first", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 }
@@ -214,10 +216,10 @@ func (c *cluster) apply(manifests string) {
 			c.t.Logf("%s\n%s", last, manifests)
 		}
 	}()
-	eventually(c.t, "the manifests are applied", func() (done bool) {
+	wait.Until(c.t, "the manifests are applied", func(context.Context) error {
 		var err error
 		last, err = c.try("kubectl", "apply", "--server-side", "-f", file)
-		return err == nil
+		return withOutput(last, err)
 	})
 }
 

@@ -3,11 +3,14 @@
 package controlplane
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A rewiring that fails leaves the old list in place, and the apiserver serving.
@@ -63,8 +66,8 @@ func (f *failing) fails(t *testing.T, why string, members ...*host) {
 	if got := f.h.list(manifests); !slices.Equal(got, names) {
 		t.Errorf("the directory has %q, and had %q", got, names)
 	}
-	if n := f.h.starts(); n != starts || !f.ready(f.h) {
-		t.Errorf("the apiserver was started %d times more, and is ready: %v", n-starts, f.ready(f.h))
+	if n := f.h.starts(); n != starts || f.checkReady(f.h) != nil {
+		t.Errorf("the apiserver was started %d times more, and its readiness check returns %v", n-starts, f.checkReady(f.h))
 	}
 }
 
@@ -86,13 +89,13 @@ func (f *failing) refused(t *testing.T) {
 	own := "--trusted-ca-file=" + pki + "/etcd/ca.crt"
 	e3.write(etcdManifest, strings.Replace(right, " "+own, " "+strings.Replace(own, "/etcd/ca.crt", "/front-proxy-ca.crt", 1), 1))
 	refuses := []string{tool("etcd37/etcdctl"), "endpoint", "health"}
-	eventually(t, "e3 refuses", func() bool {
+	wait.Until(t, "e3 refuses", func(context.Context) error {
 		r := e3.run(append(refuses, etcdFlags(e3)...)...)
-		return r.code != 0 && strings.Contains(r.stderr, "certificate")
+		return wait.That(r.code != 0 && strings.Contains(r.stderr, "certificate"), "%v", r)
 	})
 	f.fails(t, e3.clientURL(), f.etcds...)
 	e3.write(etcdManifest, right)
-	eventually(t, "e3 serves again", func() bool { return e3.run(append(refuses, etcdFlags(e3)...)...).code == 0 })
+	wait.Until(t, "e3 serves again", func(context.Context) error { return e3.checkEtcd(e3) })
 }
 
 func (f *failing) fullManifests(t *testing.T) {
@@ -136,7 +139,9 @@ func (f *failing) neverReady(t *testing.T) {
 	e3 := f.etcds[2]
 	before, starts := f.h.read(manifest), f.h.starts()
 	c := f.h.start(tool("etcdha"), "apiserver", "rewire", "--etcd-servers="+e3.clientURL(), "--yes", "--timeout=25s")
-	eventually(t, "the file is written", func() bool { return f.h.read(manifest) != before })
+	wait.Until(t, "the file is written", func(context.Context) error {
+		return wait.That(f.h.read(manifest) != before, "it is unchanged, and the command says:\n%s", c.stderr())
+	})
 	etcd := e3.read(etcdManifest)
 	check(t, os.Remove(e3.path(etcdManifest)))
 	r := c.wait()
@@ -146,12 +151,11 @@ func (f *failing) neverReady(t *testing.T) {
 	if after := f.h.read(manifest); after != before {
 		t.Errorf("the manifest is now\n%s", after)
 	}
-	if !f.ready(f.h) || !slices.Equal(f.h.running(), clientURLs(f.etcds[:2]...)) || f.h.starts() < starts+2 {
-		t.Errorf("it is ready: %v, with %v, and was started %d times more", f.ready(f.h), f.h.running(), f.h.starts()-starts)
+	if f.checkReady(f.h) != nil || !slices.Equal(f.h.running(), clientURLs(f.etcds[:2]...)) || f.h.starts() < starts+2 {
+		t.Errorf("the readiness check returns %v; the apiserver has %v, and was started %d times more", f.checkReady(f.h), f.h.running(), f.h.starts()-starts)
 	}
 	e3.write(etcdManifest, etcd)
-	flags := append([]string{tool("etcd37/etcdctl"), "endpoint", "health"}, etcdFlags(e3)...)
-	eventually(t, "e3 serves again", func() bool { return e3.run(flags...).code == 0 })
+	wait.Until(t, "e3 serves again", func(context.Context) error { return e3.checkEtcd(e3) })
 }
 
 // twoAtOnce starts a rewiring on both nodes at the same time.

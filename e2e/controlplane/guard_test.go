@@ -3,12 +3,15 @@
 package controlplane
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // kubeadm starts etcd so that it founds a new cluster on an empty disk. Once each host was guarded, one can lose its disk, and no apiserver
@@ -35,11 +38,12 @@ func TestGuardedHostsFoundNoCluster(t *testing.T) {
 
 	cp1.burns()
 	starts := len(cp1.runs())
-	eventually(t, "the etcd of cp1 has refused to start several times", func() bool {
+	wait.Until(t, "the etcd of cp1 has refused to start several times", func(context.Context) error {
 		if code, body, err := s.get(cp1, configMaps+"/kept"); err == nil && code == http.StatusNotFound {
 			t.Fatalf("cp1 serves an empty Kubernetes: %s", body)
 		}
-		return len(cp1.runs()) > starts+3
+		n := len(cp1.runs()) - starts
+		return wait.That(n > 3, "%d starts", n)
 	})
 	logs, err := filepath.Glob(filepath.Join(cp1.dir, "etcd.yaml.etcd.*.log"))
 	check(t, err)
@@ -59,9 +63,9 @@ func TestGuardedHostsFoundNoCluster(t *testing.T) {
 func (h *host) isGuarded(t *testing.T) {
 	t.Helper()
 	var r result
-	_ = wait(t.Context(), patience, func() bool {
+	_ = wait.For(t.Context(), wait.Patience, func(context.Context) error {
 		r = h.run(tool("etcdha"), "member", "guard")
-		return r.code == 0
+		return r.err()
 	})
 	if !strings.HasPrefix(r.stdout, "nothing to do: ") {
 		t.Error(r)
@@ -78,8 +82,12 @@ func (h *host) takesBack(t *testing.T) {
 		h.write(name, "")
 	}
 	guard := h.start(tool("etcdha"), "member", "guard", "--yes", "--wait=30s")
-	eventually(t, "the manifest has changed", func() bool { return strings.Contains(h.read(etcdManifest), "--initial-cluster-state=existing") })
-	eventually(t, "the old manifest is back", func() bool { return guard.ended() || h.read(etcdManifest) == before })
+	wait.Until(t, "the manifest has changed", func(context.Context) error {
+		return contains(h.read(etcdManifest), "--initial-cluster-state=existing")
+	})
+	wait.Until(t, "the old manifest is back", func(context.Context) error {
+		return wait.That(guard.ended() || h.read(etcdManifest) == before, "the command still runs, and says:\n%s", guard.stderr())
+	})
 	for _, name := range stray {
 		check(t, os.Remove(h.path(name)))
 	}

@@ -3,7 +3,9 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"net/rpc"
 	"os"
 	"os/exec"
@@ -17,6 +19,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // host is a machine of the lab, with a kubelet.
@@ -53,9 +57,9 @@ func newHost(t *testing.T, name, address string) *host {
 		fmt.Sprintf("link add %s type veth peer name eth0 netns %d", h.port(), h.cmd.Process.Pid),
 		"link set "+h.port()+" master "+bridge+" up",
 	))
-	eventually(t, name+" is up", func() bool {
+	wait.Until(t, name+" is up", func(context.Context) error {
 		h.rpc, err = rpc.Dial("unix", filepath.Join(h.dir, "socket"))
-		return err == nil
+		return err
 	})
 	check(t, h.call("Boot", address, nil))
 	return h
@@ -171,6 +175,22 @@ func (r result) String() string {
 	return fmt.Sprintf("%s: exit %d\n%s%s", r.line, r.code, r.stdout, r.stderr)
 }
 
+// err returns the result as an error, or nil if the command has succeeded.
+func (r result) err() error { return wait.That(r.code == 0, "%v", r) }
+
+// contains returns an error that shows the end of a text, unless the text has all parts.
+func contains(text string, parts ...string) error {
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			return fmt.Errorf("no %q in:\n%s", part, tail(text))
+		}
+	}
+	return nil
+}
+
+// tail returns as much of the end of a text as a message should show.
+func tail(text string) string { return text[max(0, len(text)-2000):] }
+
 // wait returns when the command has ended.
 func (c *command) wait() result {
 	c.h.t.Helper()
@@ -208,6 +228,20 @@ func (h *host) must(args ...string) result {
 		h.t.Fatal(r)
 	}
 	return r
+}
+
+// probe returns an error unless a URL answers a request from the host with 200.
+func (h *host) probe(t *testing.T, url string) error {
+	t.Helper()
+	var status int
+	check(t, h.call("Probe", url, &status))
+	return wait.That(status == http.StatusOK, "%s: status %d", url, status)
+}
+
+// checkEtcd returns an error unless etcdctl on the host finds these members healthy.
+func (h *host) checkEtcd(members ...*host) error {
+	h.t.Helper()
+	return h.run(append([]string{tool("etcd37/etcdctl"), "endpoint", "health"}, etcdFlags(members...)...)...).err()
 }
 
 // runs returns all containers that kubelet has ever run on the host.

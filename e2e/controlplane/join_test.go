@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // Whatever has happened to the hosts of a cluster, the same line on each brings them back, and never founds a new one.
@@ -20,8 +23,8 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	s := newSite(t, 3)
 	members := s.etcds
 	s.startEtcds(members...)
-	eventually(t, "the cluster serves", func() bool {
-		return members[0].run(append([]string{tool("etcd37/etcdctl"), "put", "kept", "yes"}, etcdFlags(members[0])...)...).code == 0
+	wait.Until(t, "the cluster serves", func(context.Context) error {
+		return members[0].run(append([]string{tool("etcd37/etcdctl"), "put", "kept", "yes"}, etcdFlags(members[0])...)...).err()
 	})
 	s.votes(t, members...)
 
@@ -95,7 +98,9 @@ func TestHostsJoinByOneLine(t *testing.T) {
 		h.burns()
 		others := slices.DeleteFunc(slices.Clone(members), func(other *host) bool { return other == h })
 		endpoints := "--endpoints=" + strings.Join(clientURLs(others...), ",")
-		eventually(t, h.name+" has founded a cluster", func() bool { return h.run("test", "-e", "/var/lib/etcd/member/wal").code == 0 })
+		wait.Until(t, h.name+" has founded a cluster", func(context.Context) error {
+			return h.run("test", "-e", "/var/lib/etcd/member/wal").err()
+		})
 		founderFirst := "--endpoints=" + strings.Join(clientURLs(append([]*host{h}, others...)...), ",")
 		says(t, others[0].joins(t, 0, founderFirst), others[0].name+" is a member, and has its data")
 		says(t, h.joins(t, 11, "--wait=10s", endpoints), "--set-aside")
@@ -124,13 +129,12 @@ func TestAStackedHostJoins(t *testing.T) {
 	s.creates(t, "kept")
 	h := s.cps[0]
 	h.startEtcd(h.peer(), "new")
-	eventually(t, "it is ready with the manifest of kubeadm", func() bool { return s.ready(h) })
+	s.awaitReady(t, h)
 	h.burns()
 	h.joins(t, 0, "--set-aside", "--endpoints="+strings.Join(clientURLs(s.cps[1], s.etcds[0]), ","))
 	h.ends(unix.SIGTERM, "kube-apiserver")
-	eventually(t, "its apiserver serves what was there", func() bool {
-		code, _, err := s.get(h, configMaps+"/kept")
-		return err == nil && code == http.StatusOK
+	wait.Until(t, "its apiserver serves what was there", func(context.Context) error {
+		return s.responds(h, configMaps+"/kept", http.StatusOK)
 	})
 }
 
@@ -181,14 +185,15 @@ func (s *site) votes(t *testing.T, members ...*host) {
 	t.Helper()
 	want := fmt.Sprintf("%d voters, %[1]d healthy", len(members))
 	all := "--endpoints=" + strings.Join(clientURLs(members...), ",")
-	eventually(t, want, func() bool {
-		return strings.HasPrefix(members[0].run(tool("etcdha"), "member", "status", all).stdout, want)
+	wait.Until(t, want, func(context.Context) error {
+		status := members[0].run(tool("etcdha"), "member", "status", all)
+		return wait.That(strings.HasPrefix(status.stdout, want), "%v", status)
 	})
 	for _, h := range members {
 		var r result
-		eventually(t, h.name+" answers", func() bool {
+		wait.Until(t, h.name+" answers", func(context.Context) error {
 			r = h.run(append([]string{tool("etcd37/etcdctl"), "get", "kept"}, etcdFlags(h)...)...)
-			return r.code == 0
+			return r.err()
 		})
 		if r.stdout != "kept\nyes\n" {
 			t.Fatalf("%s has lost the key\n%s", h.name, r)
@@ -199,7 +204,8 @@ func (s *site) votes(t *testing.T, members ...*host) {
 // leads returns the host of the leader.
 func (s *site) leads(t *testing.T, members []*host) (leader *host) {
 	t.Helper()
-	eventually(t, "a member leads", func() bool {
+	wait.Until(t, "a member leads", func(context.Context) error {
+		var seen []result
 		for _, h := range members {
 			var status []struct {
 				Status struct {
@@ -210,11 +216,12 @@ func (s *site) leads(t *testing.T, members []*host) (leader *host) {
 				}
 			}
 			r := h.run(append([]string{tool("etcd37/etcdctl"), "endpoint", "status", "-w", "json"}, etcdFlags(h)...)...)
+			seen = append(seen, r)
 			if json.Unmarshal([]byte(r.stdout), &status) == nil && len(status) == 1 && status[0].Status.Leader == status[0].Status.Header.MemberID {
 				leader = h
 			}
 		}
-		return leader != nil
+		return wait.That(leader != nil, "%v", seen)
 	})
 	return leader
 }

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A rewiring is killed at one moment after the other: after every second change in its directories, and at
@@ -47,8 +50,8 @@ func TestKilled(t *testing.T) {
 		t.Logf("killed %s: %s", m.what, m.kill(rewire(lists[i%2])))
 		w.flows(t)
 		h.must(rewire(lists[i%2])...)
-		if want := clientURLs(lists[i%2]...); !slices.Equal(h.running(), want) || !slices.Equal(h.written(), want) || !s.ready(h) {
-			t.Fatalf("killed %s: the apiserver has %v, the file has %v, expected %v, and it is ready: %v", m.what, h.running(), h.written(), want, s.ready(h))
+		if want := clientURLs(lists[i%2]...); !slices.Equal(h.running(), want) || !slices.Equal(h.written(), want) || s.checkReady(h) != nil {
+			t.Fatalf("killed %s: the apiserver has %v, the file has %v, expected %v, and its readiness check returns %v", m.what, h.running(), h.written(), want, s.checkReady(h))
 		}
 	}
 	s.newServersAreGone(t, h, rewire)
@@ -63,7 +66,10 @@ func TestKilled(t *testing.T) {
 			t.Errorf("at some moment, the content of the file was\n%s", content)
 		}
 	}
-	eventually(t, "only manifests are left after the agent has completed the change", func() bool { return !slices.ContainsFunc(h.list(manifests), isHidden) })
+	wait.Until(t, "only manifests are left after the agent has completed the change", func(context.Context) error {
+		names := h.list(manifests)
+		return wait.That(!slices.ContainsFunc(names, isHidden), "%q", names)
+	})
 	w.stop(t)
 	s.oneEach(t)
 }
@@ -76,17 +82,16 @@ func (s *site) newServersAreGone(t *testing.T, h *host, rewire func([]*host) []s
 	pod := e3.read(etcdManifest)
 	h.must(rewire(s.etcds[:2])...)
 	h.killWhen(t, rewire(s.etcds[2:]), func(c *command) bool { return strings.Contains(c.stderr(), "waiting: process") })
-	healthy := func() bool {
-		return e3.run(append([]string{tool("etcd37/etcdctl"), "endpoint", "health"}, etcdFlags(e3)...)...).code == 0
-	}
 	check(t, os.Remove(e3.path(etcdManifest)))
-	eventually(t, "e3 is gone", func() bool { return !healthy() })
+	wait.Until(t, "e3 is gone", func(context.Context) error {
+		return wait.That(e3.checkEtcd(e3) != nil, "%s is healthy", e3.clientURL())
+	})
 	r := h.run(tool("etcdha"), "apiserver", "rewire", "--from-members", "--topology=external", "--timeout=1m", "--yes")
-	if want := clientURLs(s.etcds[:2]...); !slices.Equal(h.running(), want) || !slices.Equal(h.written(), want) || !s.ready(h) {
-		t.Errorf("the apiserver has %v, the file has %v, and it is ready: %t\n%v", h.running(), h.written(), s.ready(h), r)
+	if want := clientURLs(s.etcds[:2]...); !slices.Equal(h.running(), want) || !slices.Equal(h.written(), want) || s.checkReady(h) != nil {
+		t.Errorf("the apiserver has %v, the file has %v, and its readiness check returns %v\n%v", h.running(), h.written(), s.checkReady(h), r)
 	}
 	e3.write(etcdManifest, pod)
-	eventually(t, "e3 serves again", healthy)
+	wait.Until(t, "e3 serves again", func(context.Context) error { return e3.checkEtcd(e3) })
 }
 
 func isHidden(name string) bool { return strings.HasPrefix(name, ".") }
@@ -125,9 +130,9 @@ func (h *host) killWhen(t *testing.T, args []string, comes func(*command) bool) 
 	c := h.start(args...)
 	ended := make(chan error, 1)
 	go func() { ended <- h.call("Wait", c.pid, new(int)) }()
-	look := time.NewTicker(time.Millisecond / 5) // a stage can be short
+	look := time.NewTicker(time.Millisecond / 5) // a stage can be shorter than the pauses of package wait
 	defer look.Stop()
-	for deadline := time.Now().Add(patience); !comes(c) && len(ended) == 0; <-look.C {
+	for deadline := time.Now().Add(wait.Patience); !comes(c) && len(ended) == 0; <-look.C {
 		if time.Now().After(deadline) {
 			t.Fatalf("the command ended before the moment: %s", c.stderr())
 		}

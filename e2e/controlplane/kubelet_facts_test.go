@@ -3,10 +3,14 @@
 package controlplane
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The replacement for kubelet behaves as the other tests expect.
@@ -18,7 +22,7 @@ func TestKubelet(t *testing.T) {
 		h := h.in(t)
 		h.write(manifests+"/.kube-apiserver.yaml", h.read(manifest))
 		h.write(manifests+"/idle.yaml", idlePod) // when this pod runs, the hidden file has been seen, too
-		eventually(t, "the other pod runs", func() bool { return h.lives("idle.yaml") == 1 })
+		wait.Until(t, "the other pod runs", func(context.Context) error { return h.hasLives("idle.yaml", 1) })
 		if n := h.starts(); n != 1 {
 			t.Errorf("the apiserver was started %d times", n)
 		}
@@ -31,8 +35,11 @@ func TestKubelet(t *testing.T) {
 		h := h.in(t)
 		before := h.starts()
 		h.write(manifests+"/kube-apiserver.yaml.bak", strings.Replace(h.read(manifest), "--secure-port=6443", "--secure-port=6444", 1))
-		eventually(t, "two apiservers run", func() bool {
-			return h.starts() > before && h.lives("kube-apiserver.yaml") == 1 && h.lives("kube-apiserver.yaml.bak") == 1
+		wait.Until(t, "two apiservers run", func(context.Context) error {
+			if n := h.starts(); n <= before {
+				return fmt.Errorf("%d starts, and %d before", n, before)
+			}
+			return errors.Join(h.hasLives("kube-apiserver.yaml", 1), h.hasLives("kube-apiserver.yaml.bak", 1))
 		})
 	})
 	t.Run("a process that ends is started again", func(t *testing.T) {
@@ -43,7 +50,12 @@ func TestKubelet(t *testing.T) {
 				check(t, h.call("Signal", SignalArgs{r.PID, 9}, nil))
 			}
 		}
-		eventually(t, "it runs again", func() bool { return len(h.runs()) > before && h.lives("idle.yaml") == 1 })
+		wait.Until(t, "it runs again", func(context.Context) error {
+			if n := len(h.runs()); n <= before {
+				return fmt.Errorf("%d starts, and %d before", n, before)
+			}
+			return h.hasLives("idle.yaml", 1)
+		})
 	})
 }
 
@@ -66,7 +78,19 @@ func (h *host) edit(change func(string) string) {
 	h.t.Helper()
 	before := h.starts()
 	h.write(manifest, change(h.read(manifest)))
-	eventually(h.t, "kubelet starts a new apiserver", func() bool { return h.starts() == before+1 })
+	wait.Until(h.t, "kubelet starts a new apiserver", func(context.Context) error { return h.hasStarts(before + 1) })
+}
+
+// hasStarts returns an error unless an apiserver was started that often on the host.
+func (h *host) hasStarts(want int) error {
+	n := h.starts()
+	return wait.That(n == want, "%d starts, expected %d", n, want)
+}
+
+// hasLives returns an error unless that many containers of a file run.
+func (h *host) hasLives(file string, want int) error {
+	n := h.lives(file)
+	return wait.That(n == want, "%d containers of %s run", n, file)
 }
 
 // lives returns the number of running containers of a file.
@@ -85,18 +109,18 @@ func (h *host) lives(file string) int {
 func (h *host) changeSlowly(t *testing.T, s *site) {
 	t.Helper()
 	h.slowly()
-	eventually(t, "it is ready", func() bool { return s.ready(h) })
+	s.awaitReady(t, h)
 	began, before := time.Now(), h.starts()
 	h.write(manifest, strings.Replace(h.read(manifest), "--allow-privileged=true", "--allow-privileged=false", 1))
 	notReady := time.Time{}
-	eventually(t, "the new process is there", func() bool {
-		switch ready := s.ready(h); {
+	wait.Until(t, "the new process is there", func(context.Context) error {
+		switch ready := s.checkReady(h) == nil; {
 		case ready:
 			notReady = time.Time{} // a single late answer does not count
 		case notReady.IsZero():
 			notReady = time.Now()
 		}
-		return h.starts() == before+1
+		return h.hasStarts(before + 1)
 	})
 	all := h.apiservers()
 	old := all[len(all)-2]
@@ -106,5 +130,5 @@ func (h *host) changeSlowly(t *testing.T, s *site) {
 	if served := notReady.Sub(began); served < slowEnd-time.Second {
 		t.Errorf("the old process was ready for only %v", served)
 	}
-	eventually(t, "the new process is ready", func() bool { return s.ready(h) })
+	s.awaitReady(t, h)
 }

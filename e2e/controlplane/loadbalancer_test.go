@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const (
@@ -54,11 +57,11 @@ func TestLoadBalancer(t *testing.T) {
 		behindNginx.flow(t)
 		pod := h.read(manifest)
 		check(t, os.Remove(h.path(manifest)))
-		eventually(t, "the apiserver of "+h.name+" has ended", func() bool { return h.lives("kube-apiserver.yaml") == 0 })
+		wait.Until(t, "the apiserver of "+h.name+" has ended", func(context.Context) error { return h.hasLives("kube-apiserver.yaml", 0) })
 		u.flow(t)
 		behindNginx.stop(t, 1)
 		h.write(manifest, pod)
-		eventually(t, "the apiserver of "+h.name+" is ready", func() bool { return s.ready(h) })
+		s.awaitReady(t, h)
 		lb.leadsTo(t, "6443", "cp1 ok", "cp2 ok")
 		lb.leadsTo(t, "7443", "cp1 ok", "cp2 ok")
 	}
@@ -69,12 +72,12 @@ func TestLoadBalancer(t *testing.T) {
 	lb.leadsTo(t, "6443", "cp1 ok")
 	for port, want := range map[string]string{"6443": "ok", "7443": "fail"} {
 		// The audit itself may be led to the apiserver without etcd. Then it cannot make the check.
-		eventually(t, "endpoint-health behind port "+port+" is "+want, func() bool {
+		wait.Until(t, "endpoint-health behind port "+port+" is "+want, func(context.Context) error {
 			verdict := lb.auditBehind(t, port, "--only=endpoint-health").verdict("endpoint-health")
 			if verdict != want && verdict != "not-checked" {
 				t.Fatalf("endpoint-health behind port %s: %s, expected %s", port, verdict, want)
 			}
-			return verdict == want
+			return wait.That(verdict == want, "it is %s", verdict)
 		})
 	}
 	r := lb.run(tool("etcdha"), "loadbalancer", "check", lb.address+":7443")
@@ -138,7 +141,7 @@ func (h *host) acceptsConfigurations(t *testing.T) {
 // leadsTo waits until check finds exactly these apiservers behind a port of the host, each with its verdict.
 func (h *host) leadsTo(t *testing.T, port string, want ...string) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("port %s leads to %q", port, want), func() bool {
+	wait.Until(t, fmt.Sprintf("port %s leads to %q", port, want), func(context.Context) error {
 		r := h.run(tool("etcdha"), "loadbalancer", "check", "-w=json", h.address+":"+port)
 		var checked struct {
 			Servers []struct {
@@ -153,6 +156,6 @@ func (h *host) leadsTo(t *testing.T, port string, want ...string) {
 		for _, s := range checked.Servers {
 			got = append(got, strings.Join(s.Names, " ")+" "+s.Verdict)
 		}
-		return strings.Join(got, ", ") == strings.Join(want, ", ")
+		return wait.That(strings.Join(got, ", ") == strings.Join(want, ", "), "%q", got)
 	})
 }

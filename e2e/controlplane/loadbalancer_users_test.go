@@ -5,6 +5,7 @@ package controlplane
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // users are two clients of a load balancer: a writer, which also reads, and a watcher. Each has one request in flight
@@ -116,20 +119,20 @@ func (u *users) fail(ctx context.Context, client, what string) {
 // flow waits until the writer has written more, and the watcher has seen all of it.
 func (u *users) flow(t *testing.T) {
 	t.Helper()
-	count := func() (written int, seen bool) {
+	count := func() (written int, unseen error) {
 		u.mu.Lock()
 		defer u.mu.Unlock()
 		for name := range u.written {
 			if !u.seen[name] {
-				return len(u.written), false
+				return len(u.written), fmt.Errorf("the watcher has not seen %s", name)
 			}
 		}
-		return len(u.written), true
+		return len(u.written), nil
 	}
 	before, _ := count()
-	eventually(t, "the clients of the load balancer write and watch", func() bool {
-		written, seen := count()
-		return written > before+2 && seen
+	wait.Until(t, "the clients of the load balancer write and watch", func(context.Context) error {
+		written, unseen := count()
+		return errors.Join(wait.That(written > before+2, "%d new writes", written-before), unseen)
 	})
 }
 

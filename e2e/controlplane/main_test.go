@@ -3,15 +3,12 @@
 package controlplane
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 )
 
 // bin is the directory in which make builds programs.
@@ -70,34 +67,6 @@ func output(name string, args ...string) (string, error) {
 		return "", fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, out)
 	}
 	return string(out), nil
-}
-
-// patience limits every wait.
-const patience = 3 * time.Minute
-
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	if err := wait(t.Context(), patience, condition); err != nil {
-		t.Fatalf("not within %v: %s", patience, what)
-	}
-}
-
-var errPatience = errors.New("timeout")
-
-// wait waits for a condition.
-func wait(ctx context.Context, limit time.Duration, condition func() bool) error {
-	deadline := time.Now().Add(limit)
-	for !condition() {
-		if ctx.Err() != nil || time.Now().After(deadline) {
-			return errors.Join(errPatience, ctx.Err())
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	return nil
 }
 
 // check ends the test unless err is nil.

@@ -3,19 +3,21 @@
 package controlplane
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"net/http"
 	"path"
 	"strings"
 	"syscall"
 	"testing"
 
 	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The pods of a stacked control plane work: on a host with kubeadm's files, in a container of the image, with
@@ -63,9 +65,9 @@ func TestPodsRun(t *testing.T) {
 	p.mount(t, k)
 	daemon := h.startPod(p, p.env(t, k), "")
 	for name, probe := range map[string]probe{"liveness": p.Containers[0].LivenessProbe, "readiness": p.Containers[0].ReadinessProbe} {
-		eventually(t, "the "+name+" probe passes", func() bool { return probe.passes(t, h) })
+		wait.Until(t, "the "+name+" probe passes", func(context.Context) error { return probe.passes(t, h) })
 	}
-	eventually(t, "the daemon is active", func() bool { return strings.Contains(daemon.stderr(), "this instance is active") })
+	wait.Until(t, "the daemon is active", func(context.Context) error { return contains(daemon.stderr(), "this instance is active") })
 	daemon.signal(syscall.SIGTERM)
 	if r := daemon.wait(); r.code != 0 {
 		t.Error(r)
@@ -95,11 +97,10 @@ type probe struct {
 	}
 }
 
-func (p probe) passes(t *testing.T, h *host) bool {
+func (p probe) passes(t *testing.T, h *host) error {
 	t.Helper()
-	get, status := p.HTTPGet, 0
-	check(t, h.call("Probe", fmt.Sprintf("%s://%s:%v%s", strings.ToLower(get.Scheme), get.Host, get.Port, get.Path), &status))
-	return status == http.StatusOK
+	get := p.HTTPGet
+	return h.probe(t, fmt.Sprintf("%s://%s:%v%s", strings.ToLower(get.Scheme), get.Host, get.Port, get.Path))
 }
 
 const stackedConfig = `

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const (
@@ -217,8 +220,10 @@ func missing(path string, want, got any) (list []string) {
 func (k *kubernetes) applyMonitoringCRDs(t *testing.T) {
 	t.Helper()
 	k.apply(t, monitoringCRDs)
-	eventually(t, "the types of the Prometheus operator are served", func() bool {
-		return strings.Count(k.kubectl(t, "api-resources", "-o", "name").stdout, ".monitoring.coreos.com") == strings.Count(monitoringCRDs, "plural:")
+	wait.Until(t, "the types of the Prometheus operator are served", func(context.Context) error {
+		served := strings.Count(k.kubectl(t, "api-resources", "-o", "name").stdout, ".monitoring.coreos.com")
+		want := strings.Count(monitoringCRDs, "plural:")
+		return wait.That(served == want, "%d of %d", served, want)
 	})
 }
 

@@ -19,6 +19,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // operator does what people or automation do for etcd: it starts the etcd of a new member with kubeadm's
@@ -35,12 +37,15 @@ type operator struct {
 func (s *site) operate() *operator {
 	s.t.Helper()
 	o := &operator{s: s, client: s.etcdClient(), life: make(map[string]uint64)}
-	eventually(s.t, "the member list is known", func() bool {
+	wait.Until(s.t, "the member list is known", func(context.Context) error {
 		list, err := o.list(s.t.Context())
+		if err != nil {
+			return err
+		}
 		for _, m := range list {
 			o.life[o.hostOf(m).name] = m.ID
 		}
-		return err == nil && !slices.ContainsFunc(list, func(m *pb.Member) bool { return m.Name == "" })
+		return wait.That(!slices.ContainsFunc(list, func(m *pb.Member) bool { return m.Name == "" }), "a member has not started: %v", list)
 	})
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var done sync.WaitGroup
@@ -143,8 +148,13 @@ func (h *host) removeEtcd() {
 	if err := os.Remove(h.path(etcdManifest)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		h.t.Error(err)
 	}
-	err := wait(h.t.Context(), patience, func() bool {
-		return !slices.ContainsFunc(h.runs(), func(r Run) bool { return r.Container == "etcd" && r.Ended.IsZero() })
+	err := wait.For(h.t.Context(), wait.Patience, func(context.Context) error {
+		for _, r := range h.runs() {
+			if r.Container == "etcd" && r.Ended.IsZero() {
+				return fmt.Errorf("process %d runs since %v", r.PID, r.Started)
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		h.t.Errorf("%s: etcd does not end: %v", h.name, err)

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
@@ -14,6 +15,8 @@ import (
 
 	"filippo.io/age"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A control plane grows from one node to three, and shrinks again, by the lines of docs/control-plane-nodes.md. Then the
@@ -39,8 +42,8 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	cp1.must("sh", "-c", "echo 'certificateValidityPeriod: 1s' >> "+kubeadmConfig)
 	cp1.must(tool("kubernetes/kubeadm"), "certs", "renew", "all", "--config="+kubeadmConfig)
 	cp1.ends(unix.SIGTERM, "etcd", "kube-apiserver")
-	eventually(t, "etcd refuses its clients", func() bool {
-		return strings.Contains(cp1.run(tool("etcdha"), "endpoint", "health").stderr, "expired")
+	wait.Until(t, "etcd refuses its clients", func(context.Context) error {
+		return contains(cp1.run(tool("etcdha"), "endpoint", "health").stderr, "expired")
 	})
 	g.recover(t, cp1, "Certificates that ran out")
 	g.consistsOf(t, "cp1")
@@ -105,7 +108,7 @@ func (g *growing) initialize() {
 	}
 	kubeadm(withoutKubelet)
 	g.client = newClient(g.t, cp1.read(superAdmin))
-	eventually(g.t, "cp1 is ready", func() bool { return g.ready(cp1) })
+	g.awaitReady(g.t, cp1)
 	g.register(cp1)
 	g.mirrorAll()
 	kubeadm("phase", "upload-config", "all")
@@ -159,7 +162,7 @@ func (g *growing) recover(t *testing.T, h *host, heading string, words ...string
 	t.Helper()
 	g.typeOn(h, strings.NewReplacer(words...).Replace(strings.Join(script(t, heading), "\n"))).waitDone()
 	g.client = newClient(t, h.read(superAdmin))
-	eventually(t, h.name+" is ready", func() bool { return g.ready(h) })
+	g.awaitReady(t, h)
 }
 
 // consistsOf checks that the members of etcd, the nodes, and the apiservers behind all addresses are these.
@@ -175,8 +178,9 @@ func (g *growing) consistsOf(t *testing.T, names ...string) {
 		`kubectl get nodes -o name | cut -d / -f 2`:                                    names,
 		`kubectl get endpoints kubernetes -o jsonpath='{.subsets[*].addresses[*].ip}'`: addresses,
 	} {
-		eventually(t, fmt.Sprintf("%s prints %s", list, want), func() bool { // a lost apiserver has an address for some time
-			return slices.Equal(sorted(strings.Fields(g.typeOn(g.cps[0], list).waitDone().stdout)), want)
+		wait.Until(t, fmt.Sprintf("%s prints %s", list, want), func(context.Context) error { // a lost apiserver has an address for some time
+			got := sorted(strings.Fields(g.typeOn(g.cps[0], list).waitDone().stdout))
+			return wait.That(slices.Equal(got, want), "%s", got)
 		})
 	}
 }

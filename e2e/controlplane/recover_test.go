@@ -4,6 +4,7 @@ package controlplane
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"regexp"
@@ -14,6 +15,8 @@ import (
 
 	"filippo.io/age"
 	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // One line brings back a stacked control plane after each disaster.
@@ -43,7 +46,14 @@ func TestRecoverAStackedControlPlane(t *testing.T) {
 			h.must("sh", "-c", "echo 'certificateValidityPeriod: 1s' >> "+kubeadmConfig+"; "+tool("kubernetes/kubeadm")+" certs renew all --config="+kubeadmConfig)
 			h.ends(unix.SIGTERM, "etcd", "kube-apiserver")
 		}
-		eventually(t, "no apiserver serves", func() bool { return !s.ready(s.cps[0]) && !s.ready(s.cps[1]) })
+		wait.Until(t, "no apiserver serves", func(context.Context) error {
+			for _, h := range s.cps[:2] {
+				if s.checkReady(h) == nil {
+					return fmt.Errorf("%s is ready", h.name)
+				}
+			}
+			return nil
+		})
 	}, "kubeadm certs renew all")
 	var w *traffic
 	r.brings(t, "power fails under load, and a disk is lost with it", func(t *testing.T) {
@@ -113,9 +123,8 @@ func TestRecoverAnExternalEtcd(t *testing.T) {
 		for _, h := range s.etcds {
 			h.must("mv", "/etc/kubernetes/etcd.yaml", manifests)
 		}
-		eventually(t, "the namespace is new", func() bool {
-			code, _, err := s.get(s.cps[0], configMaps+"/kept")
-			return err == nil && code == http.StatusNotFound
+		wait.Until(t, "the namespace is new", func(context.Context) error {
+			return s.responds(s.cps[0], configMaps+"/kept", http.StatusNotFound)
 		})
 	}, "No host has the data", "with its changes up to", fmt.Sprintf(" --rev %d ", last.revision))
 	s.serves(t, map[string]bool{"last": true})
@@ -123,7 +132,9 @@ func TestRecoverAnExternalEtcd(t *testing.T) {
 	lose(s.etcds...)
 	c := s.cps[0].start(slices.Concat([]string{tool("etcdha"), "recover", "--yes", "--lose-after=2020-01-01T00:00:00Z"}, r.flags)...)
 	hasData := func(h *host) bool { return h.run("test", "-e", "/var/lib/etcd/member").code == 0 }
-	eventually(t, "the data are restored", func() bool { return slices.ContainsFunc(s.etcds, hasData) })
+	wait.Until(t, "the data are restored", func(context.Context) error {
+		return wait.That(slices.ContainsFunc(s.etcds, hasData), "no host has data, and the command says:\n%s%s", c.stdout(), c.stderr())
+	})
 	away := s.etcds[slices.IndexFunc(s.etcds, func(h *host) bool { return !hasData(h) })]
 	check(t, ip("link set "+away.port()+" down"))
 	if done := c.waitDone(); !strings.Contains(done.stdout, "When "+away.name+" is back:") {
@@ -181,7 +192,8 @@ func TestRecoverIsInterrupted(t *testing.T) {
 	kills := 0
 	for after := 3 * time.Second; ; after += 2 * time.Second {
 		c := cp1.start(line...)
-		if wait(t.Context(), after, c.ended) == nil {
+		_ = wait.For(t.Context(), after, func(context.Context) error { return wait.That(c.ended(), "process %d runs", c.pid) })
+		if c.ended() {
 			t.Logf("after %d kills\n%s", kills, c.waitDone())
 			break
 		}
@@ -213,7 +225,7 @@ func TestRecoverToNewHosts(t *testing.T) {
 	s.cps = s.cps[:1]
 	s.startEtcds(old...)
 	s.cps[0].startAPIServer(localEtcd("", "new"))
-	eventually(t, "cp1 is ready", func() bool { return s.ready(s.cps[0]) })
+	s.awaitReady(t, s.cps[0])
 	key, err := age.GenerateX25519Identity()
 	check(t, err)
 	store := t.TempDir()
@@ -291,8 +303,8 @@ func (r *recoverer) brings(t *testing.T, disaster string, happens func(t *testin
 func (s *site) consists(t *testing.T, members ...*host) {
 	t.Helper()
 	want := fmt.Sprintf("%d voters, %[1]d healthy", len(members))
-	eventually(t, want, func() bool {
+	wait.Until(t, want, func(context.Context) error {
 		status := members[0].run(slices.Concat([]string{tool("etcdha"), "member", "status"}, etcdFlags(members...))...)
-		return strings.HasPrefix(status.stdout, want)
+		return wait.That(strings.HasPrefix(status.stdout, want), "%v", status)
 	})
 }

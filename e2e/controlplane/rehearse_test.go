@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -156,13 +157,13 @@ func newOriginal(t *testing.T) *original {
 	})
 	check(t, err)
 	t.Cleanup(func() { _ = k.Close() }) // usually closed before
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	check(t, k.Start(ctx))
 	check(t, k.StartAPIServer(ctx, []string{tool("kubernetes/kube-apiserver"), "--encryption-provider-config=" + k.encryption}))
 	k.apply(fmt.Sprintf(world, k.webhook))
-	eventually(t, "orders are served", func() bool { // kubectl wait would fail at once on a CRD without conditions
-		return strings.Contains(k.kubectl("get", "crd/orders.example.com", "-o", "jsonpath={.status}"), `"status":"True","type":"Established"`)
+	wait.Until(t, "orders are served", func(context.Context) error { // kubectl wait would fail at once on a CRD without conditions
+		return contains(k.kubectl("get", "crd/orders.example.com", "-o", "jsonpath={.status}"), `"status":"True","type":"Established"`)
 	})
 	var orders strings.Builder
 	for i := range 600 { // more than one request lists
@@ -331,7 +332,10 @@ func interrupted(t *testing.T, store, keys string) {
 		time.Sleep(took * time.Duration(i+1) / (moments + 1))
 		_ = cmd.Process.Signal(signal) // it may have ended
 		_ = cmd.Wait()
-		eventually(t, "no process is left", func() bool { return len(naming(t, spool)) == 0 })
+		wait.Until(t, "no process is left", func(context.Context) error {
+			left := naming(t, spool)
+			return wait.That(len(left) == 0, "%q", left)
+		})
 		left, err := os.ReadDir(spool)
 		check(t, err)
 		if signal == syscall.SIGINT && len(left) > 0 {

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A control plane loses its etcd, and comes back on another host: first as it was at a moment, without an object that does
@@ -50,14 +53,14 @@ func (s *site) othersComeBackEmpty(t *testing.T) {
 		h.startEtcd(lost[0].peer()+","+lost[1].peer()+","+s.etcds[2].peer(), "new")
 	}
 	// Before, the agents would see only the restored member, and move the apiservers there.
-	eventually(t, "the two have founded a cluster", func() bool {
-		return lost[0].run(append([]string{tool("etcd37/etcdctl"), "endpoint", "health"}, etcdFlags(lost...)...)...).code == 0
-	})
+	wait.Until(t, "the two have founded a cluster", func(context.Context) error { return lost[0].checkEtcd(lost...) })
 	for _, h := range s.cps {
 		s.follow(h)
 	}
 	for i, h := range s.cps {
-		eventually(t, "the agent of "+h.name+" refuses two clusters", func() bool { return strings.Contains(s.agents[i].stderr(), "is of another cluster") })
+		wait.Until(t, "the agent of "+h.name+" refuses two clusters", func(context.Context) error {
+			return contains(s.agents[i].stderr(), "is of another cluster")
+		})
 		if r := h.run(tool("etcdha"), "apiserver", "rewire", "--from-members", "--yes"); r.code != 11 || !strings.Contains(r.stderr, "is of another cluster") {
 			t.Error(r)
 		}
@@ -84,7 +87,11 @@ func (s *site) isRestored(t *testing.T, i int, store string, served map[string]b
 		check(t, os.Remove(cp.path(manifest)))
 	}
 	for _, cp := range s.cps {
-		eventually(t, "the apiserver of "+cp.name+" has ended", func() bool { lives := cp.apiservers(); return !lives[len(lives)-1].Ended.IsZero() })
+		wait.Until(t, "the apiserver of "+cp.name+" has ended", func(context.Context) error {
+			lives := cp.apiservers()
+			last := lives[len(lives)-1]
+			return wait.That(!last.Ended.IsZero(), "process %d runs since %v", last.PID, last.Started)
+		})
 	}
 	s.etcds[i].removeEtcd()
 
@@ -116,18 +123,21 @@ func (s *site) serves(t *testing.T, want map[string]bool) {
 func (s *site) leaseIsRenewed(t *testing.T) (at string) {
 	t.Helper()
 	begin := time.Now()
-	eventually(t, "a lease is renewed", func() bool {
+	wait.Until(t, "a lease is renewed", func(context.Context) error {
 		_, body, err := s.get(s.cps[0], "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases")
 		var list coordinationv1.LeaseList
-		if err != nil || json.Unmarshal([]byte(body), &list) != nil {
-			return false
+		if err == nil {
+			err = json.Unmarshal([]byte(body), &list)
+		}
+		if err != nil {
+			return err
 		}
 		for _, lease := range list.Items {
 			if lease.Spec.RenewTime != nil && lease.Spec.RenewTime.After(begin) {
 				at = lease.Spec.RenewTime.Format(time.RFC3339Nano)
 			}
 		}
-		return at != ""
+		return wait.That(at != "", "none since %v: %s", begin, body)
 	})
 	return at
 }
@@ -148,9 +158,9 @@ func (h *host) putsBack() {
 // creates creates a ConfigMap, and returns its revision.
 func (s *site) creates(t *testing.T, name string) (revision string) {
 	t.Helper()
-	eventually(t, name+" is created", func() bool { // the namespace may not exist yet
-		code, _ := s.answer(t, s.cps[0], http.MethodPost, configMaps, fmt.Sprintf(`{"metadata":{"name":%q}}`, name))
-		return code < http.StatusMultipleChoices
+	wait.Until(t, name+" is created", func(context.Context) error { // the namespace may not exist yet
+		code, answer := s.answer(t, s.cps[0], http.MethodPost, configMaps, fmt.Sprintf(`{"metadata":{"name":%q}}`, name))
+		return wait.That(code < http.StatusMultipleChoices, "status %d: %s", code, answer)
 	})
 	_, body := s.answer(t, s.cps[0], http.MethodGet, configMaps+"/"+name, "")
 	var created struct {

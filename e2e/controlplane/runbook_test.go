@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -13,6 +14,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/runbook"
 )
 
@@ -162,20 +164,23 @@ func overwrite(t *testing.T, b *book, title string) {
 // leaseAfter returns when an apiserver has renewed its lease.
 func (b *book) leaseAfter(t *testing.T, at time.Time) (renewed time.Time) {
 	t.Helper()
-	eventually(t, "an apiserver has renewed its lease", func() bool {
+	wait.Until(t, "an apiserver has renewed its lease", func(context.Context) error {
 		var leases struct {
 			Items []struct{ Spec struct{ RenewTime time.Time } }
 		}
 		_, body, err := b.get(b.cps[0], "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases")
-		if err != nil || json.Unmarshal([]byte(body), &leases) != nil {
-			return false
+		if err == nil {
+			err = json.Unmarshal([]byte(body), &leases)
+		}
+		if err != nil {
+			return err
 		}
 		for _, l := range leases.Items {
 			if l.Spec.RenewTime.After(renewed) {
 				renewed = l.Spec.RenewTime
 			}
 		}
-		return renewed.After(at)
+		return wait.That(renewed.After(at), "the last renewal is of %v, not after %v", renewed, at)
 	})
 	return renewed
 }
@@ -208,10 +213,7 @@ func (b *book) request(t *testing.T, method, path, body string) {
 
 func (b *book) serves(t *testing.T, h *host, path string) {
 	t.Helper()
-	eventually(t, h.name+" serves "+path, func() bool {
-		code, _, err := b.get(h, path)
-		return err == nil && code == http.StatusOK
-	})
+	wait.Until(t, h.name+" serves "+path, func(context.Context) error { return b.responds(h, path, http.StatusOK) })
 }
 
 // book is a runbook, and the hosts on which it is typed.

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/replay"
 )
 
@@ -34,7 +36,7 @@ func newSites(t *testing.T) *sites {
 	s.store.admitsReader()
 	s.startEtcds(cp1)
 	cp1.startAPIServer(singleEtcd)
-	eventually(t, "cp1 is ready", func() bool { return s.ready(cp1) })
+	s.awaitReady(t, cp1)
 	s.uploadConfig(singleEtcd)
 	var err error
 	s.key, err = age.GenerateX25519Identity()
@@ -116,5 +118,8 @@ func (h *standbyHost) standby() replay.Standby {
 }
 
 func (h *standbyHost) awaits(revision int64) {
-	eventually(h.t, fmt.Sprintf("the standby of %s has revision %d", h.name, revision), func() bool { return h.standby().Revision >= revision })
+	wait.Until(h.t, fmt.Sprintf("the standby of %s has revision %d", h.name, revision), func(context.Context) error {
+		got := h.standby().Revision
+		return wait.That(got >= revision, "it has %d", got)
+	})
 }

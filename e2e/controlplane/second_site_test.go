@@ -14,6 +14,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A site is lost under writes, with all its disks. A host that has followed its store serves the same objects, by the lines of
@@ -25,12 +27,22 @@ func TestSecondSite(t *testing.T) {
 	s.findsDeleted(t, second)
 	s.fill(t, s.cps, *recoverKeys)
 	id := s.save()
-	eventually(t, "the standbys are made from the new backup", func() bool { return second.standby().Backup == id && spare.standby().Backup == id })
+	wait.Until(t, "the standbys are made from the new backup", func(context.Context) error {
+		for _, h := range []*standbyHost{second, spare} {
+			if got := h.standby().Backup; got != id {
+				return fmt.Errorf("%s has %q, expected %q", h.name, got, id)
+			}
+		}
+		return nil
+	})
 	t.Logf("the standby has %s", humanize.IBytes(uint64(second.standby().Size)))
 
 	stop := s.writeAndRemember(t)
 	followed := number(t, `\d+`, s.creates(t, "followed"))
-	eventually(t, "the standby has later writes", func() bool { return second.standby().Revision > followed+100 })
+	wait.Until(t, "the standby has later writes", func(context.Context) error {
+		got := second.standby().Revision
+		return wait.That(got > followed+100, "it has revision %d, expected more than %d", got, followed+100)
+	})
 	time.Sleep(rand.N(time.Second)) // so that the loss is at any moment between two segments
 	lost := time.Now()
 	s.cps[0].stop()
@@ -47,7 +59,10 @@ func TestSecondSite(t *testing.T) {
 	second.stop()
 
 	spare.restores(t, "without a standby", "/var/lib/etcdha/empty", restored)
-	eventually(t, "the other standby has the whole log", func() bool { return spare.standby().Revision == restored })
+	wait.Until(t, "the other standby has the whole log", func(context.Context) error {
+		got := spare.standby().Revision
+		return wait.That(got == restored, "it has revision %d, expected %d", got, restored)
+	})
 	s.store.h.stop()
 	spare.restores(t, "without the store", "/var/lib/etcd", restored)
 }
@@ -68,8 +83,9 @@ func (s *sites) findsDeleted(t *testing.T, h *standbyHost) {
 	if !strings.Contains(live.stderr, "has been compacted") {
 		t.Fatalf("the cluster still has it\n%s", live)
 	}
-	eventually(t, "the log has the compaction", func() bool {
-		return number(t, `compact revision\D+(\d+)`, h.types("etcdha snapshot status now").waitDone().stdout) > created
+	wait.Until(t, "the log has the compaction", func(context.Context) error {
+		compacted := number(t, `compact revision\D+(\d+)`, h.types("etcdha snapshot status now").waitDone().stdout)
+		return wait.That(compacted > created, "it is compacted up to %d, expected more than %d", compacted, created)
 	})
 
 	const deletion = `(\d+) +deleted +configmaps/doomed`
@@ -123,13 +139,9 @@ func (s *sites) failOver(t *testing.T, h *standbyHost, lost time.Time) int64 {
 	r := h.types(lines[1]).waitDone()
 	restore := lap()
 	h.types(lines[2:]...).waitDone()
-	eventually(t, "etcd serves", func() bool {
-		status := 0
-		check(t, h.call("Probe", "http://127.0.0.1:2381/readyz", &status))
-		return status == http.StatusOK
-	})
+	wait.Until(t, "etcd serves", func(context.Context) error { return h.probe(t, "http://127.0.0.1:2381/readyz") })
 	etcd := lap()
-	eventually(t, "kube-apiserver serves", func() bool { return s.ready(h.host) })
+	s.awaitReady(t, h.host)
 	t.Logf("%s\nserved %.1f s after the loss: restore %.1f s, kubeadm and etcd %.1f s, kube-apiserver %.1f s",
 		r.stdout, time.Since(lost).Seconds(), restore, etcd, lap())
 	return number(t, restoredRevision, r.stdout)

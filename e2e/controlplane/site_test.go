@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // site is a control plane: hosts with apiservers, cp1 and cp2, and hosts with
@@ -104,11 +106,14 @@ func (s *site) startAPIServers(etcd string) {
 func (s *site) awaitAPIServers() {
 	s.t.Helper()
 	for _, h := range s.cps {
-		eventually(s.t, h.name+" is ready", func() bool { return s.ready(h) })
+		s.awaitReady(s.t, h)
 	}
-	eventually(s.t, "default/kubernetes names both", func() bool {
+	wait.Until(s.t, "default/kubernetes names both", func(context.Context) error {
 		_, body, err := s.get(s.cps[0], "/api/v1/namespaces/default/endpoints/kubernetes")
-		return err == nil && strings.Contains(body, s.cps[0].address) && strings.Contains(body, s.cps[1].address)
+		if err != nil {
+			return err
+		}
+		return contains(body, s.cps[0].address, s.cps[1].address)
 	})
 }
 
@@ -175,22 +180,33 @@ func (s *site) get(h *host, path string) (int, string, error) {
 // answer repeats a request until the apiserver has carried it out or refused it. Any request can fail while etcd elects a leader.
 func (s *site) answer(t *testing.T, h *host, method, path, body string) (code int, answer string) {
 	t.Helper()
-	var err error
 	tries := 0
-	if wait(t.Context(), patience, func() bool {
+	wait.Until(t, method+" "+path+" on "+h.name, func(context.Context) (err error) {
 		tries++
-		code, answer, err = s.ask(t.Context(), h, method, path, body)
-		return err == nil && code < http.StatusInternalServerError && code != http.StatusTooManyRequests
-	}) != nil {
-		t.Fatalf("%s %s on %s: %d %v %s", method, path, h.name, code, err, answer)
-	}
+		if code, answer, err = s.ask(t.Context(), h, method, path, body); err != nil {
+			return err
+		}
+		return wait.That(code < http.StatusInternalServerError && code != http.StatusTooManyRequests, "status %d: %s", code, answer)
+	})
 	if tries > 1 && (method == http.MethodPost && code == http.StatusConflict || method == http.MethodDelete && code == http.StatusNotFound) {
 		return http.StatusOK, "" // only the answer to an earlier try was lost
 	}
 	return code, answer
 }
 
-func (s *site) ready(h *host) bool {
-	code, _, err := s.get(h, "/readyz")
-	return err == nil && code == http.StatusOK
+// responds returns an error unless the apiserver of a host answers a GET with that status.
+func (s *site) responds(h *host, path string, want int) error {
+	code, body, err := s.get(h, path)
+	if err != nil {
+		return err
+	}
+	return wait.That(code == want, "status %d: %.2000s", code, body)
+}
+
+// checkReady returns an error unless the apiserver of a host is ready.
+func (s *site) checkReady(h *host) error { return s.responds(h, "/readyz", http.StatusOK) }
+
+func (s *site) awaitReady(t *testing.T, h *host) {
+	t.Helper()
+	wait.Until(t, "the apiserver of "+h.name+" is ready", func(context.Context) error { return s.checkReady(h) })
 }

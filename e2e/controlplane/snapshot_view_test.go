@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -20,7 +21,7 @@ func TestCopiesInEveryView(t *testing.T) {
 	c, err := throwaway.New(throwaway.Options{Parent: t.TempDir(), Members: 1, Command: []string{tool("etcd37/etcd")}, Token: "views", Quota: 1 << 30, Now: time.Now})
 	check(t, err)
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	check(t, c.Start(ctx))
 	config, data := c.Config(), c.Members[0].DataDir

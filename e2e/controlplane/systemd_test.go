@@ -66,5 +66,5 @@ func (s *site) useSystemd(h *host) {
 	h.must("rm", manifest)
 	h.must("sh", "-c", "while pgrep -x kube-apiserver; do sleep 0.1; done; mkdir -p "+systemdDir+"; touch "+systemdDir+"/wanted")
 	h.start("sh", "-c", systemd)
-	eventually(s.t, h.name+" is ready", func() bool { return s.ready(h) })
+	s.awaitReady(s.t, h)
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // traffic has clients that write and read ConfigMaps through both apiservers, and remember the acknowledged
@@ -138,7 +140,10 @@ func (w *traffic) count() int {
 func (w *traffic) flows(t *testing.T) {
 	t.Helper()
 	before := w.count()
-	eventually(t, "writes are acknowledged", func() bool { return w.count() > before+2 })
+	wait.Until(t, "writes are acknowledged", func(context.Context) error {
+		n := w.count() - before
+		return wait.That(n > 2, "%d new writes", n)
+	})
 }
 
 // stop ends the writing, and checks that at least one apiserver always served, and that both have every
@@ -176,10 +181,13 @@ func (w *traffic) stop(t *testing.T) {
 func (w *traffic) there(t *testing.T, h *host) map[string]bool {
 	t.Helper()
 	var body string
-	eventually(t, h.name+" lists the ConfigMaps", func() bool {
+	wait.Until(t, h.name+" lists the ConfigMaps", func(context.Context) error {
 		code, answer, err := w.s.get(h, configMaps+"?labelSelector=by%3Dtraffic")
+		if err != nil {
+			return err
+		}
 		body = answer
-		return err == nil && code == http.StatusOK
+		return wait.That(code == http.StatusOK, "status %d: %s", code, answer)
 	})
 	var list struct {
 		Items []struct {

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // A host is a Debian whose first process is systemd. It has bin of the repository in /run/test/bin, and the releases in
@@ -46,13 +48,13 @@ func boot(t *testing.T, shares ...string) *host {
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 
 	h := &host{t: t, pid: cmd.Process.Pid, env: []string{"PATH=/usr/local/bin:/usr/sbin:/usr/bin", "HOME=/root", "LANG=C.UTF-8"}}
-	eventually(t, "systemd runs", func() bool { // until then, a command would see the files of this machine
+	wait.Until(t, "systemd runs", func(context.Context) error { // until then, a command would see the files of this machine
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", h.pid))
 		if err != nil || strings.Contains(string(stat), ") Z ") {
 			said, _ := os.ReadFile(log.Name())
 			t.Fatalf("the host did not boot:\n%s", said)
 		}
-		return strings.Contains(string(stat), " (systemd) ")
+		return wait.That(strings.Contains(string(stat), " (systemd) "), "the first process is %s", stat)
 	})
 	h.until("mkdir -p -m 700 /root/work && systemctl is-active multi-user.target")
 	t.Cleanup(func() {
@@ -64,9 +66,12 @@ func boot(t *testing.T, shares ...string) *host {
 	return h
 }
 
+// commandLimit ends lines that hang.
+const commandLimit = 5 * time.Minute
+
 // try types lines into a shell of root, which ends at the first failure.
 func (h *host) try(lines string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "nsenter", "--all", "--root", "--wd", "--target", strconv.Itoa(h.pid),
 		"bash", "-euc", "[ ! -d /root/work ] || cd /root/work\n"+lines)
@@ -93,7 +98,10 @@ func (h *host) must(lines string, patterns ...string) string {
 // until types lines until they succeed.
 func (h *host) until(lines string) {
 	h.t.Helper()
-	eventually(h.t, lines, func() bool { _, err := h.try(lines); return err == nil })
+	wait.Until(h.t, lines, func(context.Context) error {
+		out, err := h.try(lines)
+		return wait.That(err == nil, "%w: %s", err, out)
+	})
 }
 
 // etcdctl waits long enough for a busy machine.
@@ -148,7 +156,7 @@ func findCgroup() error {
 	for _, dir := range left {
 		pid, _, _ := strings.Cut(strings.TrimPrefix(dir, cgroups), "-")
 		if _, err := os.Stat("/proc/" + pid); errors.Is(err, os.ErrNotExist) {
-			removeCgroup(dir)
+			_ = removeCgroup(dir) // it may still have processes
 		}
 	}
 	return err
@@ -158,7 +166,9 @@ func newCgroup(t *testing.T) *os.File {
 	t.Helper()
 	dir, err := os.MkdirTemp(filepath.Dir(cgroups), fmt.Sprint(filepath.Base(cgroups), os.Getpid(), "-"))
 	check(t, err)
-	t.Cleanup(func() { eventually(t, dir+" is removed", func() bool { return removeCgroup(dir) }) })
+	t.Cleanup(func() {
+		wait.Until(t, dir+" is removed", func(context.Context) error { return removeCgroup(dir) })
+	})
 	check(t, os.Chmod(dir, 0o755))
 	f, err := os.Open(dir)
 	check(t, err)
@@ -166,8 +176,8 @@ func newCgroup(t *testing.T) *os.File {
 	return f
 }
 
-// removeCgroup reports whether it removed a cgroup with its children. It fails while they have processes.
-func removeCgroup(dir string) bool {
+// removeCgroup removes a cgroup with its children. It fails while they have processes.
+func removeCgroup(dir string) error {
 	_, err := output("find", dir, "-depth", "-type", "d", "-delete")
-	return err == nil
+	return err
 }

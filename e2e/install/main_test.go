@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 )
 
 var (
@@ -81,19 +80,6 @@ func lines(t *testing.T, heading string, count int) []string {
 		t.Fatalf("install.md has %d blocks under %q, and the test types %d", len(found), heading, count)
 	}
 	return found
-}
-
-// patience limits every wait.
-const patience = 5 * time.Minute
-
-// eventually waits for a condition.
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(200 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
 }
 
 // check ends the test unless err is nil.

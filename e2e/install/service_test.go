@@ -3,8 +3,11 @@
 package install
 
 import (
+	"context"
 	"regexp"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // verified matches what a save and a verification print of a good backup that has keys.
@@ -88,8 +91,9 @@ func (h *host) startService() (verify string) {
 func (h *host) awaitBackup() {
 	h.t.Helper()
 	done := regexp.MustCompile(`a job was done.* job=snapshot`)
-	eventually(h.t, "the first backup", func() bool {
-		return done.MatchString(h.must("systemctl show etcdha -p NRestarts; journalctl -u etcdha", "^NRestarts=0$"))
+	wait.Until(h.t, "the first backup", func(context.Context) error {
+		out := h.must("systemctl show etcdha -p NRestarts; journalctl -u etcdha", "^NRestarts=0$")
+		return wait.That(done.MatchString(out), "%s", out)
 	})
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/server"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // screenshots is the directory of the screenshots, which git ignores.
@@ -201,20 +202,16 @@ func eval[T any](b *tab, expression string) T {
 // until waits until an expression is true in the current page or the next one.
 func (b *tab) until(expression string) {
 	b.t.Helper()
-	ctx, cancel := context.WithTimeout(b, time.Minute)
-	defer cancel()
-	again := time.NewTicker(50 * time.Millisecond)
-	defer again.Stop()
-	for {
-		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
-		if is && err == nil {
-			return
+	const describe = `location.href + "\n" + document.body?.innerText.slice(0, 1000)`
+	err := wait.For(b, time.Minute, func(ctx context.Context) error {
+		seen, err := chromedp.Run(ctx, chromedp.Evaluate[string]("("+expression+`) ? "" : `+describe))
+		if err != nil {
+			return err
 		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
-			b.t.Fatalf("wait for %s: %v", expression, err)
-		}
+		return wait.That(seen == "", "%s", seen)
+	})
+	if err != nil {
+		b.t.Fatalf("wait for %s: %v", expression, err)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -59,7 +60,7 @@ func TestCluster(t *testing.T) {
 // that has started it.
 func start(t *testing.T, c *throwaway.Cluster) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	started := make(chan error)
 	go func() {
@@ -86,7 +87,7 @@ func dial(t *testing.T, m *throwaway.Server, c *throwaway.Cluster) *clientv3.Cli
 
 func put(t *testing.T, m *throwaway.Server, c *throwaway.Cluster, key, value string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	if _, err := dial(t, m, c).Put(ctx, key, value); err != nil {
 		t.Fatal(err)
@@ -95,7 +96,7 @@ func put(t *testing.T, m *throwaway.Server, c *throwaway.Cluster, key, value str
 
 func holds(t *testing.T, m *throwaway.Server, c *throwaway.Cluster, key, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 	defer cancel()
 	resp, err := dial(t, m, c).Get(ctx, key)
 	if err != nil {
@@ -186,7 +187,7 @@ func TestMemberThatExits(t *testing.T) {
 			o := options(parent, c.members)
 			o.Command = c.command
 			cluster := newCluster(t, o)
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), wait.Patience)
 			defer cancel()
 			if err := cluster.Start(ctx); err == nil || !regexp.MustCompile("^"+c.want+"$").MatchString(err.Error()) {
 				t.Errorf("start: %v; want %s", err, c.want)
@@ -209,7 +210,10 @@ func TestMemberThatNeverServes(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	started := make(chan error)
 	go func() { started <- c.Start(ctx) }()
-	waitFor(t, "the member to run", func() bool { return len(membersOf(c.Dir)) == 1 })
+	wait.Until(t, "the member runs", func(context.Context) error {
+		pids := membersOf(c.Dir)
+		return wait.That(len(pids) == 1, "the processes are %v", pids)
+	})
 	cancel()
 	if err := <-started; !errors.Is(err, context.Canceled) || !strings.HasPrefix(err.Error(), "wait for a leader: context canceled") {
 		t.Errorf("start: %v; want %v", err, context.Canceled)

@@ -15,6 +15,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -46,7 +47,7 @@ func TestMemberThatJoinsLater(t *testing.T) {
 	if err := c.Join(m, "m1="+first.PeerURL+",late="+m.PeerURL); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the late member to have the value", func() bool { return answers(t, m, c) == nil })
+	wait.Until(t, "the late member answers", func(context.Context) error { return answers(t, m, c) })
 	if asked.Load() == 0 {
 		t.Error("the proxy was not used")
 	}
@@ -60,7 +61,7 @@ func TestMemberThatJoinsLater(t *testing.T) {
 	if err := m.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "it to answer again", func() bool { return answers(t, m, c) == nil })
+	wait.Until(t, "it answers again", func(context.Context) error { return answers(t, m, c) })
 	c.KillMember(m)
 	if !m.Exited() || !errors.Is(m.Resume(), os.ErrProcessDone) {
 		t.Error("the member runs after Kill")

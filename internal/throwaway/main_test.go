@@ -10,6 +10,7 @@ import (
 
 	"go.etcd.io/etcd/server/v3/etcdmain"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 func haveCluster(parent string) {
 	c, err := throwaway.New(options(parent, 2))
 	if err == nil {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), wait.Patience)
 		defer cancel()
 		err = c.Start(ctx)
 	}
@@ -45,9 +46,6 @@ func haveCluster(parent string) {
 	_, _ = fmt.Fprintln(os.Stdout, c.Dir)
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
-
-// patience limits a wait that usually takes a second or two.
-const patience = 3 * time.Minute
 
 func options(parent string, members int) throwaway.Options {
 	return throwaway.Options{

@@ -3,6 +3,7 @@ package throwaway_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,8 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
@@ -27,18 +28,6 @@ func membersOf(dir string) (pids []int) {
 		}
 	}
 	return pids
-}
-
-func waitFor(t *testing.T, what string, seen func() bool) {
-	t.Helper()
-	deadline := time.After(patience)
-	for !seen() {
-		select {
-		case <-deadline:
-			t.Fatalf("timeout: %s", what)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
 }
 
 // hasItsOwnEnvironment checks that a member gets only the variables that etcd needs.
@@ -139,7 +128,10 @@ func TestKilledParent(t *testing.T) {
 
 	_ = parent.Process.Kill()
 	_ = parent.Wait()
-	waitFor(t, "the members to end", func() bool { return len(membersOf(dir)) == 0 })
+	wait.Until(t, "the members end", func(context.Context) error {
+		pids := membersOf(dir)
+		return wait.That(len(pids) == 0, "the processes are %v", pids)
+	})
 	if removed := throwaway.Sweep(tmp); !slices.Equal(removed, []string{dir}) {
 		t.Errorf("swept %q, want %s", removed, dir)
 	}
