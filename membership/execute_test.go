@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -71,8 +74,8 @@ func (op *operator) reads(t *testing.T, want string) {
 			lines = append(lines, line)
 		}
 	}
-	if !slices.Equal(op.story, lines) {
-		t.Errorf("the story is\n%s\nwant\n%s", strings.Join(op.story, "\n"), strings.Join(lines, "\n"))
+	if diff := cmp.Diff(lines, op.story, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("the story (-want +got):\n%s", diff)
 	}
 }
 

@@ -2,9 +2,11 @@ package membership_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
@@ -102,8 +104,8 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 				want = append(want, line)
 			}
 		}
-		if !slices.Equal(got, want) {
-			t.Errorf("%s:\n%s\nwant\n%s", p.name, strings.Join(got, "\n"), strings.Join(want, "\n"))
+		if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", p.name, diff)
 		}
 	}
 }

@@ -3,9 +3,10 @@ package membership_test
 import (
 	"errors"
 	"maps"
-	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -26,8 +27,11 @@ members:
 		{Name: "m2", PeerURLs: []string{"https://[2001:db8::2]:2380", "http://m2.example:2380"}},
 		{Name: "m3", PeerURLs: []string{"https://10.0.0.3:2380"}, Zone: "b", Learner: true},
 	}}
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("target (-want +got):\n%s", diff)
 	}
 	if zones := got.Zones(); !maps.Equal(zones, map[string]string{"m1": "a", "m3": "b"}) {
 		t.Errorf("zones %v", zones)

@@ -78,9 +78,7 @@ func TestMissingRecordIsCopied(t *testing.T) {
 	want, err := w.worker().Last(t.Context(), jobname.Verify)
 	w.must(err)
 	w.away("s3")
-	if r, err := w.worker().Last(t.Context(), jobname.Verify); err != nil || !reflect.DeepEqual(r, want) {
-		t.Errorf("%+v, %v; want %+v", r, err, want)
-	}
+	w.lastIs(w.worker(), "without s3", want)
 }
 
 // Reports that are dated in the future do not count for the current slots.

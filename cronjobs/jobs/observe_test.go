@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -129,8 +131,8 @@ func TestRefreshOfBucketIsOneListing(t *testing.T) {
 		if s.Err != "" || len(s.Backups) != 3 || len(requests) != want {
 			t.Errorf("refresh %d: %d requests, want %d: %q; %+v", i, len(requests), want, requests, s)
 		}
-		if i > 0 && !reflect.DeepEqual(s.Backups, before) {
-			t.Errorf("refresh %d: %+v, before %+v", i, s.Backups, before)
+		if diff := cmp.Diff(before, s.Backups, exactTimes); i > 0 && diff != "" {
+			t.Errorf("refresh %d (-before +after):\n%s", i, diff)
 		}
 		before = s.Backups
 	}

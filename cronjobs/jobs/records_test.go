@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -53,9 +55,7 @@ func TestRecords(t *testing.T) {
 	back()
 	w.must(worker.Add(t.Context(), recordOf(jobname.Prune, aSlot.Add(2*time.Hour))))
 	newer.Format = 1
-	if r, err := worker.Last(t.Context(), jobname.Verify); err != nil || !reflect.DeepEqual(*r, newer) {
-		t.Errorf("%+v, %v; want %+v", r, err, newer)
-	}
+	w.lastIs(worker, "the newest record", &newer)
 	other := newer
 	other.Instance = "node-2"
 	if err := worker.Add(t.Context(), other); !errors.Is(err, cronjobs.ErrRecorded) {
@@ -65,9 +65,7 @@ func TestRecords(t *testing.T) {
 	// A record that is damaged in one store is read from the other one.
 	w.flip(w.file("s3", "verify", "20261120T230000Z.json"))
 	w.flip(w.file("s3", "verify", "20261121T000000Z.json"))
-	if r, err := worker.Last(t.Context(), jobname.Verify); err != nil || !reflect.DeepEqual(*r, newer) {
-		t.Errorf("damaged in one store: %+v, %v", r, err)
-	}
+	w.lastIs(worker, "damaged in one store", &newer)
 	w.flip(w.file("local", "verify", "20261121T000000Z.json"))
 	if r, err := worker.Last(t.Context(), jobname.Verify); err != nil || !r.Slot.Equal(newer.Slot) || r.Passed || !strings.Contains(r.Error, "damaged") {
 		t.Errorf("only the damaged one is left: %+v, %v", r, err)
@@ -144,5 +142,19 @@ func TestUnrecordedBackupCounts(t *testing.T) {
 	}
 	if r, err := w.worker().Unrecorded(t.Context(), &recorded); r != nil || err != nil {
 		t.Errorf("after its record: %+v, %v", r, err)
+	}
+}
+
+// exactTimes lets times differ also in their locations, which [time.Time.Equal] ignores.
+var exactTimes = cmp.Comparer(func(a, b time.Time) bool { return reflect.DeepEqual(a, b) })
+
+// lastIs checks the last record of the job verify.
+func (w *world) lastIs(worker *Worker, what string, want *status.Record) {
+	w.Helper()
+	got, err := worker.Last(w.Context(), jobname.Verify)
+	if err != nil {
+		w.Errorf("%s: %v", what, err)
+	} else if diff := cmp.Diff(want, got, exactTimes); diff != "" {
+		w.Errorf("%s (-want +got):\n%s", what, diff)
 	}
 }

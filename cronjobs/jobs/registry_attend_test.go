@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -53,8 +55,8 @@ func TestRegistryMemberIsReplaced_long(t *testing.T) {
 // listed checks the attendance list.
 func (w *world) listed(r *Registry, want ...election.Instance) {
 	w.Helper()
-	if a := w.attendance(r); !slices.Equal(a.Instances, want) {
-		w.Errorf("on the list: %+v, want %+v", a.Instances, want)
+	if diff := cmp.Diff(want, w.attendance(r).Instances, cmpopts.EquateEmpty()); diff != "" {
+		w.Errorf("the attendance list (-want +got):\n%s", diff)
 	}
 }
 

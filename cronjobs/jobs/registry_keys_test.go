@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -47,14 +47,18 @@ func TestRegistryKeys(t *testing.T) {
 	one, two := w.registry("cp-1"), w.registry("cp-2")
 	id := w.memberID(0)
 	a := w.attendance(two)
-	if want := (election.Attendance{Voters: []uint64{id}, Self: &election.Instance{Name: "cp-2"}}); !reflect.DeepEqual(a, want) {
-		t.Errorf("at first: %+v, want %+v", a, want)
+	want := election.Attendance{Voters: []uint64{id}, Self: &election.Instance{Name: "cp-2"}}
+	if diff := cmp.Diff(want, a); diff != "" {
+		t.Errorf("at first (-want +got):\n%s", diff)
 	}
 
 	one.local = w.config.Endpoints[0]
 	active, entry := acquire(w, one.Lead), acquire(w, one.Attend)
-	if a = w.attendance(two); a.Active != "cp-1" || !reflect.DeepEqual(a.Instances, []election.Instance{{Name: "cp-1", Member: id}}) {
-		t.Errorf("with one: %+v", a)
+	if a = w.attendance(two); a.Active != "cp-1" {
+		t.Errorf("with one: %q is active", a.Active)
+	}
+	if diff := cmp.Diff([]election.Instance{{Name: "cp-1", Member: id}}, a.Instances); diff != "" {
+		t.Errorf("with one (-want +got):\n%s", diff)
 	}
 	w.takenBy("cp-1", two)
 	w.must(active.Release(t.Context()))

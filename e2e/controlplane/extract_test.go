@@ -7,17 +7,15 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"sigs.k8s.io/yaml"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -64,8 +62,8 @@ func TestLostObjectsComeBack(t *testing.T) {
 	c.garbageIsCollected()
 	time.Sleep(*backFor) // likewise
 	c.areBack(before, everything, "")
-	if after := c.controllersHaveActed(); !maps.Equal(census, after) {
-		t.Errorf("the API had %v, and has %v", census, after)
+	if diff := cmp.Diff(census, c.controllersHaveActed()); diff != "" {
+		t.Errorf("the numbers of objects have changed (-before +after):\n%s", diff)
 	}
 	c.editsAreLogged()
 	c.oldVersionsComeBack()
@@ -168,8 +166,8 @@ func (c *cluster) areBack(before []served, everything, revision string) {
 		c.t.Fatalf("%d objects of %d came back", len(after), len(before))
 	}
 	for i, o := range before {
-		if !reflect.DeepEqual(o.content, after[i].content) {
-			c.t.Errorf("%s/%s was\n%s\nand is now\n%s", o.kind, o.name, asYAML(o.content), asYAML(after[i].content))
+		if diff := cmp.Diff(o.content, after[i].content); diff != "" {
+			c.t.Errorf("%s/%s has changed (-before +after):\n%s", o.kind, o.name, diff)
 		}
 	}
 }
@@ -307,9 +305,4 @@ func removeServerFields(value any) {
 			removeServerFields(field)
 		}
 	}
-}
-
-func asYAML(content any) string {
-	text, err := yaml.Marshal(content)
-	return fmt.Sprint(string(text), err)
 }

@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
 )
 
@@ -46,8 +46,8 @@ func (c *cluster) oldVersionsComeBack() {
 		c.t.Fatalf("of %d objects, %d were served, and %d came back:\n%s", len(archive.Files), len(before), len(after), extracted)
 	}
 	for i, o := range before {
-		if !reflect.DeepEqual(o.content, after[i].content) {
-			c.t.Errorf("%s/%s was\n%s\nand is now\n%s", o.kind, o.name, asYAML(o.content), asYAML(after[i].content))
+		if diff := cmp.Diff(o.content, after[i].content); diff != "" {
+			c.t.Errorf("%s/%s has changed (-before +after):\n%s", o.kind, o.name, diff)
 		}
 	}
 }
