@@ -128,6 +128,14 @@ func voters(hosts ...string) string {
 	return strings.Join(out, ", ")
 }
 
+// thinning returns by how much a test divides the number of its rounds. The race detector runs with -short.
+func thinning() int {
+	if testing.Short() {
+		return 10
+	}
+	return 1
+}
+
 // Whenever the process is killed, the same command continues and reaches the goal, and the
 // cluster has quorum all the time.
 func TestKilledAnywhere(t *testing.T) {
@@ -147,13 +155,13 @@ func TestKilledAnywhere(t *testing.T) {
 	points := 0
 	for _, d := range dramas {
 		calls := d.play(t, 0)
-		for dies := range calls {
+		for dies := 0; dies < calls; dies += thinning() {
 			d.play(t, dies+1)
+			points++
 		}
-		points += calls
 	}
 	t.Logf("killed at %d points of %d commands", points, len(dramas))
-	if points < 1000 {
+	if points < 1000/thinning() {
 		t.Errorf("only %d points", points)
 	}
 }
@@ -162,7 +170,7 @@ func TestKilledAnywhere(t *testing.T) {
 func TestKilledByChance(t *testing.T) {
 	const kills = 3
 	points, commands := 0, 0
-	for seed := range uint64(150) {
+	for seed := range uint64(150 / thinning()) {
 		chance := rand.New(rand.NewPCG(seed, 2))
 		w := newWish(chance)
 		if w.downWanted || w.waitsForever || strings.Contains(w.cluster, "corrupt") { // these prevent locks
@@ -177,7 +185,7 @@ func TestKilledByChance(t *testing.T) {
 		}
 	}
 	t.Logf("killed at %d points of %d commands", points, commands)
-	if points < 100 {
+	if points < 100/thinning() {
 		t.Errorf("only %d points", points)
 	}
 }

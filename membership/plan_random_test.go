@@ -74,7 +74,7 @@ func newWish(d *rand.Rand) wish {
 
 // Plans for thousands of clusters and targets keep their promises.
 func TestRandomPlans(t *testing.T) {
-	const wishes = 1000
+	wishes := 1000 / thinning()
 	seen := make(map[string]int)
 	for seed := range uint64(wishes) {
 		w := newWish(rand.New(rand.NewPCG(seed, 0)))
