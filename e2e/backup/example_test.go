@@ -1,0 +1,47 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/e2e/e2etest"
+)
+
+// The program in e2e/outside, which cannot import internal, takes a backup, lists it, restores it, and knows the kind of an error.
+func TestProgramOfAnotherModule_long(t *testing.T) {
+	t.Parallel()
+	_, endpoints := e2etest.StartWithoutTLS(t, 1)
+	client := e2etest.Connect(t, endpoints...)
+	put, err := client.Put(t.Context(), "greeting", "from another module")
+	if err != nil {
+		t.Fatal(err)
+	}
+	store, data := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "data")
+
+	out := e2etest.MustRun(t, e2etest.Tool("example"), endpoints[0], store, data)
+	ids := e2etest.BackupIDs(t, store)
+	if len(ids) != 1 {
+		t.Fatalf("etcdha lists %q, and the program printed:\n%s", ids, out)
+	}
+	if want := fmt.Sprintf("backup %s at revision %d\nrestored revision %[2]d\n", ids[0], put.Header.Revision); out != want {
+		t.Errorf("the program printed\n%sexpected\n%s", out, want)
+	}
+
+	_, stderr, code := e2etest.Run(t, e2etest.Tool("example"), endpoints[0], store, data)
+	if code != 1 || !strings.Contains(stderr, "refused: data directory "+data+" already has a member") || !strings.Contains(stderr, "\nhint: ") {
+		t.Errorf("a second restore into the directory: exit %d\n%s", code, stderr)
+	}
+
+	address := "http://" + e2etest.FreeAddress(t)
+	e2etest.StartEtcd(t, t.TempDir(), []string{
+		"--data-dir=" + data, "--listen-peer-urls=http://" + e2etest.FreeAddress(t), "--listen-client-urls=" + address, "--advertise-client-urls=" + address,
+	})
+	restored := e2etest.Connect(t, address)
+	e2etest.UntilItServes(t, restored)
+	if got := e2etest.AllKeys(t, restored); !maps.Equal(got, map[string]string{"greeting": "from another module"}) {
+		t.Errorf("the restored member has %q", got)
+	}
+}
