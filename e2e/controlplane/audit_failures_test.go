@@ -31,7 +31,10 @@ func (s *site) losesLeader(t *testing.T) {
 	check(t, h.call("Signal", SignalArgs{h.pid(elected[1]), unix.SIGKILL}, nil))
 	wait.Until(t, "another scheduler leads", func(context.Context) error {
 		holder, err := s.holder(elected[1])
-		return wait.That(holder != old, "%q leads, error %v", holder, err)
+		if err != nil {
+			return err
+		}
+		return wait.That(holder != old, "%q leads", holder)
 	})
 	took, longest := time.Since(killed), time.Duration(predicted.Seconds)*time.Second
 	t.Logf("another scheduler leads after %v of at most %v", took.Round(time.Millisecond), longest)
