@@ -25,7 +25,7 @@ func TestRandomDays(t *testing.T) {
 		{"a shift of half an hour", "Australia/Lord_Howe", "2026-04-04T06:00:00Z"},
 		{"a midnight that is skipped", "Africa/Cairo", "2026-04-23T14:00:00Z"},
 	}
-	for _, day := range days {
+	for _, day := range rounds.Of(days, days[:1]) {
 		t.Run(day.name, func(t *testing.T) {
 			t.Parallel()
 			for seed := range rounds.Of[uint64](10, 1) {
@@ -38,8 +38,9 @@ func TestRandomDays(t *testing.T) {
 		})
 	}
 	t.Run("a month of weeks", func(t *testing.T) {
+		rounds.FullOnly(t)
 		t.Parallel()
-		for seed := range rounds.Of[uint64](2, 1) {
+		for seed := range uint64(2) {
 			randomStory(t, seed, "America/New_York", "2026-10-15T00:00:00Z", 31*24*time.Hour, []config.Job{
 				zonedIn(t, jobname.Snapshot, "@daily", "America/New_York"), zonedIn(t, jobname.Verify, "30 1 * * 0", "America/New_York"),
 				zonedIn(t, jobname.Rehearse, "30 2 * * sun", "America/New_York"), zonedIn(t, jobname.Prune, "@every 9h", "UTC"),

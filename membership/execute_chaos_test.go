@@ -53,7 +53,7 @@ func (f *fate) Waiting(s membership.Step, why string) {
 // lost. When the member is back, the same command reaches its goal.
 func TestMemberDiesBetweenSteps(t *testing.T) {
 	deaths, refused, done := 0, 0, 0
-	for seed := range uint64(200) {
+	for seed := range uint64(200 / thinning()) {
 		chance := rand.New(rand.NewPCG(seed, 3))
 		w := newWish(chance)
 		if w.downWanted || w.waitsForever || strings.Contains(w.cluster, "corrupt") {
@@ -92,7 +92,7 @@ func TestMemberDiesBetweenSteps(t *testing.T) {
 		}
 	}
 	t.Logf("%d members died; %d commands were refused then, %d went on to their end", deaths, refused, done)
-	if deaths < 20 || refused < 5 {
+	if deaths < 20/thinning() || refused < 5/thinning() {
 		t.Error("too few stories for a test")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 )
@@ -129,12 +130,7 @@ func voters(hosts ...string) string {
 }
 
 // thinning returns by how much a test divides the number of its rounds. The race detector runs with -short.
-func thinning() int {
-	if testing.Short() {
-		return 10
-	}
-	return 1
-}
+func thinning() int { return rounds.Of(1, 10) }
 
 // Whenever the process is killed, the same command continues and reaches the goal, and the
 // cluster has quorum all the time.

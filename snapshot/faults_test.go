@@ -114,7 +114,7 @@ func wantWhole(t testing.TB, store storage.Store, all older, want ...string) {
 // second fault on a slow machine.
 func everyOperation(t *testing.T, run func(ctx context.Context, t *testing.T, arrange func(storage.Store) *storagetest.Faulty)) {
 	var giveUp context.CancelFunc // of the current run
-	step := rounds.Of(1, 5)       // with -short, the faults take turns
+	step := rounds.Of(1, 10)      // with -short, the faults take turns
 	for i, f := range failures(func() { giveUp() }) {
 		for _, op := range f.of {
 			for nth := 1 + i%step; ; nth += step {

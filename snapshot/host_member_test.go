@@ -187,7 +187,7 @@ func buckets(t testing.TB, snapshot []byte) map[string]string {
 		return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
 			h := sha256.New()
 			err := b.ForEach(func(k, v []byte) error {
-				fmt.Fprintf(h, "%x=%x\n", k, v)
+				fmt.Fprintf(h, "%x=%x\n", k, sha256.Sum256(v))
 				return nil
 			})
 			all[string(name)] = fmt.Sprintf("%x", h.Sum(nil))

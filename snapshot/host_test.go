@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -36,7 +37,7 @@ func TestACopyOfTheDBFileEqualsTheStream(t *testing.T) {
 		}
 	}()
 	defer func() { close(writing); <-stopped }()
-	for range 5 {
+	for range rounds.Of(5, 2) {
 		s, log, err := h.save(t, snapshot.FromHost)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, log)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -28,7 +29,10 @@ func TestTamperingIsNoticed(t *testing.T) {
 			good := inMemory(t, v.store)
 			v.wantNotNoticed(t, good)
 			all := v.tamperings(good)
-			for _, d := range all {
+			for i, d := range all {
+				if i%rounds.Of(1, 97) != 0 {
+					continue
+				}
 				store := good.clone()
 				for key, data := range d.objects {
 					if store.objects[key] = data; data == nil {

@@ -6,11 +6,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // The agent updates kubeadm's configuration after the apiserver runs with the new list, and also at its
 // start, in case the previous process was killed between the two.
 func TestKubeadmConfigIsUpdated(t *testing.T) {
+	rounds.FullOnly(t)
 	n := newFollowed(t)
 	var written [][]string
 	var broken error

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // If the apiserver does not become ready with a list, the pauses between attempts grow.
 func TestPausesGrowUntilTheTargetChanges(t *testing.T) {
+	rounds.FullOnly(t)
 	n := newPlain(t)
 	var at []time.Time
 	n.fails = func(servers []string) error {
@@ -44,6 +46,7 @@ func TestPausesGrowUntilTheTargetChanges(t *testing.T) {
 
 // After a refusal, or a failure before anything was written, the pauses do not grow.
 func TestHarmlessFailuresAreRetriedSoon(t *testing.T) {
+	rounds.FullOnly(t)
 	for _, failure := range []error{
 		fail.Unsafef("no other apiserver is ready"),
 		errors.New("lock the apiservers: etcd has no leader"),

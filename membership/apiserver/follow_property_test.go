@@ -97,7 +97,7 @@ func (n *followed) happen(r *rand.Rand) {
 // and once for each. In the end, its list is up to date. No report omits a member that the apiserver may
 // still use.
 func TestRandomHistories(t *testing.T) {
-	restarts, stories := 0, rounds.Of(80, 8)
+	restarts, stories := 0, rounds.Of(80, 2)
 	for seed := range uint64(stories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 5))
@@ -152,7 +152,7 @@ func TestRandomHistoriesWithFailures(t *testing.T) {
 			n.members = append(n.members, voter(4))
 			n.at(10*time.Minute, func() { n.withdraw(2) })
 			n.at(20*time.Minute, func() { n.remove(2); delete(n.marks, 2) })
-			n.run(5 * time.Hour)
+			n.run(rounds.Of(5*time.Hour, 45*time.Minute))
 			if got := slices.Sorted(slices.Values(n.servers())); !slices.Equal(got, urls(1, 3, 4)) {
 				t.Errorf("in the end %v\n%s", got, n.log.String())
 			}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // wantServers checks the manifest, and how often the apiserver was restarted.
@@ -29,6 +31,7 @@ func (n *followed) lastReport() Report {
 }
 
 func TestUnchangedReportIsRenewedHourly(t *testing.T) {
+	rounds.FullOnly(t)
 	n := newFollowed(t)
 	n.run(time.Hour + time.Minute)
 	n.wantServers(urls(1, 2, 3), 0)
@@ -64,6 +67,7 @@ func TestANewMemberIsUsedOnceItHasSettled(t *testing.T) {
 
 // A member that answers only sometimes causes no restart.
 func TestFlappingMember(t *testing.T) {
+	rounds.FullOnly(t)
 	n := newFollowed(t)
 	for i := range 40 {
 		at := time.Duration(i) * 50 * time.Second

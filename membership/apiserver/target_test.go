@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // members returns the members m1 to m5 at 10.0.0.1 to 10.0.0.5. This host is 10.0.0.1.
@@ -126,8 +127,8 @@ func describe(left []LeftOut) string {
 // For random members and lists, each server of the result is valid by itself.
 func TestChoiceInvariants(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 7))
-	chosen := 0
-	for range 20000 {
+	chosen, wishes := 0, rounds.Of(20000, 2000)
+	for range wishes {
 		w := randomWish(r)
 		c, err := Choose(w)
 		if err != nil {
@@ -146,7 +147,7 @@ func TestChoiceInvariants(t *testing.T) {
 			t.Fatalf("a second choice gives %q, %v:\n%+v\n%+v", d.Servers, err, w, c)
 		}
 	}
-	if chosen < 10000 {
+	if chosen < wishes/2 {
 		t.Errorf("only %d lists were chosen", chosen)
 	}
 }

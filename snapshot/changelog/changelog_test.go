@@ -17,6 +17,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/file"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -174,7 +175,7 @@ func TestEveryDamageIsNamed(t *testing.T) {
 		w.add(3)
 		name := w.files()[1]
 		whole, _ := os.ReadFile(name)
-		for i := range whole {
+		for i := 0; i < len(whole); i += rounds.Of(1, 17) {
 			flipped := bytes.Clone(whole)
 			flipped[i] ^= 1 << (i % 8)
 			for _, damaged := range [][]byte{flipped, whole[:i]} {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 	"github.com/etcdha/etcdha/storage/storagetest"
 )
@@ -48,6 +49,7 @@ func TestMergeChangesNoSegment(t *testing.T) {
 }
 
 func TestAMonthIsAboutAThousandObjects(t *testing.T) {
+	rounds.FullOnly(t)
 	var objects []*object
 	const month = int64(31 * 24 * time.Hour / (750 * time.Millisecond))
 	for number := int64(1); number <= month; number++ {

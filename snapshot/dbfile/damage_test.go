@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -103,6 +104,7 @@ func TestSmallSnapshotIsSound(t *testing.T) {
 // Every byte of both meta pages, of the branch page and of a leaf page of the key bucket is changed, and a
 // sample of all other bytes.
 func TestEveryFlippedByteIsReported(t *testing.T) {
+	rounds.FullOnly(t)
 	snap := smallSnapshot(t)
 	m := image{dbtest.Unseal(snap)}
 	branch := m.bucketRoot("key")
@@ -140,6 +142,7 @@ func TestEveryFlippedByteIsReported(t *testing.T) {
 
 // The structure check alone finds every changed byte of the tree, without the digest.
 func TestStructuralBytesAreCheckedByStructure(t *testing.T) {
+	rounds.FullOnly(t)
 	db := dbtest.Unseal(smallSnapshot(t))
 	m := image{db}
 	rng := seeded(13)
@@ -169,6 +172,7 @@ func TestStructuralBytesAreCheckedByStructure(t *testing.T) {
 }
 
 func TestEveryTruncationIsReported(t *testing.T) {
+	rounds.FullOnly(t)
 	snap := smallSnapshot(t)
 	size := image{snap}.pageSize()
 	var lengths []int

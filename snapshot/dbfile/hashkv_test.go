@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -73,6 +74,7 @@ func upTo(rev int64) []int64 {
 
 // A snapshot is compared with its member: at once, after more writes and compactions, and after a restart.
 func TestHashKVAgreesWithLiveMember(t *testing.T) {
+	rounds.FullOnly(t)
 	var n tally
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -101,6 +103,7 @@ func TestHashKVAgreesWithLiveMember(t *testing.T) {
 
 // A member that has finished a compaction agrees with the snapshot of one that has not.
 func TestHashKVOfUnfinishedCompaction(t *testing.T) {
+	rounds.FullOnly(t)
 	var n tally
 	for seed := range uint64(12) {
 		for _, share := range []float64{0, 0.3, 0.7, 1} {

@@ -6,10 +6,13 @@ import (
 	"math/rand/v2"
 	"testing"
 	"unsafe"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // A keySet gives the same answers as a map with complete keys.
 func TestKeySetAgainstMap(t *testing.T) {
+	rounds.FullOnly(t)
 	type state struct {
 		main      int64
 		tombstone bool
@@ -47,6 +50,7 @@ func TestKeySetAgainstMap(t *testing.T) {
 }
 
 func TestKeySetStaysSmall(t *testing.T) {
+	rounds.FullOnly(t)
 	// The minimum size of 256 shards.
 	const fixed = 256 * firstSlots * unsafe.Sizeof(slot{})
 	set := newKeySet()

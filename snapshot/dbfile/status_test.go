@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -32,6 +33,7 @@ func agreesWithEtcdutl(t *testing.T, db []byte) *dbfile.Report {
 }
 
 func TestStatusOfRandomHistories(t *testing.T) {
+	rounds.FullOnly(t)
 	var compacted, shrunk, empty int
 	for seed := range uint64(200) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -133,6 +135,7 @@ func TestStatusOfManyRevisions(t *testing.T) {
 
 // After an interrupted compaction, live keys can be counted only with a set of keys.
 func TestStatusOfUnfinishedCompaction(t *testing.T) {
+	rounds.FullOnly(t)
 	for seed := range uint64(12) {
 		for _, share := range []float64{0, 0.3, 0.7, 1} {
 			t.Run(fmt.Sprint("seed ", seed, " share ", share), func(t *testing.T) {

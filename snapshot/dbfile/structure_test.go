@@ -8,6 +8,7 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -124,6 +125,7 @@ func TestLongFreelist(t *testing.T) {
 
 // Every file that makes bbolt fail or panic gives an error here.
 func TestDamageThatBoltSeesIsSeen(t *testing.T) {
+	rounds.FullOnly(t)
 	checker := newBoltChecker(t)
 	var seen, bySelf [len(damageKinds)]int
 	for _, shape := range boltShapes {

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -27,6 +28,7 @@ func inUse() int64 {
 
 // Only digests of the keys are remembered of the objects, however many there are.
 func TestMemoryOfManyObjects(t *testing.T) {
+	rounds.FullOnly(t)
 	const many = 30_000
 	s := newStore(t)
 	empty := s.db()

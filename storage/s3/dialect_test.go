@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
@@ -27,7 +28,7 @@ func speaking(t *testing.T, server *s3test.Server, d s3test.Dialect) *s3test.Pro
 // With nothing but endpoint and keys, a store works on every kind of server.
 func TestEveryKindOfServer(t *testing.T) {
 	server := startServer(t)
-	for _, d := range s3test.Dialects {
+	for _, d := range rounds.Of(s3test.Dialects, s3test.Dialects[:2]) {
 		t.Run(d.Name, func(t *testing.T) {
 			proxy := speaking(t, server, d)
 			prefix := newPrefix()

@@ -17,6 +17,7 @@ import (
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -136,6 +137,7 @@ func (p *person) passphrase(prompt string) ([]byte, error) {
 }
 
 func TestPassphraseIsAskedForOnce(t *testing.T) {
+	rounds.FullOnly(t)
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
@@ -158,6 +160,7 @@ func TestPassphraseIsAskedForOnce(t *testing.T) {
 // Identities without a passphrase are tried first. ssh keys that cannot match are not
 // unlocked.
 func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
+	rounds.FullOnly(t)
 	native, err := age.GenerateX25519Identity()
 	must(t, err)
 	stored := to(t, recipients(t, native.Recipient().String()))

@@ -11,3 +11,12 @@ func Of[T any](full, short T) T {
 	}
 	return full
 }
+
+// FullOnly skips a test with -short. It is for a slow test that has no smaller form, and whose goroutines other tests
+// also run.
+func FullOnly(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too slow for -short")
+	}
+}
