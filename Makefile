@@ -95,8 +95,9 @@ test-long: build packages tools
 	$(say) test 'the tests that make test skips'
 	$(Q)$(call beside,-timeout 40m -run '_long$$',$(with_long),-p 2 -parallel 3,-p 1 -parallel 6)
 
-# The packages outside of e2e that start a goroutine or import sync, and all stores, which are called concurrently.
-concurrent = ./storage/... $$(git grep -lE --untracked '^[[:space:]]+go [[:alpha:]]|\.Go\(|"sync(/atomic)?"$$' \
+# The packages outside of e2e that start a goroutine or import sync; all stores, which are called concurrently; and
+# command, whose tests run the groups of commands.
+concurrent = ./cmd/etcdha/command ./storage/... $$(git grep -lE --untracked '^[[:space:]]+go [[:alpha:]]|\.Go\(|"sync(/atomic)?"$$' \
   -- '*.go' ':!*_test.go' ':!e2e' ':!*/testdata/*' | xargs -n1 dirname | sort -u | sed 's,^,./,')
 
 # $(call race,FLAGS) tests them under the race detector. By default, it lets each process sleep for a second at its exit.
