@@ -16,7 +16,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // A new configuration adds, changes and removes clusters, and does not disturb the others.
@@ -122,7 +121,6 @@ func TestReloadKeepsWhatIsKnown(t *testing.T) {
 // A job with a new schedule waits for its next slot, also after a restart, and is not overdue until then. Only a backup is taken at
 // once. From then on, a slot that is missed while no instance runs is run afterwards.
 func TestNewSchedule(t *testing.T) {
-	rounds.FullOnly(t)
 	tell(t, "2026-04-01T02:50:00Z", func(w *world) {
 		n := w.start("a", named("c", w.job(jobname.Defrag, "0 3 1 * *"), w.job(jobname.Snapshot, "0 3 1 * *")))
 		time.Sleep(21*24*time.Hour + 9*time.Hour) // until Wednesday noon

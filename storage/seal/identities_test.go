@@ -17,7 +17,6 @@ import (
 	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -137,7 +136,6 @@ func (p *person) passphrase(prompt string) ([]byte, error) {
 }
 
 func TestPassphraseIsAskedForOnce(t *testing.T) {
-	rounds.FullOnly(t)
 	for kind, l := range lockedFiles(t) {
 		p := &person{answer: "correct horse"}
 		ids := new(seal.Identities)
@@ -160,7 +158,6 @@ func TestPassphraseIsAskedForOnce(t *testing.T) {
 // Identities without a passphrase are tried first. ssh keys that cannot match are not
 // unlocked.
 func TestPassphraseIsNotAskedForNeedlessly(t *testing.T) {
-	rounds.FullOnly(t)
 	native, err := age.GenerateX25519Identity()
 	must(t, err)
 	stored := to(t, recipients(t, native.Recipient().String()))

@@ -67,7 +67,6 @@ func (s secrets) in(stored []byte) int {
 
 // With recipients, no plain byte is returned, even after an error.
 func TestPlainBytesNeverComeOut(t *testing.T) {
-	rounds.FullOnly(t)
 	var offsets []int
 	for n := 0; n < 250_000; n += 9973 {
 		offsets = append(offsets, n)

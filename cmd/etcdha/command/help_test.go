@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -54,6 +55,7 @@ func TestHelpAnywhere(t *testing.T) {
 
 // Each page has all flags of its command. Some are on the page of a topic, which the page of the command names.
 func TestHelpHasEveryFlag(t *testing.T) {
+	rounds.FullOnly(t)
 	topics := make(map[string]string)
 	for _, topic := range helpTopics() {
 		topics[topic.Name] = run(t, "help "+topic.Name)
@@ -87,6 +89,7 @@ func checkWidth(t *testing.T, page string) {
 
 // Each page begins with lines that can be typed.
 func TestLinesInTheHelp(t *testing.T) {
+	rounds.FullOnly(t)
 	check := func(page string, c *cli.Command) {
 		lines := strings.Split(strings.ReplaceAll(c.UsageText, "\\\n", ""), "\n")
 		if len(lines) > 3 {

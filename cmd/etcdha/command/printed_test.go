@@ -13,10 +13,12 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // A printed line that begins with a command is copied into a shell as a whole, and so is what follows "next".
 func TestPrintedLines(t *testing.T) {
+	rounds.FullOnly(t)
 	files, err := filepath.Glob("testdata/*/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no output: %v", err)
