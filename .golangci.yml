@@ -690,6 +690,7 @@ linters:
             - go.etcd.io/raft
             - go.uber.org/zap
             - go.yaml.in/yaml/v3
+            - go/types # depguard finds another entry than $gostd for it
             - golang.org/x/net/dns/dnsmessage
             - golang.org/x/sys
             - golang.org/x/term

@@ -282,7 +282,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Line.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+option.RepeatConnection(j.Call))
+			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+option.RepeatConnection(j.Call))
 	}
 	if j.step.dryRun {
 		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)

@@ -142,7 +142,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil
 	case r.Removed > 0:
-		return errors.New("Kubernetes has removed the type of all objects that were selected")
+		return errors.New("Kubernetes has removed the type of all objects that were selected") //nolint:staticcheck // a proper name
 	case r.Deletion > 0:
 		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: its deletion began at revision %d", revision, r.Deletion),
 			"print it as it was before: --before %d", r.Deletion)
