@@ -224,7 +224,7 @@ func TestReadAgain(t *testing.T) {
 	for _, path := range []string{"testdata/right/defaults.yaml", "testdata/right/texts.yaml", "../../deploy/config.example.yaml"} {
 		first, again := read(t, path, world), read(t, path, world)
 		if !reflect.DeepEqual(first, again) {
-			t.Errorf("%s has changed", path)
+			t.Errorf("%s has changed (-first +again):\n%s", path, cmp.Diff(first, again, cmp.Exporter(func(reflect.Type) bool { return true })))
 		}
 		for i, c := range first.Clusters {
 			if location := again.Clusters[i].Keep.Location; c.Keep.Location != location {

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const rootPassword = "hunter2"
@@ -88,12 +89,13 @@ func TestLoginWithoutQuorum(t *testing.T) {
 		t.Fatal(err)
 	}
 	config.DialTimeout = time.Second // a login that was sent to the last leader gets no answer
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline) && !errors.Is(err, etcdclient.ErrLoginNeedsQuorum); {
+	wait.Until(t, "a login fails for the lack of a quorum", func(context.Context) error {
 		var second *clientv3.Client
 		if second, err = config.Dial(endpoint); err == nil { // the member still regards itself as the leader
 			_ = second.Close()
 		}
-	}
+		return wait.That(errors.Is(err, etcdclient.ErrLoginNeedsQuorum), "error %v", err)
+	})
 	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and without quorum nobody can log in with a password" {
 		t.Errorf("the reason is %q", reason)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -55,16 +56,10 @@ func TestAskRealMembers(t *testing.T) {
 
 	// One of two members has no quorum: it answers, and cannot serve.
 	c.KillMember(c.Members[1])
-	deadline := time.Now().Add(time.Minute)
-	for {
+	wait.Until(t, "the other member does not serve", func(context.Context) error {
 		answer, err := ask(one, ca, cert, key)
-		if err != nil || !answer.Leader {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("it still serves")
-		}
-	}
+		return wait.That(err != nil || !answer.Leader, "%+v", answer)
+	})
 	_, err = ask(config.Endpoints[1], ca, cert, key)
 	wantError(t, err, config.Endpoints[1]+": connection refused", "hint: is etcd running")
 }

@@ -2,10 +2,10 @@ package dbfile_test
 
 import (
 	"fmt"
-	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
@@ -52,8 +52,8 @@ func TestValuesAreCountedByKind(t *testing.T) {
 		m.put("/registry/things/b", []byte("deleted"))
 		m.Delete("/registry/things/b") // counts the put before it, not the tombstone
 		c.want.Other++
-		if r := inspect(t, m.Snapshot()); !reflect.DeepEqual(r.Values, c.want) {
-			t.Errorf("%.40q: got %+v, want %+v", c.value, r.Values, c.want)
+		if diff := cmp.Diff(c.want, inspect(t, m.Snapshot()).Values); diff != "" {
+			t.Errorf("%.40q (-want +got):\n%s", c.value, diff)
 		}
 	}
 }
