@@ -38,7 +38,8 @@ INSTALL := systemctl=systemd curl fish ip=iproute2 man=man-db rpm ssh-keygen=ope
 export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath -gcflags=all=-dwarf=false -ldflags=-s $(GOFLAGS)
 
-# For compilers and checkers, which end soon: with more memory, they need a tenth less time. No test inherits this.
+# For compilers, checkers and unit tests, which end soon: with more memory, they need a tenth less time. No test of the
+# binary inherits this.
 hurry := GOGC=400
 
 Q   := $(if $(V),,@)
@@ -68,9 +69,16 @@ compile = $(hurry) go list -e -test -export >/dev/null
 # fewest clusters beside the soak in members.
 STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture
 
-# $(call beside,FLAGS,PACKAGES,LIMITS OF STORIES,LIMITS OF THE OTHERS) runs two go commands at once. The stories mostly
-# wait, so the other packages can run at the same time, but only a few clusters may. make check vets the tests.
-beside = printf '%s\n' '$(3) $(filter $(2),$(STORIES))' '$(4) $(filter-out $(STORIES),$(2))' | xargs -P 2 -L 1 go test -vet=off $(1)
+# The other packages that take longest. They start first, so that none of them runs alone at the end.
+SLOWEST := ./snapshot ./cronjobs ./membership
+
+# $(call beside,PACKAGES,COMMAND FOR THE STORIES,COMMAND FOR THE OTHERS) runs two commands at once. The stories mostly
+# wait, so the other packages can run at the same time, but only a few clusters may.
+beside = printf '%s\n' '$(2) $(filter $(1),$(STORIES))' '$(3) $(filter-out $(STORIES),$(1))' | xargs -P 2 -L 1 env
+
+# make check vets the tests.
+short := go test -vet=off -timeout 10m -skip _long$$
+long  := go test -vet=off -timeout 40m -run _long$$
 
 packages = $(filter-out ./e2e/controlplane ./e2e/install,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
 
@@ -79,7 +87,7 @@ test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main st
 	$(say) compile './...'
 	$(Q)$(compile) $(packages)
 	$(say) test './...'
-	$(Q)$(call beside,-timeout 10m -skip '_long$$',$(packages),-p 2 -parallel 4,-p 3 -parallel 8)
+	$(Q)$(call beside,$(packages),$(short) -p 2 -parallel 4,$(hurry) $(short) -p 4 -parallel 8 $(SLOWEST))
 
 .PHONY: test-all
 test-all: test test-long test-race test-page test-kubernetes test-install ## and all others: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, packages
@@ -93,7 +101,7 @@ test-long: build packages tools
 	$(Q)e2e/packages.sh prometheus-alertmanager
 	$(Q)$(compile) $(with_long)
 	$(say) test 'the tests that make test skips'
-	$(Q)$(call beside,-timeout 40m -run '_long$$',$(with_long),-p 2 -parallel 3,-p 1 -parallel 6)
+	$(Q)$(call beside,$(with_long),$(long) -p 2 -parallel 3,$(long) -p 1 -parallel 6)
 
 # The packages outside of e2e that start a goroutine or import sync; all stores, which are called concurrently; and
 # command, whose tests run the groups of commands.
@@ -105,7 +113,7 @@ define race
 	$(say) compile 'concurrent packages for the race detector'
 	$(Q)CGO_ENABLED=1 $(compile) -race $(concurrent)
 	$(say) test 'concurrent packages under the race detector'
-	$(Q)CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -vet=off -race -p 3 -parallel 4 $(1) $(concurrent)
+	$(Q)CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -vet=off -race -p 3 -parallel 4 $(1) $(SLOWEST) $(concurrent)
 endef
 
 # With -short, tests play fewer rounds with less data. make test plays all of them without the race detector.
