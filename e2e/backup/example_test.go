@@ -10,12 +10,17 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 )
 
-// The program in e2e/outside, which cannot import internal, takes a backup, lists it, restores it, and knows the kind of an error.
+// The program in e2e/outside, which cannot import internal, observes the members, takes a backup, lists it, restores it, and knows
+// the kind of an error.
 func TestProgramOfAnotherModule_long(t *testing.T) {
 	t.Parallel()
 	_, endpoints := e2etest.StartWithoutTLS(t, 1)
 	client := e2etest.Connect(t, endpoints...)
 	put, err := client.Put(t.Context(), "greeting", "from another module")
+	if err != nil {
+		t.Fatal(err)
+	}
+	members, err := client.MemberList(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +31,7 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 	if len(ids) != 1 {
 		t.Fatalf("etcdha lists %q, and the program printed:\n%s", ids, out)
 	}
-	if want := fmt.Sprintf("backup %s at revision %d\nrestored revision %[2]d\n", ids[0], put.Header.Revision); out != want {
+	if want := fmt.Sprintf("member %s: ok\nbackup %s at revision %d\nrestored revision %[3]d\n", members.Members[0].Name, ids[0], put.Header.Revision); out != want {
 		t.Errorf("the program printed\n%sexpected\n%s", out, want)
 	}
 

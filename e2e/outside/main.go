@@ -1,5 +1,5 @@
-// Backup shows how a program uses etcdha: it takes a backup of a cluster, lists the backups of the store, and restores
-// the new one.
+// Backup shows how a program uses etcdha: it shows the members of a cluster, takes a backup, lists the backups of the
+// store, and restores the new one.
 //
 //	backup ENDPOINT STORE DATA-DIR
 package main
@@ -14,6 +14,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -42,12 +43,17 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 		return errors.New("usage: backup ENDPOINT STORE DATA-DIR")
 	}
 	endpoint, storeURL, dataDir := args[0], args[1], args[2]
-	store, err := kinds.Open(ctx, storeURL, true, storage.OpenOptions{Now: time.Now, Random: rand.Reader})
+	config := snapshot.EtcdConfig{Endpoints: []string{endpoint}, CommandTimeout: 30 * time.Second}
+	if err := showMembers(ctx, out, config); err != nil {
+		return err
+	}
+	const create = true // a directory that does not exist yet
+	store, err := kinds.Open(ctx, storeURL, create, storage.OpenOptions{Now: time.Now, Random: rand.Reader})
 	if err != nil {
 		return err
 	}
 	catalog := &snapshot.Catalog{Store: store, Cluster: "default"}
-	backup, err := save(ctx, endpoint, catalog)
+	backup, err := save(ctx, config, catalog)
 	if err != nil {
 		return err
 	}
@@ -57,15 +63,29 @@ func run(ctx context.Context, out io.Writer, args []string) error {
 	return restoreTo(ctx, out, catalog, backup, dataDir)
 }
 
+// showMembers prints the health of each member.
+func showMembers(ctx context.Context, out io.Writer, config membership.EtcdConfig) error {
+	client := membership.Connect(config, time.Now)
+	defer client.Close()
+	seen, err := membership.Observe(ctx, client, membership.ObserveOptions{Endpoints: config.Endpoints, Now: time.Now})
+	if err != nil {
+		return err
+	}
+	for _, m := range seen.Listed() {
+		fmt.Fprintf(out, "member %s: %s\n", m.Label(), seen.Health(m))
+	}
+	return nil
+}
+
 // save takes a snapshot, verifies it, and stores it.
-func save(ctx context.Context, endpoint string, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
-	config := snapshot.EtcdConfig{Endpoints: []string{endpoint}, CommandTimeout: 30 * time.Second}
+func save(ctx context.Context, config snapshot.EtcdConfig, catalog *snapshot.Catalog) (*snapshot.Backup, error) {
 	cluster, err := snapshot.Connect(ctx, config, slog.Default())
 	if err != nil {
 		return nil, err
 	}
 	defer cluster.Close()
-	member, err := cluster.Choose(ctx, false)
+	const emergency = false // only a member that has all acknowledged writes
+	member, err := cluster.Choose(ctx, emergency)
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +121,7 @@ func list(ctx context.Context, out io.Writer, catalog *snapshot.Catalog) error {
 func restoreTo(ctx context.Context, out io.Writer, catalog *snapshot.Catalog, backup *snapshot.Backup, dataDir string) error {
 	const peerURL = "http://localhost:2380"
 	input := restore.Input{
-		Size:     backup.DB.Size + dbfile.DigestSize,
+		Size:     backup.DB.Size + dbfile.DigestSize, // a snapshot is the db and its SHA-256
 		Revision: backup.Revision,
 		Write:    func(ctx context.Context, w io.Writer) error { return catalog.Fetch(ctx, backup, w) },
 	}
