@@ -1,4 +1,4 @@
-// Package restorecmd has the commands that make a data directory from a snapshot, and those that prepare, rehearse and
+// Package restorecmd has the commands that restore a snapshot to a data directory, and that prepare, rehearse and
 // check a restore.
 package restorecmd
 
