@@ -11,7 +11,7 @@ PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # Programs that the tests run.
 ETCD       := $(addprefix bin/etcd37/,etcd etcdctl etcdutl)
 OTHER_ETCD := $(foreach e,etcd35 etcd36,$(addprefix bin/$(e)/,etcd etcdctl)) bin/etcd3510/etcd bin/etcd368/etcd
-KUBERNETES := $(addprefix bin/kubernetes/,kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl)
+KUBERNETES := $(addprefix bin/kubernetes/,kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl kubelet kube-proxy)
 VERSITYGW  := bin/versitygw
 S5CMD      := bin/s5cmd
 PROMTOOL   := bin/promtool
