@@ -30,6 +30,10 @@ PACKAGES := age openssl zstd zip ip=iproute2 $(if $(shell command -v apt-get),st
 # Programs that run on the hosts of e2e/controlplane.
 LAB := ip=iproute2 crun haproxy nginx=libnginx-mod-stream openssl ssh=openssh-client sshd=openssh-server sudo
 
+# Programs that run on the nodes of e2e/lab. busybox must be the static one.
+NODES := age buildah containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
+  sshd=openssh-server sudo systemctl=systemd /usr/lib/cni/ptp=containernetworking-plugins /usr/share/doc/busybox-static=busybox-static
+
 # Programs that run on the hosts of e2e/install.
 INSTALL := systemctl=systemd curl fish ip=iproute2 man=man-db rpm ssh-keygen=openssh-client zsh /usr/share/bash-completion/bash_completion=bash-completion
 
@@ -80,7 +84,7 @@ beside = printf '%s\n' '$(2) $(filter $(1),$(STORIES))' '$(3) $(filter-out $(STO
 short := go test -vet=off -timeout 10m -skip _long$$
 long  := go test -vet=off -timeout 40m -run _long$$
 
-packages = $(filter-out ./e2e/controlplane ./e2e/install,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
+packages = $(filter-out ./e2e/controlplane ./e2e/install ./e2e/nodes,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
 
 .PHONY: test
 test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
@@ -90,7 +94,7 @@ test: build packages $(ETCD) $(VERSITYGW) ## run the unit tests, and the main st
 	$(Q)$(call beside,$(packages),$(short) -p 2 -parallel 4,$(hurry) $(short) -p 4 -parallel 8 $(SLOWEST))
 
 .PHONY: test-all
-test-all: test test-long test-race test-page test-kubernetes test-install ## and all others: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, packages
+test-all: test test-long test-race test-page test-kubernetes test-nodes test-install ## and all others: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, real nodes, packages
 	@:
 
 # A test whose name ends in _long takes long, or needs tools that take long to build.
@@ -134,6 +138,18 @@ test-kubernetes: build $(ETCD) $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(Q)e2e/packages.sh $(LAB)
 	$(say) test './e2e/controlplane'
 	$(Q)go test -vet=off -timeout 60m -parallel 3 ./e2e/controlplane
+
+# Needs root. The stories mostly wait for kubelet, so four at a time fit on two cores. Never from the cache: go does not see what
+# the nodes read.
+.PHONY: test-nodes
+test-nodes: lab-programs
+	$(Q)$(compile) ./e2e/nodes
+	$(say) test './e2e/nodes'
+	$(Q)go test -vet=off -timeout 60m -parallel 4 -count=1 ./e2e/nodes
+
+.PHONY: lab-programs
+lab-programs: build $(ETCD) $(KUBERNETES) $(HELM)
+	$(Q)e2e/packages.sh $(NODES)
 
 # Needs root: each host boots systemd. The hosts have no network, and take the modules from this machine. Never from the
 # cache: go does not see what goreleaser reads.

@@ -1,0 +1,150 @@
+//go:build linux
+
+package lab
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"strings"
+)
+
+// Busybox is an image for workloads, which every node has.
+const Busybox = "docker.io/library/busybox:lab"
+
+const (
+	busybox = "/bin/busybox"
+	// iptables is the kind of iptables that the nodes and kube-proxy use.
+	iptables = "/usr/sbin/xtables-legacy-multi"
+)
+
+var iptablesCommands = []string{"iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"}
+
+// images have the names that kubeadm asks for, so nothing is pulled. etcd has kubeadm's tag, whatever its version is.
+type images struct {
+	version string // of Kubernetes
+	pause   string
+	all     []image
+	cache   string // containerd's state with all of them imported
+}
+
+func findImages(bin string) (images, error) {
+	kubeadm := filepath.Join(bin, "kubernetes/kubeadm")
+	version, err := words(kubeadm, "version", "-o", "short")
+	if err != nil {
+		return images{}, fmt.Errorf("%w\nhint: make lab and make test-nodes build and install what the lab runs", err)
+	}
+	found := images{version: version[0]}
+	names, err := words(kubeadm, "config", "images", "list", "--kubernetes-version", found.version)
+	if err != nil {
+		return images{}, err
+	}
+	applets, err := words(busybox, "--list")
+	if err != nil {
+		return images{}, err
+	}
+	for _, name := range append(names, Busybox) {
+		if i, ok := describeImage(name, bin, applets); ok {
+			found.all = append(found.all, i)
+		}
+		if strings.Contains(name, "/pause:") {
+			found.pause = name
+		}
+	}
+	key, err := found.key()
+	found.cache = filepath.Join(home, "images-"+key)
+	return found, err
+}
+
+// describeImage returns the content of an image, or false for CoreDNS.
+func describeImage(name, bin string, applets []string) (image, bool) {
+	i := image{name: name, copies: map[string]string{}, scripts: map[string]string{}, links: map[string]string{}}
+	switch program, _, _ := strings.Cut(path.Base(name), ":"); program {
+	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
+		i.add(filepath.Join(bin, "kubernetes", program))
+	case "etcd":
+		for _, p := range []string{"etcd", "etcdctl", "etcdutl"} {
+			i.add(filepath.Join(bin, "etcd37", p))
+		}
+	case "kube-proxy":
+		i.add(busybox)
+		i.add(iptables, iptablesCommands...)
+		extensions, _ := filepath.Glob("/usr/lib/*/xtables/*.so") // the pattern is valid
+		for _, e := range extensions {
+			i.copies[e] = e
+		}
+		i.copies["/opt/kube-proxy"] = filepath.Join(bin, "kubernetes", program)
+		i.scripts[imagePath+"/kube-proxy"] = string(embedded("files/kube-proxy"))
+	case "pause":
+		i.add(busybox)
+		i.scripts["/pause"] = string(embedded("files/pause"))
+		i.entrypoint = []string{"/pause"}
+	case "busybox":
+		i.add(busybox, applets...)
+	default:
+		return image{}, false
+	}
+	return i, true
+}
+
+// key changes when an image would. It is the same for all checkouts that link to the same programs.
+func (s images) key() (string, error) {
+	h := sha256.New()
+	for _, i := range s.all {
+		stamps := map[string]string{}
+		for place, source := range i.copies {
+			info, err := os.Stat(source)
+			if err != nil {
+				return "", err
+			}
+			stamps[place] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+		}
+		fmt.Fprintf(h, "%v %v %v %v %v\n", i.name, i.entrypoint, stamps, i.scripts, i.links)
+	}
+	return fmt.Sprintf("%x", h.Sum(nil)[:8]), nil
+}
+
+// cacheImages lets a node import the images, unless they are in the cache, and keeps the state of its containerd.
+func (l *Lab) cacheImages(ctx context.Context) error {
+	if _, err := os.Stat(l.images.cache); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	n := l.nodes[0]
+	if err := n.start(ctx); err != nil {
+		return err
+	}
+	for _, i := range l.images.all {
+		archive, err := i.archive()
+		if err != nil {
+			return err
+		}
+		if _, err := n.output(ctx, "ctr -n k8s.io images import -", bytes.NewReader(archive)); err != nil {
+			return err
+		}
+	}
+	if _, err := n.Output(ctx, "systemctl stop containerd"); err != nil {
+		return err
+	}
+	if err := n.PowerOff(); err != nil {
+		return err
+	}
+	if err := os.Rename(n.Disk(containerdState), l.images.cache); err != nil {
+		return err
+	}
+	return n.Destroy()
+}
+
+// words runs a program of the machine, and returns the words of its output.
+func words(name string, args ...string) ([]string, error) {
+	out, err := exec.Command(name, args...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("run %s: %w", name, err)
+	}
+	return strings.Fields(string(out)), nil
+}

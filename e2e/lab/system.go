@@ -1,0 +1,119 @@
+//go:build linux
+
+package lab
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	programDir = "/opt/lab/bin"
+	unitDir    = "/etc/systemd/system"
+)
+
+// ofTheMachine are the files that a node must not inherit.
+var ofTheMachine = []string{
+	unitDir + "/*", "/etc/fstab", "/etc/kubernetes", "/etc/etcdha", "/etc/cni", "/etc/containerd", "/etc/ssh/ssh_host_*",
+	"/etc/profile.d/*", "/etc/environment", "/.dockerenv",
+}
+
+// maskedUnits would act on the machine's kernel, or only cost time.
+var maskedUnits = []string{
+	"systemd-sysctl.service", "systemd-binfmt.service", "proc-sys-fs-binfmt_misc.automount", "systemd-modules-load.service",
+	"systemd-pstore.service", "systemd-random-seed.service", "systemd-remount-fs.service", "systemd-udevd.service",
+	"systemd-udev-trigger.service", "modprobe@.service", "dev-hugepages.mount", "sys-kernel-debug.mount", "sys-kernel-tracing.mount",
+	"sys-kernel-config.mount", "sys-fs-fuse-connections.mount", "getty.target", "timers.target",
+}
+
+// A system is a new Debian with what the packages of containerd, kubelet and kubeadm install. The templates in files/root use
+// its fields.
+type system struct {
+	Host      host
+	Hosts     []host
+	MachineID string
+	Pause     string
+
+	// One key, made for this lab, is root's and the host's on every node. So root reaches all others, and a new host is known.
+	PublicKey  string
+	privateKey []byte
+}
+
+func newSystem(dir string, h host, pause string) (system, error) {
+	id := make([]byte, 16)
+	_, _ = rand.Read(id) // it never fails
+	private, err := os.ReadFile(filepath.Join(dir, "key"))
+	if err != nil {
+		return system{}, err
+	}
+	public, err := os.ReadFile(filepath.Join(dir, "key.pub"))
+	return system{
+		Host: h, Hosts: hosts(), MachineID: hex.EncodeToString(id), Pause: pause,
+		PublicKey: strings.TrimSpace(string(public)), privateKey: private,
+	}, err
+}
+
+// install changes the root file system, which must be the node's.
+func (s system) install() error {
+	var errs []error
+	for _, pattern := range ofTheMachine {
+		names, _ := filepath.Glob(pattern) // the patterns are valid
+		for _, name := range names {
+			errs = append(errs, os.RemoveAll(name))
+		}
+	}
+	errs = append(errs,
+		mkdirs("/var/lib", "/var/log/journal", "/var/tmp", "/var/cache", "/var/backups", "/etc/kubernetes/manifests"),
+		os.Chmod("/root", 0o700),
+		writeFile("/root/.ssh/id_ed25519", s.privateKey, 0o600),
+		writeFile("/root/.ssh/authorized_keys", []byte(s.PublicKey+"\n"), 0o600),
+		writeFile("/etc/ssh/ssh_host_ed25519_key", s.privateKey, 0o600),
+		fs.WalkDir(files, "files/root", s.installFile),
+	)
+	for name, target := range symlinks() {
+		errs = append(errs, os.RemoveAll(name), mkdirs(filepath.Dir(name)), os.Symlink(target, name))
+	}
+	return errors.Join(errs...)
+}
+
+func (s system) installFile(name string, entry fs.DirEntry, err error) error {
+	if err != nil || entry.IsDir() {
+		return err
+	}
+	text, err := render(name, s)
+	if err != nil {
+		return err
+	}
+	name = strings.TrimPrefix(name, "files/root")
+	return errors.Join(os.RemoveAll(name), writeFile(name, text, 0o644)) // the machine's file may be a link
+}
+
+// symlinks returns the target of each link.
+func symlinks() map[string]string {
+	const wants = unitDir + "/multi-user.target.wants/"
+	links := map[string]string{
+		"/var/run":                   "/run",
+		wants + "kubelet.service":    unitDir + "/kubelet.service",
+		wants + "containerd.service": "/lib/systemd/system/containerd.service",
+		wants + "ssh.service":        "/lib/systemd/system/ssh.service",
+
+		"/etc/systemd/system-generators/systemd-sysv-generator": os.DevNull,
+	}
+	for _, unit := range maskedUnits {
+		links[filepath.Join(unitDir, unit)] = os.DevNull
+	}
+	for _, program := range programs {
+		name := filepath.Base(program)
+		links["/usr/bin/"+name] = filepath.Join(programDir, name)
+		links["/usr/local/bin/"+name] = filepath.Join(programDir, name)
+	}
+	for _, name := range iptablesCommands {
+		links["/usr/sbin/"+name] = iptables
+	}
+	return links
+}

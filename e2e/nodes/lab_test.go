@@ -1,0 +1,82 @@
+//go:build linux
+
+package nodes
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/e2e/lab"
+)
+
+// machineSettings returns the settings of the machine that kubelet, kube-proxy, containerd or systemd would change on a host.
+func machineSettings() map[string]string {
+	settings := map[string]string{}
+	for _, name := range []string{
+		"/proc/sys/vm/overcommit_memory", "/proc/sys/vm/panic_on_oom", "/proc/sys/kernel/panic", "/proc/sys/kernel/panic_on_oops",
+		"/proc/sys/kernel/keys/root_maxkeys", "/proc/sys/kernel/keys/root_maxbytes", "/proc/sys/kernel/hostname",
+		"/proc/sys/kernel/core_pattern", "/proc/sys/kernel/pid_max", "/proc/sys/fs/file-max", "/proc/sys/fs/nr_open",
+		"/proc/sys/net/ipv4/ip_forward", "/proc/sys/net/ipv4/conf/all/route_localnet", "/proc/sys/net/bridge/bridge-nf-call-iptables",
+		"/proc/sys/net/netfilter/nf_conntrack_max", "/sys/module/nf_conntrack/parameters/hashsize",
+	} {
+		value, _ := os.ReadFile(name) // not every kernel has all of them
+		settings[name] = string(value)
+	}
+	return settings
+}
+
+// settingsAtStart are read before any story has started a lab.
+var settingsAtStart = machineSettings()
+
+// staysInside checks that the lab has changed no setting of the machine, and has no route out. It sends no packet.
+func (c *cluster) staysInside(n *node) {
+	c.t.Helper()
+	if diff := cmp.Diff(settingsAtStart, machineSettings()); diff != "" {
+		c.t.Errorf("settings of the machine have changed:\n%s", diff)
+	}
+	if links := n.must("ip -o route show default"); strings.TrimSpace(links) != "default via 192.0.2.254 dev eth0" {
+		c.t.Errorf("the default route of %s does not end at the switch: %s", n.name, links)
+	}
+	// To connect a UDP socket only looks up the route. The lab's switch has none to this address, which is for documentation.
+	if _, err := c.dial(c.t.Context(), "udp", "203.0.113.250:9"); !errors.Is(err, syscall.EHOSTUNREACH) {
+		c.t.Errorf("the switch has a default route: got %v, want %v", err, syscall.EHOSTUNREACH)
+	}
+}
+
+// TestLab checks what the other stories take for granted, with a configuration of kubeadm that is not the default.
+func TestLab(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, lab.Kubeadm{Join: "controlPlane: {localAPIEndpoint: {bindPort: 7443}}"})
+	cp1, cp2, w1 := c.node("cp1"), c.node("cp2"), c.boot("w1")
+	c.worker(w1, cp2)
+	c.deploy()
+	c.serves()
+	c.staysInside(cp1)
+	conn, err := c.dial(t.Context(), "tcp", cp2.address+":7443")
+	check(t, err)
+	check(t, conn.Close())
+
+	w1.write("/etc/kept", "on the root\n")
+	w1.write("/var/kept", "on the disk\n")
+	sleeper := w1.start("sleep 600")
+	w1.powerOff()
+	if r := sleeper.wait(); r.code == 0 {
+		t.Error("a command has outlived the power")
+	}
+	_, err = os.Stat(w1.disk("/var/kept"))
+	check(t, err)
+	w1.powerOn()
+	if got := cp1.must("ssh w1 cat /etc/kept /var/kept"); got != "on the root\non the disk\n" {
+		t.Errorf("after a power cut, the files have %q", got)
+	}
+	w1.destroy()
+	c.boot("w1").must("test ! -e /etc/kept; test ! -e /var/kept; type etcdha age age-keygen kubectl helm etcd etcdctl")
+	if got := w1.read("/etc/hostname"); got != "w1\n" {
+		t.Errorf("the new host is called %q", got)
+	}
+}
