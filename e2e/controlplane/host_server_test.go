@@ -127,7 +127,7 @@ func (s *hostServer) Start(a StartArgs, pid *int) error {
 	defer stderr.Close()
 	cmd := exec.Command(a.Args[0], a.Args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = stdout, stderr, "/etc/kubernetes"
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=/etc/kubernetes"}
+	cmd.Env = []string{"PATH=" + systemdDir + ":" + os.Getenv("PATH"), "HOME=/etc/kubernetes"}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

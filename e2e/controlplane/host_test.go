@@ -62,6 +62,7 @@ func newHost(t *testing.T, name, address string) *host {
 		return err
 	})
 	check(t, h.call("Boot", address, nil))
+	h.installSystemctl()
 	return h
 }
 

@@ -45,9 +45,6 @@ func TestRunbookOfAStackedControlPlane(t *testing.T) {
 // typeRunbook causes each disaster, and does what the runbook says. new are hosts without a member.
 func typeRunbook(t *testing.T, s *site, members, new []*host) {
 	store := t.TempDir()
-	for _, h := range s.hosts() {
-		h.installSystemctl()
-	}
 	s.saves(store, members[0])
 	s.captures(t, store, members[0], "kept") // only the log has it
 	b := readRunbook(s.cps[0].etcdha("restore", "runbook", "--store="+store, "--endpoints="+strings.Join(clientURLs(members...), ",")).stdout)

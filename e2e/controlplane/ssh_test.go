@@ -26,7 +26,6 @@ func (s *site) listen(t *testing.T, has ...*host) {
 	public, err := os.ReadFile(key + ".pub")
 	check(t, err)
 	for _, h := range s.hosts() {
-		h.installSystemctl()
 		h.write(sshDir+"/key", string(private))
 		h.write(sshDir+"/authorized_keys", string(public))
 		h.write("/etc/ssh/ssh_config.d/lab.conf", fmt.Sprintf("IdentityFile %s/key\nUserKnownHostsFile %[1]s/known_hosts\nStrictHostKeyChecking accept-new\n", sshDir))

@@ -3,6 +3,7 @@
 package controlplane
 
 import (
+	"os"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/text"
@@ -37,11 +38,15 @@ end() {
   done
 }
 case "$*" in
-"cat kube-apiserver") cat ` + unitFile + ` ;;
 "show -p FragmentPath --value kube-apiserver") echo ` + unitFile + ` ;;
+"show kube-apiserver "*)
+  [ -e ` + unitFile + ` ] || exit 0
+  pid=$(cat pid 2>/dev/null) && state=active || { pid=0 state=inactive; }
+  [ ! -e wanted ] || state=active
+  printf 'LoadState=loaded\nActiveState=%s\nMainPID=%s\n' $state "$pid" ;;
 daemon-reload | *" kubelet") ;;
-"enable --now kube-apiserver") touch wanted ;;
-"disable --now kube-apiserver") rm -f wanted; end ;;
+"enable --now --no-block kube-apiserver") touch wanted ;;
+"stop --no-block kube-apiserver") rm -f wanted; end ;;
 "restart kube-apiserver.service") touch wanted; end ;;
 *) echo "systemctl $*: not in this lab" >&2; exit 1 ;;
 esac
@@ -51,7 +56,7 @@ esac
 func (h *host) installSystemctl() {
 	h.t.Helper()
 	h.write(systemdDir+"/systemctl", systemctl)
-	h.must("chmod", "755", systemdDir+"/systemctl")
+	check(h.t, os.Chmod(h.path(systemdDir+"/systemctl"), 0o755))
 }
 
 // useSystemd lets systemd run the apiserver of a host, in place of kubelet.

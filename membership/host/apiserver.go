@@ -1,19 +1,21 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
 // Root is the root of this host.
 var Root fs.FS = os.DirFS("/")
 
-// StoppedAPIServer is where runbooks keep the manifest of an apiserver that must not run.
+// StoppedAPIServer is where [Control.Stop] keeps the manifest of an apiserver that must not run.
 const StoppedAPIServer = "/etc/kubernetes/kube-apiserver.yaml"
 
 // FindAPIServer returns the file of the apiserver on this host, also if that is stopped, or nil if there is none, if it cannot be read, or if
@@ -34,6 +36,26 @@ func FindAPIServer() (found *etcdservers.File) {
 		found = f
 	}
 	return found
+}
+
+// IsStacked reports whether an apiserver uses only the etcd of its own host.
+func IsStacked(f *etcdservers.File) bool {
+	return !slices.ContainsFunc(f.Servers, func(url string) bool { return !IsLocal(url) })
+}
+
+// APIServerReady returns nil if the apiserver of this host is ready, and else the reason.
+func APIServerReady(ctx context.Context, f *etcdservers.File) error {
+	return apiserver.NewProber(f).Ready(ctx, apiserver.OwnAddress(f))
+}
+
+// AwaitAPIServer waits until the apiserver of this host is ready.
+func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error {
+	return c.await(ctx, APIServer(ctx)[0], func() (string, error) {
+		if err := APIServerReady(ctx, f); err != nil {
+			return err.Error(), nil //nolint:nilerr // it is the reason to wait
+		}
+		return "", nil
+	})
 }
 
 // ReadServers reads a file by its absolute path. An error of a refusal gets a hint.

@@ -1,5 +1,5 @@
 // Package host knows how this host runs etcd and kube-apiserver, and keeps its etcd a member of its cluster. [Decide] and
-// [Guarded] are pure functions, and a [Service] starts and stops etcd.
+// [Guarded] are pure functions. A [Control] is the one way to stop and start these programs, and a [Service] uses it for an etcd that joins.
 //
 // It is not offered to other programs: see docs/testing.md.
 package host

@@ -4,36 +4,31 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"io/fs"
+	"log/slog"
 	"os"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-const (
-	// UnitFile is the unit that is written for a host without one.
-	UnitFile = "/etc/systemd/system/etcd.service"
-	// stoppedManifest is where the manifest of a stopped etcd is kept, outside of kubelet's directory.
-	stoppedManifest = "/etc/kubernetes/etcd.yaml"
-)
+// UnitFile is the unit that is written for a host without one.
+const UnitFile = "/etc/systemd/system/etcd.service"
 
 // ErrStartsLater ends a change in the ExecStartPre= of etcd's unit: systemd starts etcd only after that.
 var ErrStartsLater = errors.New("etcd starts after this command")
 
-// Service is how this host runs etcd.
+// Service is the etcd of a host that joins its cluster.
 type Service struct {
-	Setup           *etcdflags.Setup // has no path if the flags of the command say it
+	Control
+	Setup           *etcdflags.Setup // has no path if the host has neither a manifest nor a unit yet
 	IsUnit          bool             // systemd runs it
+	IsForeign       bool             // something else runs it, which reads the file of --out
 	DataDir, WALDir string
-	Wait            time.Duration // for etcd to end
-
-	Say func(format string, args ...any) // reports a change to the user
-	Now func() time.Time
 }
 
 // Files returns the paths of the db and the WAL.
@@ -43,90 +38,134 @@ func (s *Service) Files() datadir.Files {
 	return files
 }
 
-// StartNew starts the etcd of a member that was added, for a cluster (NAME=PEER-URL,...).
-func (s *Service) StartNew(ctx context.Context, cluster string) error {
-	if s.Setup.Path != "" {
-		if err := s.join(ctx, cluster); err != nil {
-			return err
-		}
+// reread reads the setup again: the manifest moves, and a new host gets its first one.
+func (s *Service) reread() {
+	if !s.IsForeign {
+		s.Setup = etcdflags.OfHost("/")
 	}
-	if !s.IsUnit {
-		return nil // kubelet starts it, or what reads the file of --out
-	}
-	if err := ReloadUnits(ctx); err != nil {
-		return err
-	}
-	if IsBeforeStart(ctx) {
-		return ErrStartsLater
-	}
-	return systemctl(ctx, "enable", "--now", "--no-block", "etcd") // it is ready only when the cluster is
 }
 
-// join changes the manifest or unit so that its etcd joins the cluster.
-func (s *Service) join(ctx context.Context, cluster string) error {
-	s.Setup = etcdflags.OfHost("/")
-	name, text, err := s.Setup.Joining(cluster)
-	if err == nil && name == "" && !s.IsUnit {
-		// After failures, kubelet waits for up to five minutes, unless the manifest changes. The order of the members means nothing.
-		first, rest, _ := strings.Cut(cluster, ",")
-		name, text, err = s.Setup.Joining(rest + "," + first)
+func (s *Service) program() *Program {
+	s.reread()
+	p := etcdOf(s.Setup, s.IsUnit, s.DataDir)
+	if s.IsForeign {
+		p.manager = nil
 	}
-	if err != nil || name == "" {
-		return err
-	}
-	if !s.IsUnit {
-		name = etcdflags.Manifest // it may have been moved aside
-	}
-	s.Say("   %s now lets etcd join the cluster, and never found one\n", name)
-	if err := WriteFile(name, text); err != nil || !s.IsUnit {
-		return err
-	}
-	return ReloadUnits(ctx)
-}
-
-// StartWithData starts the etcd of a member that has its data, and says why. kubelet does so by itself.
-func (s *Service) StartWithData(ctx context.Context, why string) error {
-	switch {
-	case s.IsUnit:
-		s.Say("%s\nsystemctl enable --now etcd\n", why)
-		return systemctl(ctx, "enable", "--now", "--no-block", "etcd")
-	case s.Setup.Path != "" && s.Setup.Path != etcdflags.Manifest:
-		text, err := os.ReadFile(s.Setup.Path)
-		if err != nil {
-			return err
-		}
-		s.Say("%s\n%s is %s again\n", why, s.Setup.Path, etcdflags.Manifest)
-		return WriteFile(etcdflags.Manifest, string(text))
-	}
-	s.Say("%s\n", why)
-	return nil
+	return p
 }
 
 // Stop ends etcd, and makes sure that nothing starts it before it may join the cluster.
 func (s *Service) Stop(ctx context.Context) error {
-	switch {
-	case s.Setup.Path == etcdflags.Manifest:
-		if _, err := os.Stat(stoppedManifest); err == nil {
-			if err := os.Rename(stoppedManifest, fmt.Sprintf("%s.%d", stoppedManifest, s.Now().Unix())); err != nil {
-				return err
-			}
-		}
-		if err := os.Rename(etcdflags.Manifest, stoppedManifest); err != nil {
-			return err
-		}
-		s.Setup.Path = stoppedManifest
-		s.Say("etcd is stopped until it can join: its manifest is now %s\n", stoppedManifest)
-	case s.IsUnit && !IsBeforeStart(ctx) && unitState(ctx, "etcd", "LoadState") != "not-found":
-		if err := systemctl(ctx, "stop", "etcd"); err != nil {
+	p := s.program()
+	if s.IsUnit && IsBeforeStart(ctx) { // stopping the unit would end this process
+		p.manager = nil
+	}
+	return s.Control.Stop(ctx, p)
+}
+
+// Start starts the etcd of a member that has its data. In the ExecStartPre= of its unit, the error is [ErrStartsLater].
+func (s *Service) Start(ctx context.Context) error {
+	if s.IsUnit && IsBeforeStart(ctx) {
+		return cmp.Or(ReloadUnits(ctx), ErrStartsLater)
+	}
+	return s.Control.Start(ctx, s.program())
+}
+
+// IsAside reports whether the manifest of etcd is where kubelet does not look. Its container may run all the same, until kubelet ends it.
+func (s *Service) IsAside() bool {
+	s.reread()
+	return s.Setup.Image != "" && s.Setup.Path != etcdflags.Manifest
+}
+
+// StartNew starts the etcd of a member that was added, for a cluster (NAME=PEER-URL,...). If it was guarded, it is again when it has its data.
+func (s *Service) StartNew(ctx context.Context, cluster string) error {
+	if s.reread(); s.Setup.Path != "" {
+		if err := s.join(cluster); err != nil {
 			return err
 		}
 	}
-	for began := s.Now(); datadir.InUse(s.Files().DB); {
-		if s.Now().Sub(began) >= s.Wait {
-			return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", s.DataDir), "stop that etcd, and repeat the command")
-		}
-		if err := timer.Sleep(ctx, time.Second); err != nil {
+	if err := s.Start(ctx); err != nil {
+		return err
+	}
+	return s.GuardAgain(ctx)
+}
+
+// join changes the manifest or unit so that its etcd joins the cluster.
+func (s *Service) join(cluster string) error {
+	name, text, err := s.Setup.Joining(cluster)
+	if err != nil || name == "" {
+		return err
+	}
+	if isGuarded(s.Setup) {
+		if err := WriteFile(s.guardNote(), "etcdha member join guards the etcd of this host again when it has its data.\n"); err != nil {
 			return err
+		}
+	}
+	if err := WriteFile(name, text); err != nil {
+		return err
+	}
+	s.Did(name + " now lets etcd join the cluster, and never found one")
+	return nil
+}
+
+// isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it founds no cluster, and knows no other member.
+func isGuarded(s *etcdflags.Setup) bool {
+	name, _ := etcdflags.Value(s.Flags, "name")
+	founds, known := Founds(s)
+	return known && !founds && !slices.ContainsFunc(etcdflags.Values(s.Flags, "initial-cluster"), func(member string) bool {
+		return !strings.HasPrefix(member, cmp.Or(name, DefaultName)+"=")
+	})
+}
+
+// guardNote returns the file that exists while a guarded etcd joins. To join, it has to know the other members.
+func (s *Service) guardNote() string {
+	if s.IsUnit {
+		return "/etc/systemd/system/.etcd-was-guarded"
+	}
+	return asideDir + "/.etcd-was-guarded"
+}
+
+// GuardAgain guards an etcd that was guarded before it joined, as soon as its data name the members. A static pod restarts for that, so call it
+// while the member is a learner.
+func (s *Service) GuardAgain(ctx context.Context) error {
+	if _, err := os.Stat(s.guardNote()); s.IsForeign || errors.Is(err, fs.ErrNotExist) || s.IsUnit && IsBeforeStart(ctx) {
+		return nil
+	}
+	var own *dbfile.Member
+	err := s.await(ctx, s.program(), func() (string, error) {
+		if own = s.ownMember(ctx); own == nil {
+			return "etcd has not received the list of members yet", nil
+		}
+		return "", nil
+	})
+	if err != nil {
+		return err
+	}
+	name, text, err := Guarded(s.Setup, &membership.Member{Listed: membership.Listed{Name: own.Name, PeerURLs: own.PeerURLs}})
+	if err == nil && name != "" {
+		if err = WriteFile(name, text); err == nil {
+			s.Did(name + " is guarded again")
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.Start(ctx); err != nil { // it ends the container of the earlier manifest, and lets systemd read the unit
+		return err
+	}
+	return os.Remove(s.guardNote())
+}
+
+// ownMember returns the member of this etcd as its db has it, or nil until that has its name. etcd publishes the name when it has applied
+// the changes of the membership.
+func (s *Service) ownMember(ctx context.Context) *dbfile.Member {
+	owner, err := s.Files().Owner()
+	if err != nil {
+		return nil
+	}
+	for _, m := range ReadDB(ctx, slog.New(slog.DiscardHandler), s.Files().DB).Members {
+		if m.ID == owner.Member && m.Name != "" {
+			return &m
 		}
 	}
 	return nil

@@ -6,31 +6,114 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// IsStopped reports whether systemd neither runs a unit nor starts it again.
+// unit is the [manager] of a program that systemd runs.
+type unit string
+
+func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) {
+	if !IsEnabled(ctx, string(u)) {
+		return false, nil
+	}
+	if err := systemctl(ctx, "disable", string(u)); err != nil {
+		return false, err
+	}
+	c.Did("systemd no longer starts " + string(u) + " at boot")
+	return false, nil
+}
+
+func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
+	if err := ReloadUnits(ctx); err != nil {
+		return false, err
+	}
+	_ = systemctl(ctx, "reset-failed", string(u)) // of its start limit; it fails if systemd has forgotten the unit
+	if err := systemctl(ctx, "enable", "--now", "--no-block", string(u)); err != nil {
+		return false, err // --no-block: etcd is ready only when its cluster is
+	}
+	if properties(ctx, string(u))["SubState"] == "auto-restart" { // it would wait for RestartSec=
+		return false, systemctl(ctx, "restart", "--no-block", string(u))
+	}
+	return false, nil
+}
+
+func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
+	if err := systemctl(ctx, "stop", "--no-block", string(u)); err != nil {
+		return err
+	}
+	for began, killed := c.Now(), false; c.Now().Sub(began) < 2*grace; {
+		if s, err := u.state(ctx); err != nil || !s.active {
+			return err
+		}
+		if !killed && c.Now().Sub(began) >= grace {
+			_ = systemctl(ctx, "kill", "--signal=KILL", string(u)) // it may just have ended
+			killed = true
+		}
+		if err := timer.Sleep(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u unit) state(ctx context.Context) (state, error) {
+	p := properties(ctx, string(u))
+	if p["ActiveState"] == "" {
+		return state{exists: true}, fmt.Errorf("systemctl shows no state of %s", u)
+	}
+	s := state{exists: p["LoadState"] != "not-found", active: p["ActiveState"] != "inactive" && p["ActiveState"] != "failed"}
+	if p["MainPID"] != "0" && p["ActiveState"] != "deactivating" {
+		s.run = p["MainPID"]
+	}
+	s.exit, s.gaveUp = p["NRestarts"], p["ActiveState"] == "failed" && p["Job"] == ""
+	return s, nil
+}
+
+func (u unit) log(ctx context.Context, lines int) []string { return journal(ctx, string(u), lines) }
+
+// IsStopped reports whether systemd neither runs a unit nor starts it again before the next boot.
 func IsStopped(ctx context.Context, unit string) bool {
-	return slices.Contains([]string{"inactive", "failed", "deactivating"}, unitState(ctx, unit, "ActiveState"))
+	return slices.Contains([]string{"inactive", "failed", "deactivating"}, properties(ctx, unit)["ActiveState"])
+}
+
+// IsEnabled reports whether systemd starts a unit at boot.
+func IsEnabled(ctx context.Context, unit string) bool {
+	return properties(ctx, unit)["UnitFileState"] == "enabled"
 }
 
 // IsBeforeStart reports whether systemd runs the ExecStartPre= of etcd's unit: it starts etcd when those commands have ended.
 func IsBeforeStart(ctx context.Context) bool {
-	return unitState(ctx, "etcd", "SubState") == "start-pre"
+	return properties(ctx, "etcd")["SubState"] == "start-pre"
 }
 
-// unitState returns a property of a unit, or "" if it is not known.
-func unitState(ctx context.Context, unit, property string) string {
-	state, err := exec.CommandContext(ctx, "systemctl", "show", "-p", property, "--value", unit).Output()
-	if err != nil {
-		return ""
+func isLoaded(ctx context.Context, unit string) bool {
+	return properties(ctx, unit)["LoadState"] == "loaded"
+}
+
+// systemctlTimeout is longer than systemd's default limit for stopping a unit, 90 s.
+const systemctlTimeout = 2 * time.Minute
+
+// properties returns some properties of a unit, or none if systemd does not answer.
+func properties(ctx context.Context, unit string) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", unit, "--property=LoadState,ActiveState,SubState,UnitFileState,MainPID,NRestarts,Job").Output()
+	all := make(map[string]string)
+	for line := range strings.Lines(string(out)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		all[name] = value
 	}
-	return strings.TrimSpace(string(state))
+	return all
 }
 
 // ReloadUnits lets systemd read changed units.
 func ReloadUnits(ctx context.Context) error { return systemctl(ctx, "daemon-reload") }
 
 func systemctl(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
+	defer cancel()
 	if out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
 		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}

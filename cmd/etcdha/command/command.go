@@ -38,6 +38,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/democmd"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/hostcmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
@@ -123,6 +124,7 @@ etcdha audit`,
 			recovercmd.Command(),
 			membercmd.Command(),
 			apiservercmd.Command(),
+			hostcmd.Command(),
 			membercmd.AlarmCommand(),
 			membercmd.EndpointCommand(),
 			membercmd.CompactCommand(),

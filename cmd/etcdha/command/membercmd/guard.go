@@ -15,13 +15,15 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// restartWait is longer than kubelet takes to see a new manifest (20 s), to end etcd (30 s), and to start it again with a large db.
+// restartWait is longer than it takes to end etcd, and to start it again with a large db.
 const restartWait = 3 * time.Minute
 
 // apiPatience is longer than an apiserver takes to serve again after its etcd has restarted, as on the host that was guarded before.
@@ -45,7 +47,7 @@ etcdha member guard`,
 		Description: `After the loss of its disk, an etcd with --initial-cluster-state=new starts a new, empty
 cluster, and a kube-apiserver serves an empty Kubernetes from it. kubeadm starts the etcd
 of the first host like this. The command changes the file with which this host starts
-etcd, and kubeadm's configuration in the cluster. kubelet then restarts etcd. If it does
+etcd, and kubeadm's configuration in the cluster. A static pod then restarts. If it does
 not become healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
@@ -89,7 +91,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	}
 	question := "Change it?"
 	if g.restarts() {
-		question = fmt.Sprintf("Change it, so that kubelet restarts the etcd of %s?", g.member.Label())
+		question = fmt.Sprintf("Change it, and restart the etcd of %s?", g.member.Label())
 	}
 	if err := console.Approve(ctx, o.yes, question); err != nil {
 		return err
@@ -108,9 +110,10 @@ type guard struct {
 	path     string // of the file to change; "" if it is right
 	old, new []byte
 	kubeadm  *apiserver.KubeClient // nil if kubeadm's configuration need not change
+	stacked  *etcdservers.File     // of an apiserver on this host that serves, and has only this etcd; may be nil
 }
 
-// restarts reports whether kubelet restarts etcd after the change. A unit is read at the next start.
+// restarts reports whether etcd restarts after the change. A unit is read at the next start.
 func (g *guard) restarts() bool { return g.path != "" && g.setup.Image != "" }
 
 // plan finds out what has to change, and prints it. It refuses what [membership.Restart] would refuse.
@@ -125,7 +128,7 @@ func (g *guard) plan(ctx context.Context) error {
 	if health := o.Health(g.member); health != membership.Healthy {
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
 	}
-	path, text, err := host.Guarded(g.setup, g.member)
+	path, guarded, err := host.Guarded(g.setup, g.member)
 	if err != nil {
 		return err
 	}
@@ -133,7 +136,7 @@ func (g *guard) plan(ctx context.Context) error {
 		if g.old, err = os.ReadFile(path); err != nil {
 			return err
 		}
-		g.path, g.new = path, []byte(text)
+		g.path, g.new = path, []byte(guarded)
 		console.PrintDiff(g.Stdout, path, g.old, g.new)
 	}
 	if err := g.planKubeadm(ctx); err != nil || !g.restarts() {
@@ -141,9 +144,17 @@ func (g *guard) plan(ctx context.Context) error {
 	}
 	warning, err := membership.CheckRestart(o, g.member.ID)
 	if warning != "" {
-		console.Printf(g.Stderr, "  %s  %s\n", console.Paint(g.Stderr, console.Yellow, "warn"), warning)
+		g.warn(warning)
+	}
+	if f := host.FindAPIServer(); err == nil && f != nil && host.IsStacked(f) && host.APIServerReady(ctx, f) == nil {
+		g.stacked = f
+		g.warn("the kube-apiserver of this host uses only this etcd: it restarts with it, and serves nothing for about half a minute")
 	}
 	return err
+}
+
+func (g *guard) warn(warning string) {
+	console.Printf(g.Stderr, "  %s  %s\n", console.Paint(g.Stderr, console.Yellow, "warn"), warning)
 }
 
 // planKubeadm does so for kubeadm's configuration, from which kubeadm upgrade writes the manifest again.
@@ -207,19 +218,23 @@ func (g *guard) change(ctx context.Context) error {
 	return err
 }
 
-// restart writes the manifest, and waits for the etcd that kubelet starts with it.
+// restart writes the manifest, and waits for the etcd that starts with it, and for the apiserver that needs it.
 func (g *guard) restart(ctx context.Context, report *console.Stages) error {
-	observe := g.ObserveOptions()
+	control := option.HostControl(g.Call, g.wait)
+	replace := func(stage string, before, after []byte) error {
+		report.Doing(stage + " " + g.path)
+		if err := g.write(before, after); err != nil {
+			return err
+		}
+		if err := control.Start(ctx, host.Etcd()); err != nil && ctx.Err() == nil { // the wait for its health decides
+			report.Done(text.Error(err))
+		}
+		return nil
+	}
 	err := membership.Restart(ctx, membership.RestartOptions{
-		Client: g.Client, Observe: observe, Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
-		Change: func() error {
-			report.Doing("write " + g.path)
-			return g.write(g.old, g.new)
-		},
-		Undo: func() error {
-			report.Doing("restore " + g.path)
-			return g.write(g.new, g.old)
-		},
+		Client: g.Client, Observe: g.ObserveOptions(), Who: cmdline.Operator(), Member: g.member.ID, Wait: g.wait,
+		Change:  func() error { return replace("write", g.old, g.new) },
+		Undo:    func() error { return replace("restore", g.new, g.old) },
 		Process: func() int { return host.Process(g.member.Status.ClusterID, g.member.ID) },
 		Waiting: report.Waiting,
 	})
@@ -228,6 +243,8 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 		console.Printf(g.Stderr, "see whether the etcd of %s has become healthy with its new manifest: etcdha member status\n", g.member.Label())
 	case errors.Is(err, membership.ErrTakenBack):
 		return fail.WithHint(err, "the log of the etcd that did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
+	case err == nil && g.stacked != nil:
+		return control.AwaitAPIServer(ctx, g.stacked)
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
@@ -127,6 +128,9 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 	switch d.Action {
 	case host.Nothing:
+		if j.service.IsAside() && !j.step.dryRun { // kubelet would end it
+			return true, j.service.Start(ctx)
+		}
 		console.Printf(j.Stderr, "Nothing to do: %s.\n", d.Why)
 		return false, nil
 	case host.Start:
@@ -143,6 +147,11 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		console.Printf(j.Stderr, "%s\n", d.Why)
 		return true, j.change(ctx, membership.Remove(d.Member.String()), quorum.Remove)
 	case host.Join:
+		if seen.Data && !j.step.dryRun {
+			if err := j.resume(ctx); err != nil {
+				return false, err
+			}
+		}
 		return false, j.change(ctx, membership.Add(j.name, j.urls, true), quorum.AddLearner, quorum.Promote)
 	default:
 		err := errors.New(d.Why)
@@ -157,20 +166,38 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	}
 }
 
+// resume starts the etcd of a learner that has data: an earlier call has ended before it could promote it.
+func (j *joiner) resume(ctx context.Context) error {
+	if j.service.Setup.Path == "" {
+		return nil
+	}
+	if err := j.service.Start(ctx); err != nil && !errors.Is(err, host.ErrStartsLater) {
+		return err
+	}
+	return j.service.GuardAgain(ctx)
+}
+
 // startWithData starts the etcd, and waits for it if the others serve: it cannot start with data of a cluster that it has founded itself.
 func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decision) (again bool, err error) {
 	if !j.started {
 		if j.service.Setup.Path == "" && j.start.out != "" && !host.HasContent(j.start.out) {
 			err = j.setUp(ctx, seen, d)
 		} else {
-			err = j.service.StartWithData(ctx, d.Why)
+			console.Printf(j.Stderr, "%s\n", d.Why)
+			err = j.service.Start(ctx)
 		}
-		if err != nil {
+		switch {
+		case errors.Is(err, host.ErrStartsLater):
+			return false, nil
+		case errors.Is(err, host.ErrExits) && d.Serves:
+			console.Printf(j.Stderr, "%s\n", text.Error(err))
+			return true, j.putAside(ctx, seen.Owner, "do not let etcd start")
+		case err != nil:
 			return false, err
 		}
 		j.started = true
 	}
-	if !d.Serves || j.service.IsUnit && host.IsBeforeStart(ctx) {
+	if !d.Serves {
 		return false, nil
 	}
 	if datadir.InUse(j.service.Files().DB) { // it may have much to read
@@ -182,7 +209,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		return true, notYet{errors.New("its etcd does not answer yet")}
 	}
 	j.until = cmdline.Now().Add(j.wait)
-	return true, j.putAside(ctx, seen.Owner, "do not let etcd start; its log says why")
+	return true, j.putAside(ctx, seen.Owner, "do not let etcd start; etcdha host log etcd says why")
 }
 
 // setUp writes how the etcd is started that has its data, where nothing starts it: the host has a new system disk.
@@ -193,10 +220,11 @@ func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) err
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
 	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
+	report.findImage(ctx, j.members, seen.Cluster)
 	if err := report.install(seen.Cluster, m.ID, m.Label()); err != nil {
 		return err
 	}
-	return j.service.StartNew(ctx, "")
+	return j.service.Start(ctx)
 }
 
 // see looks at the cluster, and then at the data on this host: a member that runs has some.

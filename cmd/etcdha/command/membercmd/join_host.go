@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -45,10 +45,9 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 		return nil, fail.WithHint(fail.Usagef("%s does not say where etcd has its data", setup.Path), "give --data-dir")
 	}
 	j.service = host.Service{
-		Setup: setup, Wait: o.wait, Now: cmdline.Now,
+		Control: *option.HostControl(c, o.wait), Setup: setup,
 		DataDir: cmp.Or(o.dataDir, host.PathOnHost(setup, value("data-dir")), datadir.Default),
 		WALDir:  cmp.Or(o.walDir, host.PathOnHost(setup, value("wal-dir"))),
-		Say:     func(format string, args ...any) { console.Printf(c.Stderr, format, args...) },
 	}
 	if setup.Path == "" && o.start.render == "" {
 		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
@@ -60,6 +59,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 		}
 	}
 	j.service.IsUnit = setup.Path != "" && setup.Image == "" || o.start.out == host.UnitFile
+	j.service.IsForeign = setup.Path == "" && o.start.out != host.UnitFile && o.start.out != etcdflags.Manifest
 	return j, errors.Join(host.CheckDir("data-dir", j.service.DataDir), host.CheckDir("wal-dir", j.service.WALDir))
 }
 

@@ -31,6 +31,7 @@ type stepReporter struct {
 	last    membership.Step    // that was taken
 	started map[quorum.ID]bool // new members whose start was explained
 	written map[string]string  // content of --out, by member
+	image   string             // of the other members; "": not known
 	why     string             // the last reason for waiting
 	at      time.Time          // when it was printed
 	toDo    map[string]bool    // printed lines of what the user has to do

@@ -2,6 +2,7 @@ package membercmd
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -108,8 +109,23 @@ func (r *stepReporter) startedMember(o *membership.Observation, m *membership.Me
 	return n
 }
 
-// render renders a member with the image that this host uses for the same version, which can be in a registry of its own.
+// findImage reads which image the cluster uses for etcd. It can be in a registry of its own, and have a tag that no release of etcd has.
+func (r *stepReporter) findImage(ctx context.Context, m *option.Cluster, o *membership.Observation) {
+	registry, ok := m.Client.Registry(m.Endpoints).(interface {
+		EtcdImage(ctx context.Context, version string) (string, error)
+	})
+	if !ok || r.start.render != membership.RenderStaticPod || r.image != "" {
+		return
+	}
+	var err error
+	if r.image, err = registry.EtcdImage(ctx, membership.NewMember(o, 0, "").Version); err != nil {
+		console.Printf(r.Stderr, "   the image of the other members cannot be read: %v\n", err)
+	}
+}
+
+// render renders a member with the image that this host uses for the same version, or else with that of the cluster.
 func (r *stepReporter) render(n membership.StartedMember) (string, error) {
+	n.Image = r.image
 	if image := etcdflags.OfHost("/").Image; host.ImageVersion(image) == n.Version {
 		n.Image = image
 	}

@@ -135,6 +135,7 @@ func (ch *memberChange) run(ctx context.Context) error {
 			if err := ch.findWAL(report.seen); err != nil {
 				return err
 			}
+			report.findImage(ctx, m, report.seen)
 			return ch.approvePlan(ctx, plan)
 		},
 		OnStep: report.callOnStep, Reporter: report,
@@ -148,6 +149,9 @@ func (ch *memberChange) run(ctx context.Context) error {
 		e.Apiservers = ch.apiservers
 	}
 	o, err := e.Run(ctx, ch.goal)
+	if o != nil {
+		report.findImage(ctx, m, o) // without a plan, nothing was approved
+	}
 	defer func() { report.keepFile(o) }()
 	if err == nil && ch.apiservers != nil && report.gone.ID != 0 {
 		ch.apiservers.Forget(ctx)

@@ -1,0 +1,135 @@
+// Package hostcmd has the commands that stop and start etcd and kube-apiserver on the host where they are typed.
+package hostcmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// Command returns etcdha host.
+func Command() *cli.Command {
+	return &cli.Command{
+		Name:        "host",
+		Usage:       "stop and start the etcd and the kube-apiserver of this host",
+		Action:      cmdline.Group,
+		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand()},
+	}
+}
+
+// The arguments of the commands.
+const (
+	etcd      = "etcd"
+	apiServer = "apiserver"
+)
+
+// controlOptions are the flags of host stop, start and restart.
+type controlOptions struct{ wait time.Duration }
+
+// controlCommand completes a command that runs an action on the programs in its arguments.
+func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
+	o := new(controlOptions)
+	c.ArgsUsage = "etcd|apiserver..."
+	c.Flags = []cli.Flag{&cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
+	c.Action = cmdline.Action(action, o)
+	return c
+}
+
+func stopCommand() *cli.Command {
+	return controlCommand(&cli.Command{
+		Name:  "stop",
+		Usage: "end it, so that nothing starts it again",
+		UsageText: `etcdha host stop etcd
+etcdha host stop apiserver etcd`,
+		Description: `A manifest is moved to /etc/kubernetes, and the container is ended, whatever state kubelet
+is in. A unit is disabled and stopped. apiserver includes kube-controller-manager and
+kube-scheduler. The command does not ask the cluster: on a cluster that serves, first see
+etcdha member what-if --lose NAME.`,
+	}, stop)
+}
+
+func startCommand() *cli.Command {
+	return controlCommand(&cli.Command{
+		Name:  "start",
+		Usage: "let it run from its manifest or unit, also after a reboot",
+		UsageText: `etcdha host start etcd
+etcdha host start etcd apiserver`,
+		Description: `The command ends when the process runs, and does not wait for a quorum. If the process
+keeps ending, the command prints its log. On a host that has lost its data, use etcdha member
+join instead: this etcd could start a new, empty cluster.`,
+	}, start)
+}
+
+func restartCommand() *cli.Command {
+	return controlCommand(&cli.Command{
+		Name:  "restart",
+		Usage: "end it and start it again, as after new certificates",
+		UsageText: `etcdha host restart apiserver
+etcdha host restart etcd apiserver`,
+	}, restart)
+}
+
+func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
+	all, err := programs(ctx, c)
+	if err != nil {
+		return err
+	}
+	if err := option.HostControl(c, o.wait).Stop(ctx, all...); err != nil {
+		return err
+	}
+	console.Printf(c.Stdout, "stopped: %s\n", strings.Join(c.Args, ", "))
+	console.PrintNext(c.Stderr, "etcdha host start %s", strings.Join(c.Args, " "))
+	return nil
+}
+
+func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
+	all, err := programs(ctx, c)
+	if err != nil {
+		return err
+	}
+	slices.Reverse(all)
+	return started(c, option.HostControl(c, o.wait).Start(ctx, all...))
+}
+
+func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
+	all, err := programs(ctx, c)
+	if err != nil {
+		return err
+	}
+	return started(c, option.HostControl(c, o.wait).Restart(ctx, all...))
+}
+
+func started(c *cmdline.Call, err error) error {
+	if err == nil {
+		console.Printf(c.Stdout, "running: %s\n", strings.Join(c.Args, ", "))
+	}
+	return err
+}
+
+// programs returns those that the arguments name, in the order in which they stop: no apiserver loses its etcd.
+func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err error) {
+	for _, arg := range c.Args {
+		if arg != etcd && arg != apiServer {
+			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
+		}
+	}
+	if len(c.Args) == 0 {
+		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
+	}
+	if slices.Contains(c.Args, apiServer) {
+		all = host.APIServer(ctx)
+	}
+	if slices.Contains(c.Args, etcd) {
+		all = append(all, host.Etcd())
+	}
+	return all, nil
+}

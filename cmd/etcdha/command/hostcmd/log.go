@@ -1,0 +1,52 @@
+package hostcmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// logOptions are the flags of host log.
+type logOptions struct{ lines int }
+
+func logCommand() *cli.Command {
+	o := new(logOptions)
+	return &cli.Command{
+		Name:      "log",
+		Usage:     "print the last lines of its log, without the Kubernetes API",
+		UsageText: "etcdha host log etcd",
+		ArgsUsage: "etcd|apiserver",
+		Description: `The lines are those of its newest container or of its unit, without the stacks of a panic.
+If kubelet has not started a container, they are those of kubelet.`,
+		Flags: []cli.Flag{&cli.IntFlag{Name: "lines", Destination: &o.lines, Value: 20, Usage: "print `N` lines", Action: func(_ *cli.Context, n int) error {
+			if n <= 0 {
+				return fail.Usagef("--lines must be positive, got %d", n)
+			}
+			return nil
+		}}},
+		Action: cmdline.Action(printLog, o),
+	}
+}
+
+func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
+	if _, err := c.OneArg("etcd or apiserver"); err != nil {
+		return err
+	}
+	all, err := programs(ctx, c)
+	if err != nil {
+		return err
+	}
+	lines := all[0].Log(ctx, o.lines)
+	if len(lines) == 0 {
+		return fail.WithHint(fmt.Errorf("found no log of %s", all[0].Name), "type it on a host of %s, as root", all[0].Name)
+	}
+	for _, line := range lines {
+		console.Printf(c.Stdout, "%s\n", line)
+	}
+	return nil
+}

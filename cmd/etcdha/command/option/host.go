@@ -1,0 +1,14 @@
+package option
+
+import (
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// HostControl returns what stops and starts the programs of this host, and prints its progress. wait limits each wait.
+func HostControl(c *cmdline.Call, wait time.Duration) *host.Control {
+	report := c.NewStages()
+	return &host.Control{Wait: wait, Did: report.Done, Waiting: report.Waiting, Now: cmdline.Now}
+}

@@ -1,0 +1,141 @@
+// Package cri finds and ends the containers of static pods, through the Container Runtime Interface of Kubernetes. It needs neither kubelet nor
+// an apiserver, and it never returns a Pod that kubelet has from an apiserver.
+package cri
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	api "k8s.io/cri-api/pkg/apis/runtime/v1"
+)
+
+// requestTimeout is generous for a local socket, because the host may be overloaded.
+const requestTimeout = 20 * time.Second
+
+// sourceAnnotation is "file" on the sandbox of a static pod; see ConfigSourceAnnotationKey in kubelet.
+const sourceAnnotation = "kubernetes.io/config.source"
+
+// Runtime is the connection to a container runtime.
+type Runtime struct {
+	socket string
+	conn   *grpc.ClientConn
+	client api.RuntimeServiceClient
+}
+
+// Open returns the runtime at a socket. It connects at the first request.
+func Open(socket string) (*Runtime, error) {
+	conn, err := grpc.NewClient("unix://"+socket, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", socket, err)
+	}
+	return &Runtime{socket: socket, conn: conn, client: api.NewRuntimeServiceClient(conn)}, nil
+}
+
+// Close ends the connection.
+func (r *Runtime) Close() { _ = r.conn.Close() }
+
+// Sandbox is one instance of a static pod. kubelet makes a new one for a changed manifest, and after a reboot.
+type Sandbox struct {
+	ID         string
+	Namespace  string
+	Name       string // that of the manifest, a hyphen, and that of the node
+	Ready      bool   // containers can start in it
+	Containers []Container
+}
+
+// Container is one run of a container.
+type Container struct {
+	ID      string
+	Name    string
+	Created time.Time
+	Running bool
+	Exited  bool // a container that does neither has not started yet, or its state is unknown
+}
+
+// StaticPods returns the sandboxes of static pods for which is returns true, with their containers.
+func (r *Runtime) StaticPods(ctx context.Context, is func(namespace, name string) bool) ([]Sandbox, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	list, err := r.client.ListPodSandbox(ctx, &api.ListPodSandboxRequest{})
+	if err != nil {
+		return nil, r.failed("list the pods", err)
+	}
+	var all []Sandbox
+	for _, item := range list.GetItems() {
+		s := Sandbox{
+			ID: item.GetId(), Namespace: item.GetMetadata().GetNamespace(), Name: item.GetMetadata().GetName(),
+			Ready: item.GetState() == api.PodSandboxState_SANDBOX_READY,
+		}
+		if item.GetAnnotations()[sourceAnnotation] != "file" || !is(s.Namespace, s.Name) {
+			continue
+		}
+		containers, err := r.client.ListContainers(ctx, &api.ListContainersRequest{Filter: &api.ContainerFilter{PodSandboxId: s.ID}})
+		if err != nil {
+			return nil, r.failed("list the containers of "+s.Name, err)
+		}
+		for _, c := range containers.GetContainers() {
+			s.Containers = append(s.Containers, Container{
+				ID: c.GetId(), Name: c.GetMetadata().GetName(), Created: time.Unix(0, c.GetCreatedAt()),
+				Running: c.GetState() == api.ContainerState_CONTAINER_RUNNING, Exited: c.GetState() == api.ContainerState_CONTAINER_EXITED,
+			})
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// Active reports whether a container of the sandbox runs, or can start in it.
+func (s Sandbox) Active() bool {
+	return s.Ready || slices.ContainsFunc(s.Containers, func(c Container) bool { return c.Running })
+}
+
+// Stop sends SIGTERM to the containers of a sandbox, and SIGKILL after grace. Afterwards, no container can start in this sandbox.
+func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, grace+requestTimeout)
+	defer cancel()
+	for _, c := range s.Containers {
+		if c.Running { // if this fails, the next request kills the container
+			_, _ = r.client.StopContainer(ctx, &api.StopContainerRequest{ContainerId: c.ID, Timeout: int64(grace / time.Second)})
+		}
+	}
+	_, err := r.client.StopPodSandbox(ctx, &api.StopPodSandboxRequest{PodSandboxId: s.ID})
+	if err != nil && status.Code(err) != codes.NotFound {
+		return r.failed("stop "+s.Name, err)
+	}
+	return nil
+}
+
+// Details is what the runtime knows of one container.
+type Details struct {
+	Started time.Time
+	LogPath string
+	Args    []string // of its process; none if the runtime does not report them, as containerd and CRI-O do
+}
+
+// Details returns those of a container.
+func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answer, err := r.client.ContainerStatus(ctx, &api.ContainerStatusRequest{ContainerId: c.ID, Verbose: true})
+	if err != nil {
+		return Details{}, r.failed("inspect the container "+c.Name, err)
+	}
+	var info struct {
+		RuntimeSpec struct{ Process struct{ Args []string } }
+	}
+	_ = json.Unmarshal([]byte(answer.GetInfo()["info"]), &info) // the CRI does not specify it
+	return Details{Started: time.Unix(0, answer.GetStatus().GetStartedAt()), LogPath: answer.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}, nil
+}
+
+func (r *Runtime) failed(what string, err error) error {
+	s := status.Convert(err)
+	return fmt.Errorf("%s at %s: %s", what, r.socket, cmp.Or(s.Message(), s.Code().String()))
+}

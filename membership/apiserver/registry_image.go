@@ -1,0 +1,66 @@
+package apiserver
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/kubeobject"
+)
+
+// EtcdImage returns the image for a new member that runs a version of etcd, such as "3.6.5". It is that of the static pods of the other members, by
+// preference with this version in its tag, or else the one in kubeadm's configuration. It is "" if etcd stores neither.
+func (r *EtcdRegistry) EtcdImage(ctx context.Context, version string) (string, error) {
+	var pods, config *clientv3.GetResponse
+	if err := r.do(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
+		if pods, err = kv.Get(ctx, r.prefix+"pods/kube-system/etcd-", clientv3.WithPrefix()); err == nil {
+			config, err = kv.Get(ctx, r.prefix+"configmaps/kube-system/kubeadm-config")
+		}
+		return err
+	}); err != nil {
+		return "", err
+	}
+	if image := imageOfPods(pods.Kvs, version); image != "" || len(config.Kvs) == 0 {
+		return image, nil
+	}
+	return imageOfKubeadm(config.Kvs[0].Value, version), nil
+}
+
+func imageOfPods(kvs []*mvccpb.KeyValue, version string) (image string) {
+	for _, kv := range kvs {
+		var pod corev1.Pod
+		if kubeobject.Decode(kv.Value, &pod) != nil || len(pod.Spec.Containers) == 0 {
+			continue
+		}
+		if _, static := pod.Annotations[corev1.MirrorPodAnnotationKey]; !static || pod.Name != "etcd-"+pod.Spec.NodeName {
+			continue
+		}
+		own := pod.Spec.Containers[0].Image
+		if strings.Contains(own, ":"+version) || strings.Contains(own, ":v"+version) {
+			return own
+		}
+		image = cmp.Or(image, own)
+	}
+	return image
+}
+
+// imageOfKubeadm follows GetEtcdImage in cmd/kubeadm/app/images of Kubernetes. Its default tags are a version with the build number 0.
+func imageOfKubeadm(object []byte, version string) string {
+	var configMap corev1.ConfigMap
+	var config struct {
+		ImageRepository string
+		Etcd            struct {
+			Local *struct{ ImageRepository, ImageTag string }
+		}
+	}
+	if kubeobject.Decode(object, &configMap) != nil || yaml.Unmarshal([]byte(configMap.Data["ClusterConfiguration"]), &config) != nil || config.Etcd.Local == nil {
+		return ""
+	}
+	local := config.Etcd.Local
+	return cmp.Or(local.ImageRepository, config.ImageRepository, "registry.k8s.io") + "/etcd:" + cmp.Or(local.ImageTag, version+"-0")
+}

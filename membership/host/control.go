@@ -1,0 +1,264 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
+)
+
+// ErrExits means that a program was started, and ends again and again.
+var ErrExits = errors.New("ends after each start")
+
+// DefaultWait is longer than kubelet takes to start on an overloaded host, and to pull an image.
+const DefaultWait = 3 * time.Minute
+
+const (
+	pollInterval = 250 * time.Millisecond
+	// settleTime is how long a process has to run to count as started. With wrong flags or damaged data, most end sooner.
+	settleTime = 2 * time.Second
+	// maxExits allows for one failure, after which kubelet starts a container again at once. After the second one, its back-off begins.
+	maxExits = 2
+)
+
+// Control stops and starts the programs of this host. Each call may be repeated, also after it was killed.
+//
+// It does not rely on kubelet to act on a manifest. A kubelet that has not reached an apiserver since it started ends no pod, and so does not start
+// a changed one. A running kubelet may have a start under way, or a back-off of five minutes. Control therefore ends containers itself, and restarts
+// kubelet, which then knows only the manifests that are in place. The restart ends no container.
+type Control struct {
+	Wait    time.Duration // limit of each wait
+	Did     func(what string)
+	Waiting func(why string)
+	Now     func() time.Time
+}
+
+// Stop ends programs in this order. Afterwards nothing starts them again, not even after a reboot, and no process has the db of etcd open.
+// If a process remains, the error is a [fail.ErrUnsafe].
+func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
+	reread := false
+	for _, p := range managed(programs) {
+		again, err := p.manager.disable(ctx, c)
+		if err != nil {
+			return fmt.Errorf("stop %s: %w", p.Name, err)
+		}
+		reread = reread || again
+	}
+	if reread {
+		if err := c.kubelet(ctx, "try-restart"); err != nil {
+			return err
+		}
+	}
+	for _, p := range programs {
+		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
+		if errors.Is(err, errLimit) {
+			return fail.WithHint(fail.As(fail.ErrUnsafe, err), "stop that %s, and repeat the command", p.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ending ends what runs of a program, and returns why it does not count as stopped yet, or "".
+func (c *Control) ending(ctx context.Context, p *Program) string {
+	var s state
+	var unknown error
+	if p.manager != nil {
+		s, unknown = p.manager.state(ctx)
+	}
+	if s.active {
+		if err := c.end(ctx, p); err != nil {
+			return err.Error()
+		}
+		if s, unknown = p.manager.state(ctx); s.active {
+			return p.Name + " still runs"
+		}
+	}
+	if p.sign == nil || !p.exact && unknown == nil {
+		return ""
+	}
+	sign := p.sign(ctx)
+	if sign != "" && unknown != nil {
+		return fmt.Sprintf("%s, and its container is not known: %v", sign, unknown)
+	}
+	return sign
+}
+
+// Start lets programs run from their manifests or units, also after a reboot, and waits until they do. It leaves a program alone that does so
+// already. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
+func (c *Control) Start(ctx context.Context, programs ...*Program) error {
+	reread := false
+	before := make(map[*Program]state)
+	for _, p := range managed(programs) {
+		s, _ := p.manager.state(ctx) // the wait reports a runtime that does not answer
+		if !s.exists && p.optional {
+			continue
+		}
+		if !s.exists {
+			return fail.WithHint(fail.Usagef("this host has no manifest and no unit of %s", p.Name), "type it on a host of %s, as root", p.Name)
+		}
+		again, err := p.manager.enable(ctx, c)
+		if err != nil {
+			return fmt.Errorf("start %s: %w", p.Name, err)
+		}
+		reread, before[p] = reread || again, s
+	}
+	if reread {
+		if err := c.restartKubelet(ctx, programs); err != nil {
+			return err
+		}
+	}
+	for _, p := range programs {
+		s, enabled := before[p]
+		if !enabled {
+			continue
+		}
+		if err := c.await(ctx, p, c.starting(ctx, p, s)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartKubelet restarts kubelet so that it starts programs. A new kubelet mounts no volume while it waits for the status of its node
+// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver is ended, and
+// kubelet starts it with its etcd.
+func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
+	var hanging []*Program
+	for _, p := range managed(programs) {
+		if p.client == nil {
+			continue
+		}
+		own, _ := p.manager.state(ctx)
+		if client, _ := p.client.manager.state(ctx); own.run == "" && client.run != "" {
+			hanging = append(hanging, p.client)
+		}
+	}
+	if err := c.kubelet(ctx, "restart"); err != nil {
+		return err
+	}
+	for _, p := range hanging {
+		if err := p.manager.end(ctx, c, 0); err != nil {
+			return fmt.Errorf("restart %s: %w", p.Name, err)
+		}
+		c.Did(p.Name + " restarts, too: it has lost its only etcd")
+	}
+	return nil
+}
+
+// starting returns a function that returns why a program does not count as started yet, or "".
+func (c *Control) starting(ctx context.Context, p *Program, before state) func() (string, error) {
+	last, _ := p.manager.state(ctx)
+	last.run = before.run
+	exits := 0
+	var seen time.Time // when its process was first seen
+	return func() (string, error) {
+		s, unknown := p.manager.state(ctx)
+		if unknown != nil {
+			if p.sign == nil || p.sign(ctx) != "" {
+				return "", nil
+			}
+			return fmt.Sprintf("%s does not run: %v", p.Name, unknown), nil
+		}
+		if s.run != last.run {
+			seen = c.Now()
+		}
+		if s.exit != last.exit && s.exit != before.run {
+			exits++
+		}
+		last = s
+		settled := c.Now().Sub(cmp.Or(s.since, seen)).Abs() >= settleTime // the clock may have been set back
+		switch {
+		case exits >= maxExits, s.gaveUp:
+			return "", fmt.Errorf("%s %w", p.Name, ErrExits)
+		case s.run == "", s.stale, !settled:
+			return p.Name + " does not run yet", nil
+		}
+		return "", nil
+	}
+}
+
+// Restart ends programs in this order, and starts them in the opposite one. Their manifests stay in place, so that they also come back if the call
+// is killed.
+func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
+	for _, p := range managed(programs) {
+		s, err := p.manager.state(ctx)
+		if err != nil && s.exists {
+			return fmt.Errorf("restart %s: %w", p.Name, err)
+		}
+		if !s.active || !s.exists { // Start reports what is missing
+			continue
+		}
+		if err := c.end(ctx, p); err != nil {
+			return fmt.Errorf("restart %s: %w", p.Name, err)
+		}
+	}
+	programs = slices.Clone(programs)
+	slices.Reverse(programs)
+	return c.Start(ctx, programs...)
+}
+
+func (c *Control) end(ctx context.Context, p *Program) error {
+	c.Waiting(fmt.Sprintf("%s ends, or is killed after %s", p.Name, p.grace))
+	return p.manager.end(ctx, c, p.grace)
+}
+
+func managed(programs []*Program) []*Program {
+	return slices.DeleteFunc(slices.Clone(programs), func(p *Program) bool { return p.manager == nil })
+}
+
+// kubelet restarts the unit of kubelet, if the host has one.
+func (c *Control) kubelet(ctx context.Context, verb string) error {
+	if !isLoaded(ctx, "kubelet") || verb == "try-restart" && IsStopped(ctx, "kubelet") {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	if err := systemctl(ctx, verb, "kubelet"); err != nil {
+		return err
+	}
+	c.Did("kubelet was restarted, and has read its manifests")
+	return nil
+}
+
+var errLimit = errors.New("the time is over")
+
+// await calls why until it returns "". An error ends with the last lines of the program's log.
+func (c *Control) await(ctx context.Context, p *Program, why func() (string, error)) error {
+	for began := c.Now(); ; {
+		reason, err := why()
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case err != nil:
+			return withLog(ctx, err, p)
+		case reason == "":
+			return nil
+		case c.Now().Sub(began) >= c.Wait:
+			return withLog(ctx, fail.As(errLimit, fmt.Errorf("after %s, %s", c.Wait, reason)), p)
+		}
+		c.Waiting(reason)
+		if err := timer.Sleep(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// errorLines is how many lines of a log an error has.
+const errorLines = 5
+
+func withLog(ctx context.Context, err error, p *Program) error {
+	lines := p.Log(ctx, errorLines)
+	if len(lines) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w; the log ends with:\n  %s", err, strings.Join(lines, "\n  "))
+}

@@ -1,0 +1,73 @@
+package host
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+const (
+	// tailSize and tailLines are how much of a log is read: enough to get past the stacks that a Go program prints when it panics.
+	tailSize  = 256 << 10
+	tailLines = 500
+	// lineWidth keeps the message and the error in a line of etcd's JSON.
+	lineWidth = 500
+
+	journalTimeout = 10 * time.Second
+)
+
+// containerLog returns the last lines of a log in the format of the CRI: time, stream, tag and text.
+func containerLog(path string, lines int) []string {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	_, isShort := f.Seek(-tailSize, io.SeekEnd)
+	data, _ := io.ReadAll(io.LimitReader(f, tailSize)) // a part is better than nothing
+	entries := strings.Split(string(data), "\n")
+	if isShort == nil {
+		entries = entries[1:] // it is cut
+	}
+	var all strings.Builder
+	for _, entry := range entries {
+		if fields := strings.SplitN(entry, " ", 4); len(fields) == 4 {
+			all.WriteString(fields[3])
+			if fields[2] != "P" { // a partial line continues
+				all.WriteString("\n")
+			}
+		}
+	}
+	return lastLines(all.String(), lines)
+}
+
+// journal returns the last lines of the log of a unit.
+func journal(ctx context.Context, unit string, lines int) []string {
+	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, "journalctl", "-q", "-o", "cat", "-n", strconv.Itoa(max(lines, tailLines)), "-u", unit).Output()
+	return lastLines(string(out), lines)
+}
+
+// stackLine matches the lines of a Go stack, which would hide the message of a panic.
+var stackLine = regexp.MustCompile(`^(\t|goroutine \d+ |created by |\S+\(.*\)$)`)
+
+func lastLines(log string, n int) (lines []string) {
+	for line := range strings.Lines(log) {
+		if line = strings.TrimRight(line, "\r\n"); line != "" && !stackLine.MatchString(line) {
+			lines = append(lines, line)
+		}
+	}
+	lines = lines[max(0, len(lines)-n):]
+	for i, line := range lines {
+		lines[i] = text.Fit(line, lineWidth)
+	}
+	return lines
+}

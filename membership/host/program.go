@@ -1,0 +1,122 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+)
+
+// Program is a program of the control plane on this host. A [Control] stops and starts it.
+type Program struct {
+	Name string // such as "etcd": also that of its unit, and of its manifest without ".yaml"
+
+	manager  manager       // nil: something else starts it
+	grace    time.Duration // between SIGTERM and SIGKILL
+	optional bool          // a host may lack it
+	client   *Program      // a static pod on this host that hangs without this one; may be nil
+
+	// sign returns what shows that the program runs, or "", without asking its manager. It is nil if nothing would show that.
+	sign func(context.Context) string
+	// exact is true if the sign counts whatever the manager says. Otherwise another program can cause it.
+	exact bool
+}
+
+// manager is kubelet or systemd, for one program.
+type manager interface {
+	// disable makes sure that nothing starts the program again, and enable undoes that. Both report whether kubelet has to read its manifests anew.
+	disable(ctx context.Context, c *Control) (reread bool, err error)
+	enable(ctx context.Context, c *Control) (reread bool, err error)
+	// end ends the processes that run now, within grace.
+	end(ctx context.Context, c *Control, grace time.Duration) error
+	state(ctx context.Context) (state, error)
+	log(ctx context.Context, lines int) []string
+}
+
+// state is what a manager reports of a program.
+type state struct {
+	exists bool      // it has a manifest or a unit
+	active bool      // it runs, or a start is under way
+	run    string    // identifies the process that runs; "": none does
+	since  time.Time // when that process started; zero: not known
+	stale  bool      // that process is of another manifest than the one in place
+	exit   string    // identifies its last end; "": none is known
+	gaveUp bool      // the manager does not start it again
+}
+
+const (
+	// etcdGrace lets etcd end its requests and hand over the leadership. It does not need that: its WAL has all that it has acknowledged.
+	etcdGrace = 10 * time.Second
+	// apiServerGrace is short, because an apiserver has no state, and without etcd it would use any grace period.
+	apiServerGrace = 2 * time.Second
+)
+
+// Etcd returns the etcd of this host. If the host has neither a manifest nor a unit, a container of a deleted manifest may still run.
+func Etcd() *Program {
+	setup := etcdflags.OfHost("/")
+	dir, _ := etcdflags.Value(setup.Flags, "data-dir")
+	return etcdOf(setup, setup.Path != "" && setup.Image == "", cmp.Or(PathOnHost(setup, dir), datadir.Default))
+}
+
+func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
+	p := &Program{Name: "etcd", grace: etcdGrace, exact: true, sign: func(context.Context) string {
+		if datadir.InUse(datadir.In(dataDir).DB) {
+			return "data directory " + dataDir + " is in use by a running etcd"
+		}
+		return ""
+	}}
+	if isUnit {
+		p.manager = unit(p.Name)
+		return p
+	}
+	pod := newStaticPod(p.Name)
+	if setup.Path != "" && setup.Path != pod.inPlace {
+		pod.aside = setup.Path
+	}
+	p.manager = pod
+	if f := FindAPIServer(); f != nil && f.Form == etcdservers.StaticPod && f.Path != StoppedAPIServer && IsStacked(f) {
+		p.client = &Program{Name: "kube-apiserver", manager: newStaticPod("kube-apiserver")}
+	}
+	return p
+}
+
+// APIServer returns the kube-apiserver of this host, and then its controllers. They stop and start with it, because they remember objects that a
+// restored etcd may not have, and read their certificates only when they start.
+func APIServer(ctx context.Context) []*Program {
+	var all []*Program
+	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+		pod := newStaticPod(name)
+		p := &Program{Name: name, manager: pod, grace: apiServerGrace, optional: len(all) > 0}
+		if !HasContent(pod.inPlace) && isLoaded(ctx, name) {
+			p.manager = unit(name)
+		}
+		all = append(all, p)
+	}
+	if f := FindAPIServer(); f != nil {
+		all[0].sign = func(ctx context.Context) string { return listening(ctx, apiserver.OwnAddress(f)) }
+	}
+	return all
+}
+
+// listening returns a sentence if something accepts connections at an address, and else "".
+func listening(ctx context.Context, address string) string {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return ""
+	}
+	_ = conn.Close()
+	return "a server listens at " + address
+}
+
+// Log returns the last lines of the program's log, or none if it has no log that can be read.
+func (p *Program) Log(ctx context.Context, lines int) []string {
+	if p.manager == nil {
+		return nil
+	}
+	return p.manager.log(ctx, lines)
+}
