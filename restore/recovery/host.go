@@ -64,7 +64,8 @@ type Etcd struct {
 	WALDir     string   `json:"walDir,omitempty"` // if it is not in DataDir
 	Owner      string   `json:"owner,omitempty"`  // UID:GID of DataDir
 
-	Enabled bool   `json:"enabled"` // it runs, or would be started again
+	Enabled bool   `json:"enabled"`         // it runs, or would be started again
+	Aside   bool   `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
 	Serves  *State `json:"serves,omitempty"`
 	Learner bool   `json:"learner,omitempty"`
 	Alarm   string `json:"alarm,omitempty"` // of the cluster, such as NOSPACE
@@ -77,8 +78,9 @@ type Etcd struct {
 type APIServer struct {
 	File    string   `json:"file"` // "" if the host has none
 	Servers []string `json:"servers"`
-	Stacked bool     `json:"stacked"` // it uses the etcd of its own host
-	Enabled bool     `json:"enabled"` // it runs, or would be started again
+	Stacked bool     `json:"stacked"`         // it uses the etcd of its own host
+	Enabled bool     `json:"enabled"`         // it runs, or would be started again
+	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
 	Ready   bool     `json:"ready"`
 }
 

@@ -31,15 +31,16 @@ func observeEtcd(ctx context.Context, setup *etcdflags.Setup) Etcd {
 	switch {
 	case setup.Path == "":
 	case setup.Image != "":
-		e.Service, e.Enabled = membership.RenderStaticPod, setup.Path == etcdflags.Manifest && !host.IsStopped(ctx, "kubelet")
+		e.Service, e.Enabled = membership.RenderStaticPod, setup.Path == etcdflags.Manifest // kubelet may be stopped, but not for ever
 	default:
-		e.Service, e.Enabled = membership.RenderSystemd, !host.IsStopped(ctx, "etcd")
+		e.Service, e.Enabled = membership.RenderSystemd, !host.IsStopped(ctx, "etcd") || host.IsEnabled(ctx, "etcd")
 	}
 	files := datadir.In(e.DataDir)
 	if _, err := os.Stat(e.WALDir); err == nil {
 		files.WAL = e.WALDir
 	}
 	used := datadir.InUse(files.DB)
+	e.Aside = used && setup.Image != "" && !e.Enabled
 	e.Enabled = e.Enabled || used
 	e.Data = readData(ctx, files, used)
 	e.Kept = readData(ctx, datadir.In(filepath.Join(e.DataDir, runbook.Aside)), false)

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/runbook"
@@ -89,12 +88,13 @@ func observeAPIServer(ctx context.Context) (a APIServer) {
 		return a
 	}
 	a.File, a.Servers = f.Path, f.Servers
-	a.Stacked = !slices.ContainsFunc(f.Servers, func(url string) bool { return !host.IsLocal(url) })
+	a.Stacked = host.IsStacked(f)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || restore.CheckNoAPIServer(ctx, "") != nil
+	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	if a.Enabled {
 		ctx, cancel := context.WithTimeout(ctx, busyTimeout)
 		defer cancel()
-		a.Ready = apiserver.NewProber(f).Ready(ctx, apiserver.OwnAddress(f)) == nil
+		a.Ready = host.APIServerReady(ctx, f) == nil
 	}
 	return a
 }

@@ -75,7 +75,7 @@ func (v *View) start(s *source) (*Step, error) {
 	if without := filter(s.with, func(h *Host) bool { return h.Etcd.Service == "" }); len(without) > 0 {
 		return setUpEtcd(without)
 	}
-	if stopped := filter(s.with, func(h *Host) bool { return !h.Etcd.Enabled }); len(stopped) > 0 {
+	if stopped := filter(s.with, func(h *Host) bool { return !h.Etcd.Enabled || h.Etcd.Aside }); len(stopped) > 0 {
 		return &Step{Kind: StartEtcd, On: stopped, Lines: startEtcd}, nil
 	}
 	return &Step{Kind: Wait, On: s.with, For: forQuorum}, nil
@@ -163,6 +163,9 @@ func (v *View) complete(s *source) (*Step, error) {
 	if busy := v.where(func(h *Host) bool { return h.isBusy() && h.Etcd.Serves == nil }); len(busy) > 0 { // it may be a sound voter that was slow
 		return &Step{Kind: Wait, On: busy, For: forEtcd}, nil
 	}
+	if aside := v.where(func(h *Host) bool { return h.Etcd.Aside && h.Etcd.votes(s.at) }); len(aside) > 0 {
+		return &Step{Kind: StartEtcd, On: aside, Lines: startEtcd}, nil
+	}
 	wrong := v.where(func(h *Host) bool {
 		return h.APIServer.Stacked && h.APIServer.Enabled && !h.Etcd.votes(s.at) && !h.Etcd.has(s.at)
 	})
@@ -176,7 +179,7 @@ func (v *View) complete(s *source) (*Step, error) {
 		return &Step{Kind: SetUpAPIServer, On: without, Lines: setUpAPIServer}, nil
 	}
 	canServe := func(h *Host) bool { return h.APIServer.File != "" && (!h.APIServer.Stacked || h.Etcd.votes(s.at)) }
-	stopped := v.where(func(h *Host) bool { return canServe(h) && !h.APIServer.Enabled })
+	stopped := v.where(func(h *Host) bool { return canServe(h) && (!h.APIServer.Enabled || h.APIServer.Aside) })
 	if len(stopped) > 0 {
 		return &Step{Kind: StartAPIServers, On: stopped, Lines: func(h *Host) string { return v.startAPIServer(s, h) }}, nil
 	}

@@ -241,7 +241,7 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{hosts: "whole off, empty, empty", log: whole, want: "The store has newer ones than "},
 		{hosts: "whole off, empty, empty", log: whole, pending: 99, want: "etcdha restore backup --rev 700 ", lostAfter: until},
 		{hosts: "whole off, empty, empty", log: damaged, pending: 100, want: "etcdha restore /var/lib/etcd/member.lost "},
-		{hosts: "whole off, whole off, empty", log: damaged, want: "systemctl start kubelet"},
+		{hosts: "whole off, whole off, empty", log: damaged, want: "etcdha host start etcd"},
 	} {
 		v := world(strings.Split(c.hosts, ", ")...)
 		v.Backup.Log, v.Revision = c.log, c.rev

@@ -82,13 +82,13 @@ func (h *Host) take(step *Step, s *source) {
 	case SetUpAPIServer:
 		h.APIServer = APIServer{File: "kube-apiserver", Stacked: h.Etcd.Name != "", Enabled: true}
 	case StopAPIServers:
-		h.APIServer.Enabled, h.APIServer.Ready = false, false
+		h.APIServer.Enabled, h.APIServer.Aside, h.APIServer.Ready = false, false, false
 	case StopEtcd:
-		h.Etcd.Enabled, h.Etcd.Serves = false, nil
+		h.Etcd.Enabled, h.Etcd.Aside, h.Etcd.Serves = false, false, nil
 	case StartEtcd:
-		h.Etcd.Enabled = true
+		h.Etcd.Enabled, h.Etcd.Aside = true, false
 	case StartAPIServers:
-		h.APIServer.Enabled = true
+		h.APIServer.Enabled, h.APIServer.Aside = true, false
 	case Rewire:
 		h.APIServer.Servers = clientURLs(s.at.Members)
 	case Restore:

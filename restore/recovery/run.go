@@ -26,16 +26,17 @@ type Recovery struct {
 	Hands Hands
 	Now   func() time.Time
 	Sleep func(context.Context, time.Duration) error
-	// Did is called after each step with the time that it took, what its lines have printed, and the error that ends the recovery.
+	// Waiting is called while a step waits, about every second.
+	Waiting func(step *Step)
+	// Did is called after each step with the time that it took, what its lines have printed, and its error.
 	Did func(step *Step, took time.Duration, printed string, err error)
 }
 
 const (
 	pause = time.Second
 
-	// patience is how long an etcd or a kube-apiserver may take. kubelet waits for up to 5 minutes before it starts one again that has failed for long, and
-	// etcd reads all of its data.
-	patience = 7 * time.Minute
+	// patience is how long an etcd or a kube-apiserver may take after its start. etcd reads all of its data.
+	patience = 5 * time.Minute
 )
 
 // Run takes one step after the other until none is left. It returns an error if a step fails, or if nothing changes for too long. Without a host that is
@@ -68,7 +69,9 @@ func (r *Recovery) Run(ctx context.Context) error {
 		switch {
 		case errors.Is(err, ErrLost):
 			continue
-		case errors.Is(err, errPatience) && step.For == forQuorum:
+		case err != nil && ctx.Err() == nil && step.Kind == StartEtcd: // the others may be a quorum
+			continue
+		case errors.Is(err, errPatience) && step.AwaitsQuorum():
 			notAgain = append(notAgain, v.source().at.Cluster)
 			continue
 		}
@@ -95,9 +98,21 @@ func (r *Recovery) take(ctx context.Context, step *Step) (string, error) {
 
 var errPatience = errors.New("nothing has changed for too long")
 
-// wait looks again until another step is due.
+// wait looks again until another step is due. It first starts what it waits for, since kubelet may be stopped, or in a back-off.
 func (r *Recovery) wait(ctx context.Context, step *Step, v *View) error {
+	program := "etcd"
+	if step.For == forAPIServer {
+		program = "apiserver"
+	}
+	run := func(line string) (string, error) {
+		return r.take(ctx, &Step{Kind: step.Kind, On: step.On, Lines: func(*Host) string { return line }})
+	}
+	r.Waiting(step)
+	if step.For != forEtcd { // that one runs
+		_, _ = run("etcdha host start " + program) // if that matters, the wait ends with the log
+	}
 	for began := r.Now(); r.Now().Sub(began) < patience; {
+		r.Waiting(step)
 		if err := r.Sleep(ctx, pause); err != nil {
 			return err
 		}
@@ -111,9 +126,13 @@ func (r *Recovery) wait(ctx context.Context, step *Step, v *View) error {
 			return nil // which Run finds, too
 		}
 	}
-	return fail.WithHint(fmt.Errorf("%s: %w", step.Label(), errPatience),
-		"its log says why: tail /var/log/pods/kube-system_*/*/*.log, or journalctl")
+	log, _ := run(`etcdha host log --lines=3 ` + program + ` | sed "s/^/  $(hostname): /"`)
+	return fail.WithHint(fmt.Errorf("%s: %w; the logs end with:\n%s", step.Label(), errPatience, strings.TrimRight(log, "\n")),
+		"for more of a log, type on its host: etcdha host log %s", program)
 }
+
+// AwaitsQuorum reports whether the step waits for members that have their data. If they get no quorum, their data are salvaged.
+func (s *Step) AwaitsQuorum() bool { return s.For == forQuorum }
 
 // Label returns the hosts of a step, and what is done there.
 func (s *Step) Label() string {

@@ -21,8 +21,6 @@ func (c *Cluster) Write(to io.Writer) error {
 	c.writeFacts(w)
 	disasters := c.Disasters()
 	fmt.Fprint(w, "\nType the [settings](#settings) first. **If a command fails, stop there**: mend what it names, and type its lines again. "+
-		"A line with pgrep waits until kubelet has ended a program, which takes up to half a minute. If it goes on for longer, kubelet does not run, "+
-		"or this host runs the program in another way: stop it there. "+
 		"Take the first case that fits:\n\n")
 	for _, d := range disasters {
 		fmt.Fprintf(w, "- [%s](#%s)\n", d.Title, anchor(d.Title))

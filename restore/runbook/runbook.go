@@ -86,7 +86,7 @@ const (
 
 // Service is how the hosts run etcd.
 type Service struct {
-	Stop  []string // commands that end it and wait for that; they overwrite no file that they have moved before
+	Stop  []string // commands that end it and wait for that
 	Start []string
 	File  string // that makes the host run it
 	Form  string // of --render, for the content of File
@@ -94,28 +94,17 @@ type Service struct {
 
 const staticPod, unit = membership.RenderStaticPod, membership.RenderSystemd
 
-// kubelet runs what is in manifests, and nothing that is only in notManifests.
-const manifests, notManifests = "/etc/kubernetes/manifests/", "/etc/kubernetes/"
-
 // StaticPod is an etcd that kubelet runs from a manifest, as with kubeadm.
 func StaticPod() Service {
-	const file, stopped = manifests + "etcd.yaml", notManifests + "etcd.yaml"
-	return Service{
-		// Root's mv may be an alias that asks before it overwrites.
-		Stop:  []string{"[ ! -e " + file + " ] || mv -f --backup=numbered " + file + " " + notManifests, "while pgrep -x etcd; do sleep 1; done"},
-		Start: []string{"[ -e " + file + " ] || mv -f " + stopped + " " + manifests, "systemctl start kubelet || true"},
-		File:  file, Form: staticPod,
-	}
+	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/kubernetes/manifests/etcd.yaml", Form: staticPod}
 }
 
 // Unit is an etcd that systemd runs.
 func Unit() Service {
-	return Service{
-		Stop:  []string{"systemctl disable --now etcd"},                                      // also after a reboot
-		Start: []string{"systemctl daemon-reload", "systemctl enable --now --no-block etcd"}, // without a quorum, a member is not ready until others start
-		File:  "/etc/systemd/system/etcd.service", Form: unit,
-	}
+	return Service{Stop: stopEtcdLines, Start: startEtcdLines, File: "/etc/systemd/system/etcd.service", Form: unit}
 }
+
+var stopEtcdLines, startEtcdLines = []string{"etcdha host stop etcd"}, []string{"etcdha host start etcd"}
 
 // hostOf returns the host in the peer URLs of the member.
 func hostOf(m membership.Listed) string {

@@ -107,7 +107,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		}
 	}
 	console.Printf(c.Stdout, "\n")
-	r := recovery.Recovery{Hands: hands, Now: cmdline.Now, Sleep: timer.Sleep, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
+	report := c.NewStages()
+	waiting := func(step *recovery.Step) { report.Waiting(step.Label()) }
+	r := recovery.Recovery{Hands: hands, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: waiting, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
 		printStep(c, step, took, err)
 		if step.Kind == recovery.Finish {
 			fmt.Fprintf(c.Stdout, "\n%s", printed) // of several lines
@@ -352,4 +354,7 @@ func printStep(c *cmdline.Call, step *recovery.Step, took time.Duration, err err
 		mark = console.Paint(c.Stdout, console.Red, "FAIL")
 	}
 	console.Printf(c.Stdout, "  %s  %s%s\n", mark, step.Label(), console.Elapsed(c.Stdout, took))
+	if err != nil && (step.Kind == recovery.StartEtcd || step.AwaitsQuorum()) { // the recovery goes on, and would not show it
+		console.Printf(c.Stderr, "%s\n", text.Error(err))
+	}
 }
