@@ -142,10 +142,17 @@ test-kubernetes: build $(ETCD) $(KUBERNETES) $(HELM) $(VERSITYGW)
 # Needs root. The stories mostly wait for kubelet, so four at a time fit on two cores. Never from the cache: go does not see what
 # the nodes read.
 .PHONY: test-nodes
-test-nodes: lab-programs
+test-nodes: lab-programs $(VERSITYGW)
 	$(Q)$(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
 	$(Q)go test -vet=off -timeout 60m -parallel 4 -count=1 ./e2e/nodes
+
+# CONTROL_PLANES=0 starts a lab without a cluster.
+CONTROL_PLANES := 3
+
+.PHONY: lab
+lab: lab-programs ## start a cluster of real kubeadm nodes to try things in; as root
+	$(Q)go run ./e2e/lab/up -nodes $(CONTROL_PLANES)
 
 .PHONY: lab-programs
 lab-programs: build $(ETCD) $(KUBERNETES) $(HELM)

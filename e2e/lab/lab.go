@@ -104,7 +104,7 @@ func (l *Lab) fillDirectory(bin string) error {
 	if err != nil {
 		return err
 	}
-	if err := linkOrCopy(self, filepath.Join(l.dir, "self")); err != nil {
+	if err := linkOrCopy(self, l.Executable()); err != nil {
 		return err
 	}
 	return run("", "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "lab", "-f", filepath.Join(l.dir, "key"))
@@ -163,6 +163,9 @@ func (l *Lab) Close() error {
 
 // Share returns the directory of the machine that is /share on every node.
 func (l *Lab) Share() string { return filepath.Join(l.dir, "share") }
+
+// Executable returns a copy of the running binary, in a directory that only root can enter and that is removed with the lab.
+func (l *Lab) Executable() string { return filepath.Join(l.dir, "self") }
 
 // Cgroups returns the layout of the machine's cgroups, which the nodes have too: "v2" or "hybrid".
 func (l *Lab) Cgroups() string {

@@ -73,6 +73,7 @@ func (s system) install() error {
 		writeFile("/root/.ssh/id_ed25519", s.privateKey, 0o600),
 		writeFile("/root/.ssh/authorized_keys", []byte(s.PublicKey+"\n"), 0o600),
 		writeFile("/etc/ssh/ssh_host_ed25519_key", s.privateKey, 0o600),
+		writeFile("/root/.bashrc", []byte("[[ $- != *i* ]] || export TERM=xterm\n"), 0o644), // for a person's shell
 		fs.WalkDir(files, "files/root", s.installFile),
 	)
 	for name, target := range symlinks() {
