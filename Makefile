@@ -28,11 +28,11 @@ TYPES := bin/gopackages
 PACKAGES := age openssl zstd zip ip=iproute2 $(if $(shell command -v apt-get),strace systemd-analyze=systemd)
 
 # Programs that run on the hosts of e2e/controlplane.
-LAB := ip=iproute2 crun haproxy nginx=libnginx-mod-stream openssl ssh=openssh-client sshd=openssh-server sudo
+LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl ssh=openssh-client sshd=openssh-server sudo
 
 # Programs that run on the nodes of e2e/lab. busybox must be the static one.
 NODES := age buildah containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
-  sshd=openssh-server sudo systemctl=systemd /usr/lib/cni/ptp=containernetworking-plugins /usr/share/doc/busybox-static=busybox-static
+  sshd=openssh-server sudo systemctl=systemd /usr/lib/cni/ptp=containernetworking-plugins /var/lib/dpkg/info/busybox-static.list=busybox-static
 
 # Programs that run on the hosts of e2e/install.
 INSTALL := systemctl=systemd curl fish ip=iproute2 man=man-db rpm ssh-keygen=openssh-client zsh /usr/share/bash-completion/bash_completion=bash-completion

@@ -45,7 +45,6 @@ func TestAudit(t *testing.T) {
 	findings := []string{"encryption-at-rest", "endpoint-redundant", "etcd-disk-loss", "nodes-count"}
 	s.finds(t, "as installed", findings)
 	s.seenFrom(t, laptop)
-	s.auditsInAPod(t)
 
 	admin := cp1.read(adminConfig)
 	cp1.write(adminConfig, strings.ReplaceAll(admin, e1.address, cp2.address))

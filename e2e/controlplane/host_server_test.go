@@ -91,10 +91,6 @@ func mountHost(disk string) error {
 			return os.NewSyscallError("mount "+dir, err)
 		}
 	}
-	// Containers here have no cgroups. crun refuses some layouts of them, even if it need not use any.
-	if err := unix.Mount("tmpfs", "/sys/fs/cgroup", "tmpfs", 0, ""); err != nil {
-		return os.NewSyscallError("mount /sys/fs/cgroup", err)
-	}
 	return os.MkdirAll(manifests, 0o700)
 }
 

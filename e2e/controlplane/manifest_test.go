@@ -59,7 +59,6 @@ func TestManifests(t *testing.T) {
 	t.Run("restricted", func(t *testing.T) { k.warns(t) })
 	t.Run("pruned", func(t *testing.T) { k.prunes(t) })
 	t.Run("rules", func(t *testing.T) { k.takesRules(t) })
-	t.Run("static pod", func(t *testing.T) { k.h.startsAgent(t) })
 }
 
 // warns checks that the apiserver reports warnings: a pod that needs the node is not allowed in a restricted
@@ -219,80 +218,12 @@ func missing(path string, want, got any) (list []string) {
 // applyMonitoringCRDs returns when their types are served. kubectl wait would fail at once on a CRD without conditions.
 func (k *kubernetes) applyMonitoringCRDs(t *testing.T) {
 	t.Helper()
-	k.apply(t, monitoringCRDs)
+	crds, err := os.ReadFile(chart + "/../testdata/monitoring-crds.yaml")
+	check(t, err)
+	k.apply(t, string(crds))
 	wait.Until(t, "the types of the Prometheus operator are served", func(context.Context) error {
 		served := strings.Count(k.kubectl(t, "api-resources", "-o", "name").stdout, ".monitoring.coreos.com")
-		want := strings.Count(monitoringCRDs, "plural:")
+		want := strings.Count(string(crds), "plural:")
 		return wait.That(served == want, "%d of %d", served, want)
 	})
 }
-
-// monitoringCRDs has the used parts of the Prometheus operator's types.
-const monitoringCRDs = `
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: prometheusrules.monitoring.coreos.com}
-spec:
-  group: monitoring.coreos.com
-  names: {kind: PrometheusRule, listKind: PrometheusRuleList, plural: prometheusrules, singular: prometheusrule}
-  scope: Namespaced
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    schema:
-      openAPIV3Schema:
-        type: object
-        properties:
-          spec:
-            type: object
-            properties:
-              groups: {type: array, items: {type: object, x-kubernetes-preserve-unknown-fields: true}}
----
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: servicemonitors.monitoring.coreos.com}
-spec:
-  group: monitoring.coreos.com
-  names: {kind: ServiceMonitor, listKind: ServiceMonitorList, plural: servicemonitors, singular: servicemonitor}
-  scope: Namespaced
-  versions:
-  - name: v1
-    served: true
-    storage: true
-    schema:
-      openAPIV3Schema:
-        type: object
-        required: [spec]
-        properties:
-          spec:
-            type: object
-            required: [endpoints, selector]
-            properties:
-              selector:
-                type: object
-                properties:
-                  matchLabels: {type: object, additionalProperties: {type: string}}
-              endpoints:
-                type: array
-                items:
-                  type: object
-                  properties:
-                    port: {type: string}
-                    scheme: {type: string, enum: [http, https]}
-                    honorLabels: {type: boolean}
-                    authorization:
-                      type: object
-                      properties:
-                        type: {type: string}
-                        credentials: &key
-                          type: object
-                          required: [key]
-                          properties: {name: {type: string}, key: {type: string}}
-                    tlsConfig:
-                      type: object
-                      properties:
-                        ca: {type: object, properties: {secret: *key}}
-                        serverName: {type: string}
-                        insecureSkipVerify: {type: boolean}
-`

@@ -13,50 +13,18 @@ import (
 type pod struct{ Spec podSpec }
 
 type podSpec struct {
-	ServiceAccountName            string
 	TerminationGracePeriodSeconds *int
-	SecurityContext               securityContext
 	Containers                    []container
-	Volumes                       []volume
-}
-
-type securityContext struct {
-	RunAsUser, RunAsGroup    *int
-	AllowPrivilegeEscalation *bool
-	ReadOnlyRootFilesystem   bool
-	Capabilities             struct{ Add, Drop []string }
 }
 
 type container struct {
-	Name          string
-	Command, Args []string
-	Env           []struct {
-		Name, Value string
-		ValueFrom   struct{ SecretKeyRef struct{ Name, Key string } }
-	}
-	SecurityContext securityContext
-	VolumeMounts    []struct {
-		Name, MountPath string
-		ReadOnly        bool
-	}
-	LivenessProbe, ReadinessProbe probe
-	Lifecycle                     struct {
+	Name            string
+	Command, Args   []string
+	Env             []struct{ Name, Value string }
+	SecurityContext struct{ Capabilities struct{ Drop []string } }
+	Lifecycle       struct {
 		PreStop struct{ Sleep struct{ Seconds int } }
 	}
-}
-
-type volume struct {
-	Name      string
-	Projected *struct {
-		Sources []struct{ ConfigMap, Secret projection }
-	}
-	EmptyDir *struct{}
-	HostPath *struct{ Path, Type string }
-}
-
-type projection struct {
-	Name  string
-	Items []struct{ Key, Path string }
 }
 
 // parsePod reads a manifest, YAML or JSON. An empty one is a pod without containers.

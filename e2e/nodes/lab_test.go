@@ -51,13 +51,19 @@ func (c *cluster) staysInside(n *node) {
 // TestLab checks what the other stories take for granted, with a configuration of kubeadm that is not the default.
 func TestLab(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, lab.Kubeadm{Join: "controlPlane: {localAPIEndpoint: {bindPort: 7443}}"})
-	cp1, cp2, w1 := c.node("cp1"), c.node("cp2"), c.boot("w1")
-	c.worker(w1, cp2)
+	c := newCluster(t, 1, lab.Kubeadm{
+		Init: "localAPIEndpoint: {bindPort: 7443}",
+		Join: "nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: lab=yes}]}",
+	})
+	cp1, w1 := c.node("cp1"), c.boot("w1")
+	c.worker(w1, cp1)
+	if got := cp1.must("kubectl get nodes -l lab=yes -o name"); got != "node/w1\n" {
+		t.Errorf("the nodes with the label of the JoinConfiguration are %q", got)
+	}
 	c.deploy()
 	c.serves()
 	c.staysInside(cp1)
-	conn, err := c.dial(t.Context(), "tcp", cp2.address+":7443")
+	conn, err := c.dial(t.Context(), "tcp", cp1.address+":7443")
 	check(t, err)
 	check(t, conn.Close())
 

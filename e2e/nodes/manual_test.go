@@ -20,6 +20,12 @@ var (
 // indented blocks, and those that are fenced as sh. Their indentation is removed.
 func blocks(t *testing.T, page, heading string) []string {
 	t.Helper()
+	return blocksIn(t, page, heading, "sh")
+}
+
+// blocksIn returns the blocks in a language, such as yaml.
+func blocksIn(t *testing.T, page, heading, language string) []string {
+	t.Helper()
 	text, err := os.ReadFile(filepath.Join(tree, "docs", page))
 	check(t, err)
 	_, rest, _ := strings.Cut(string(text), "# "+heading+"\n")
@@ -31,12 +37,12 @@ func blocks(t *testing.T, page, heading string) []string {
 		}
 		end = at[1]
 		match := blockLines.FindStringSubmatch(rest[at[0]:at[1]])
-		if language, fenced, indented := match[1], match[2], match[3]; language == "sh" || indented != "" {
+		if fenced, indented := match[2], match[3]; match[1] == language || indented != "" && language == "sh" {
 			found = append(found, unindent(fenced+indented))
 		}
 	}
 	if len(found) == 0 {
-		t.Fatalf("%s has no commands under %q", page, heading)
+		t.Fatalf("%s has no block of %s under %q", page, language, heading)
 	}
 	return found
 }
