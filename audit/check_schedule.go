@@ -7,12 +7,16 @@ import (
 )
 
 // judgeScheduled passes if anything is seen that takes backups regularly. Only its absence cannot be seen: any other host may
-// have it.
+// have it. A DaemonSet without a Pod never passes: the records in the store can be from before it lost its Pods.
 func judgeScheduled(o *observation, r *Result) {
 	all := slices.Concat(o.schedules, o.recorded())
 	if slices.ContainsFunc(all, func(s schedule) bool { return s.paused == "" }) {
-		return
+		if len(o.idle) == 0 {
+			return
+		}
+		all = nil
 	}
+	all = append(all, o.idle...)
 	for _, s := range all {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}

@@ -29,6 +29,7 @@ type observation struct {
 	leases     []lease     // of the elected components; nil: not observed
 	webhooks   []webhook
 	schedules  []schedule // of backups
+	idle       []schedule // DaemonSets of the daemon without a Pod that runs
 
 	virtual map[string][]string // hosts that take an IP address over from each other, by this address
 

@@ -204,6 +204,7 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	o.readLeases(ctx, api)
 	o.readConfigMaps(ctx, api)
 	o.readCronJobs(ctx, api)
+	o.readDaemonSets(ctx, api)
 	if err := o.readWebhooks(ctx, api); err != nil {
 		o.missing[webhooks] = fmt.Sprintf("the admission webhooks (%v)", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -40,6 +41,28 @@ func (o *observation) readCronJobs(ctx context.Context, api *kube) {
 		if next = page.Continue; next == "" {
 			return
 		}
+	}
+}
+
+// readDaemonSets reads which DaemonSets of the daemon have no Pod that runs. If they cannot be read, none is known.
+func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
+	var list appsv1.DaemonSetList
+	if err := api.read(ctx, &list, "/apis/apps/v1/daemonsets", url.Values{"labelSelector": {"app.kubernetes.io/name=etcdha,app.kubernetes.io/component=daemon"}}); err != nil {
+		return
+	}
+	for _, d := range list.Items {
+		s := schedule{name: "DaemonSet " + d.Namespace + "/" + d.Name}
+		switch {
+		case d.Status.ObservedGeneration == 0 || d.Status.NumberReady > 0: // the first: it was just created
+			continue
+		case d.Status.DesiredNumberScheduled == 0:
+			s.paused = "it has no Pod, because no node matches it"
+			s.resume = "on each control-plane node without the label " + controlPlaneLabel + ": kubeadm init phase mark-control-plane"
+		default:
+			s.paused = "none of its Pods is ready"
+			s.resume = fmt.Sprintf("kubectl -n %s describe daemonset %s", d.Namespace, d.Name)
+		}
+		o.idle = append(o.idle, s)
 	}
 }
 

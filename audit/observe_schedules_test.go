@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -33,6 +34,32 @@ func TestCronJobs(t *testing.T) {
 	}
 	if want := []string{"CronJob ops/nightly ", "CronJob ops/etcdha-production-snapshot it is suspended", "CronJob ops/etcd-backup "}; !slices.Equal(got, want) {
 		t.Errorf("got %q, expected %q", got, want)
+	}
+}
+
+// The DaemonSet of the daemon takes no backups without a Pod, although the store has a recent record of it.
+func TestDaemonSetWithoutPods(t *testing.T) {
+	for state, want := range map[string]string{
+		`{}`: "",
+		`{"observedGeneration":1,"desiredNumberScheduled":3,"numberReady":1}`: "",
+		`{"observedGeneration":1,"desiredNumberScheduled":3}`:                 "DaemonSet ops/etcdha takes no backups: none of its Pods is ready",
+		`{"observedGeneration":1}`:                                            "DaemonSet ops/etcdha takes no backups: it has no Pod, because no node matches it",
+	} {
+		c := newCluster(t)
+		c.objects["/apis/apps/v1/daemonsets"] = `{"items":[{"metadata":{"namespace":"ops","name":"etcdha"},"status":` + state + `}]}`
+		seen := &observation{at: now, missing: make(map[part]string), stores: []store{{saved: status.Record{Instance: "cp-1", Slot: now.Add(-time.Hour)}}}}
+		if err := seen.observeKubernetes(t.Context(), Options{Kubeconfig: c.kubeconfig(t)}); err != nil {
+			t.Fatal(err)
+		}
+		var r Result
+		judgeScheduled(seen, &r)
+		got := ""
+		for _, f := range r.Findings {
+			got += f.Text
+		}
+		if got != want {
+			t.Errorf("%s: got %q, expected %q", state, got, want)
+		}
 	}
 }
 
