@@ -42,6 +42,9 @@ const (
 	manifest = dir + "/manifests/kube-apiserver.yaml"
 )
 
+// Patches is the usual directory of kubeadm's patches. kubeadm does not record which one it was given.
+const Patches = dir + "/patches"
+
 // shared are the files that kubeadm's documentation copies from the first host of a control plane to the others. All other
 // certificates are made with them.
 var shared = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
@@ -61,8 +64,8 @@ var webhooks = []string{"authentication-token-webhook-config-file", "authorizati
 // names are below it. Missing files are allowed, such as ca.key with an external CA. But a file that
 // kube-apiserver reads, or to which a link leads, is an error if it is missing, as in a container that does not mount it.
 //
-// Other files that static pods read, and that kubeadm cannot make again, are found by a [search]. omitted are those that are not
-// kept, each with the reason.
+// The [Patches], and other files that static pods read and that kubeadm cannot make again, are found by a [search]. omitted are
+// those that are not kept, each with the reason.
 func Files(root string) (files, omitted []string, err error) {
 	data, err := os.ReadFile(filepath.Join(root, manifest))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,6 +103,7 @@ func Files(root string) (files, omitted []string, err error) {
 	if err := s.pods(); err != nil {
 		return nil, nil, err
 	}
+	s.patches()
 	for _, name := range slices.Sorted(slices.Values(s.found)) {
 		if !slices.Contains(names, name) {
 			files = append(files, filepath.Join(root, name))

@@ -50,7 +50,7 @@ func TestFilesOfAHost(t *testing.T) {
 	root := writeHost(t, map[string]string{
 		manifest: example, dir + "/pki/ca.crt": "", dir + "/pki/ca.key": "", dir + "/pki/sa.key": "", dir + "/pki/sa.pub": "", dir + "/pki/old-sa.pub": "",
 		dir + "/pki/apiserver.crt": "", dir + "/pki/etcd/ca.key": "", "/srv/encryption/config.yaml": "",
-		dir + "/authentication.conf": "", dir + "/authorization.conf": "", dir + "/audit.conf": "",
+		dir + "/authentication.conf": "", dir + "/authorization.conf": "", dir + "/audit.conf": "", Patches + "/etcd+merge.yaml": "",
 	})
 	got, _, err := Files(root)
 	for i := range got {
@@ -58,7 +58,7 @@ func TestFilesOfAHost(t *testing.T) {
 	}
 	want := []string{
 		dir + "/pki/ca.crt", dir + "/pki/ca.key", dir + "/pki/sa.pub", dir + "/pki/sa.key", dir + "/pki/etcd/ca.key",
-		dir + "/audit.conf", dir + "/authentication.conf", dir + "/authorization.conf", dir + "/pki/old-sa.pub", "/srv/encryption/config.yaml",
+		dir + "/audit.conf", dir + "/authentication.conf", dir + "/authorization.conf", dir + "/pki/old-sa.pub", "/srv/encryption/config.yaml", Patches + "/etcd+merge.yaml",
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)

@@ -75,6 +75,14 @@ func (s *search) pods() error {
 	return nil
 }
 
+// patches adds the patches with which kubeadm writes the manifests and the settings of kubelet.
+func (s *search) patches() {
+	entries, _ := os.ReadDir(filepath.Join(s.root, Patches)) // most hosts have none
+	for _, e := range entries {
+		s.add(path.Join(Patches, e.Name()), "", func(string) string { return "" })
+	}
+}
+
 // volumes adds the files that a pod mounts. Its programs may read them without being told their names.
 func (s *search) volumes(p *pod) {
 	for _, v := range p.Spec.Volumes {
