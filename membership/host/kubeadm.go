@@ -21,16 +21,25 @@ func GuardedByKubeadm(configuration string) (string, error) {
 	if err != nil || !changes {
 		return configuration, err
 	}
+	guarded, err := encodeKubeadm(&doc)
+	if err != nil {
+		return "", err
+	}
+	if again, err := guardKubeadm(guarded, new(yaml.Node)); again || err != nil {
+		return "", fail.WithHint(fail.Unsafef("kubeadm's configuration in the cluster cannot be changed safely"),
+			"kubectl -n kube-system edit configmap kubeadm-config: set initial-cluster-state to existing in etcd.local.extraArgs")
+	}
+	return guarded, nil
+}
+
+// encodeKubeadm returns a document with the indentation of kubeadm.
+func encodeKubeadm(doc any) (string, error) {
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
 	encoder.CompactSeqIndent()
-	if err := encoder.Encode(&doc); err != nil {
+	if err := encoder.Encode(doc); err != nil {
 		return "", fmt.Errorf("write kubeadm's configuration: %w", err)
-	}
-	if again, err := guardKubeadm(out.String(), new(yaml.Node)); again || err != nil {
-		return "", fail.WithHint(fail.Unsafef("kubeadm's configuration in the cluster cannot be changed safely"),
-			"kubectl -n kube-system edit configmap kubeadm-config: set initial-cluster-state to existing in etcd.local.extraArgs")
 	}
 	return out.String(), nil
 }
@@ -44,17 +53,23 @@ func guardKubeadm(configuration string, doc *yaml.Node) (bool, error) {
 		return false, errors.New("kubeadm's configuration is not a mapping")
 	}
 	root := doc.Content[0]
-	etcd := valueIn(root, "etcd", yaml.MappingNode)
-	if keyIn(etcd, "external") >= 0 {
+	if keyIn(valueIn(root, "etcd", yaml.MappingNode), "external") >= 0 {
 		return false, nil
 	}
-	// The extra arguments are a map up to v1beta3, and a list of names and values since v1beta4.
+	return setArgument(etcdArguments(root), "initial-cluster-state", "existing"), nil
+}
+
+func localEtcd(root *yaml.Node) *yaml.Node {
+	return valueIn(valueIn(root, "etcd", yaml.MappingNode), "local", yaml.MappingNode)
+}
+
+// etcdArguments returns the extra arguments of etcd. They are a map up to v1beta3, and a list of names and values since v1beta4.
+func etcdArguments(root *yaml.Node) *yaml.Node {
 	kind := yaml.SequenceNode
 	if slices.Contains([]string{"kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"}, valueIn(root, "apiVersion", yaml.ScalarNode).Value) {
 		kind = yaml.MappingNode
 	}
-	arguments := valueIn(valueIn(etcd, "local", yaml.MappingNode), "extraArgs", kind)
-	return setArgument(arguments, "initial-cluster-state", "existing"), nil
+	return valueIn(localEtcd(root), "extraArgs", kind)
 }
 
 // setArgument sets an argument of etcd, and reports whether that changes anything.
@@ -81,7 +96,7 @@ func setArgument(arguments *yaml.Node, name, value string) bool {
 
 func setScalar(n *yaml.Node, value string) bool {
 	changed := n.Value != value
-	n.Value = value
+	n.Value, n.Tag = value, "!!str" // also if it looks like a number
 	return changed
 }
 

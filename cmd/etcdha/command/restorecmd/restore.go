@@ -73,7 +73,7 @@ etcdha restore now --store /var/backups/etcd --kubernetes --data-dir /var/lib/et
 etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/etcd`,
 		ArgsUsage:   fileIDOrDirs,
 		Flags:       o.flags(),
-		Subcommands: []*cli.Command{rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(), restoreFilesCommand(), runbookCommand()},
+		Subcommands: []*cli.Command{rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(), restoreFilesCommand(), kubeadmConfigCommand(), runbookCommand()},
 		Action:      cmdline.Action(restoreMember, o),
 	}
 }

@@ -1,0 +1,186 @@
+package restorecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// kubeadmConfigOptions are the flags of restore kubeadm-config.
+type kubeadmConfigOptions struct {
+	member, peerURLs, patches string
+	port                      uint
+	nodeOnly                  bool
+	encryption                option.Encryption
+	state                     option.State
+	look                      option.DB
+}
+
+func kubeadmConfigCommand() *cli.Command {
+	o := new(kubeadmConfigOptions)
+	return &cli.Command{
+		Name:  "kubeadm-config",
+		Usage: "print kubeadm's configuration for this host as a node of a restored cluster",
+		UsageText: `etcdha restore kubeadm-config /var/lib/etcd > kubeadm.yaml
+etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
+		ArgsUsage: "[FILE|ID|DIR]",
+		Description: `It has the cluster's settings of kubeadm and kubelet, and the name, address and port of this
+host. With it, kubeadm init keeps the data of etcd, and changes no restored object.
+DIR is the data directory of a member that does not run.`,
+		Flags: slices.Concat([]cli.Flag{
+			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"), Usage: "`NAME` of the member of etcd (default: as in DIR, or that of the node)"},
+			&cli.StringFlag{Name: "peer-urls", Destination: &o.peerURLs, Action: cmdline.NotEmpty("peer-urls"), Usage: "`URL`s of the member, comma separated; the first has the address of the node (default: as in DIR)"},
+			&cli.UintFlag{Name: "bind-port", Destination: &o.port, Usage: "`PORT` of kube-apiserver (default: as before)"},
+			&cli.StringFlag{Name: "patches", Destination: &o.patches, Action: cmdline.NotEmpty("patches"), Usage: "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)"},
+			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly, Usage: "read no data of etcd: enough to write a kubeconfig on a control-plane node"},
+			o.encryption.Flag(),
+		}, o.state.Flags(), o.look.Flags()),
+		Action: cmdline.Action(printKubeadmConfig, o),
+	}
+}
+
+func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOptions) error {
+	if o.port > math.MaxUint16 {
+		return fail.Usagef("--bind-port must be at most %d, got %d", math.MaxUint16, o.port)
+	}
+	cluster, err := o.cluster(ctx, c)
+	if err != nil {
+		return err
+	}
+	node, err := host.ThisNode(ctx, cmdline.SplitLists(o.peerURLs), cluster.APIServers)
+	if err != nil {
+		return err
+	}
+	node.Member, node.Port = o.member, cmp.Or(uint16(o.port), node.Port)
+	if o.patches != "" {
+		if node.Patches, err = filepath.Abs(o.patches); err != nil {
+			return err
+		}
+	}
+	config, err := cluster.For(node)
+	if err != nil {
+		return err
+	}
+	if !o.nodeOnly {
+		warnOfGaps(c, cluster, node)
+	}
+	_, err = io.WriteString(c.Stdout, config)
+	return err
+}
+
+// cluster reads kubeadm's settings from the source that the user has named.
+func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*host.KubeadmCluster, error) {
+	switch {
+	case o.nodeOnly && (len(c.Args) > 0 || o.look.Now):
+		return nil, fail.Usagef("--node-only reads no data of etcd: omit FILE|ID|DIR and --now")
+	case o.nodeOnly:
+		return host.KubeadmWithoutCluster(ctx)
+	case len(c.Args) > 1:
+		return nil, fail.Usagef("%d arguments: at most one FILE|ID|DIR is taken", len(c.Args))
+	}
+	from := ""
+	if len(c.Args) == 1 {
+		from = c.Args[0]
+	}
+	if info, err := os.Stat(from); err == nil && info.IsDir() {
+		return o.clusterInDir(ctx, c, from)
+	}
+	if err := o.state.Check(c); err != nil {
+		return nil, err
+	}
+	in, err := o.look.Open(ctx, c, from, &o.state)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	revision, err := o.state.RevisionIn(ctx, c, in)
+	if err != nil {
+		return nil, err
+	}
+	return o.clusterIn(ctx, in.DB, revision)
+}
+
+// clusterInDir reads a data directory, whose member is the default of --name and --peer-urls.
+func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call, dir string) (cluster *host.KubeadmCluster, err error) {
+	if o.look.Now || o.state.Moment.IsGiven(c) || c.IsSet("before") {
+		return nil, fail.Usagef("a data directory is read as it is: omit --now, --at, --rev and --before")
+	}
+	files := datadir.In(dir)
+	if datadir.InUse(files.DB) {
+		return nil, fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir), "read the running cluster with --now")
+	}
+	owner, _ := files.Owner() // zero if the WAL is elsewhere
+	err = host.WithDB(files.DB, func(db *dbfile.File) error {
+		content, err := db.Content(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range content.Members {
+			if m.ID == owner.Member || len(content.Members) == 1 {
+				o.member, o.peerURLs = cmp.Or(o.member, m.Name), cmp.Or(o.peerURLs, strings.Join(m.PeerURLs, ","))
+			}
+		}
+		cluster, err = o.clusterIn(ctx, db, math.MaxInt64)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return cluster, checkDataDir(cluster, dir)
+}
+
+// checkDataDir refuses a directory other than the one in which kubeadm would start etcd.
+func checkDataDir(cluster *host.KubeadmCluster, dir string) error {
+	settings, err := cluster.Settings()
+	if err != nil {
+		return err
+	}
+	given, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	if wanted, err := os.Stat(settings.DataDir); err != nil || !os.SameFile(given, wanted) {
+		return fail.WithHint(fail.Unsafef("the data are in %s, but kubeadm starts etcd in %s", dir, settings.DataDir), "move %s there, and name that directory", filepath.Join(dir, "member"))
+	}
+	return nil
+}
+
+func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, revision int64) (*host.KubeadmCluster, error) {
+	keys, err := o.encryption.Read()
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := host.ReadKubeadmCluster(ctx, db, revision, o.look.Prefix, keys.Decrypt)
+	if err == nil && cluster.Configuration == "" {
+		return nil, fail.WithHint(errors.New("the data have no ConfigMap kube-system/kubeadm-config"), "if kubeadm has set up this cluster, give the --etcd-prefix of its kube-apiserver")
+	}
+	return cluster, err
+}
+
+// warnOfGaps logs what the configuration cannot bring back.
+func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.KubeadmNode) {
+	if cluster.Kubelet == "" {
+		c.Log.Warn("the data have no ConfigMap kube-system/kubelet-config: kubelet gets the defaults of kubeadm")
+	}
+	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
+	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
+		c.Log.Warn("the cluster has no controlPlaneEndpoint: kube-proxy and the other nodes use the old address, so give it to this host", "address", cluster.APIServers[0].String())
+	}
+}

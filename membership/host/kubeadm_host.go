@@ -1,0 +1,149 @@
+package host
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+)
+
+// Files of kubelet on a host of kubeadm.
+const (
+	KubeletKubeconfig  = "/etc/kubernetes/kubelet.conf"
+	KubeletSettings    = "/var/lib/kubelet/config.yaml"
+	KubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem" // which kubelet renews
+)
+
+// schedulerKubeconfig names the kube-apiserver of its own host.
+const schedulerKubeconfig = "/etc/kubernetes/scheduler.conf"
+
+// ThisNode returns the settings of this host as a control-plane node. The address is that of the peer URLs, if there are any. Otherwise, it is that of
+// the host's kube-apiserver, like the port. A new host takes both from old, the kube-apiservers of the cluster.
+func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (KubeadmNode, error) {
+	name, err := NodeName()
+	if err != nil {
+		return KubeadmNode{}, err
+	}
+	own, err := Addresses()
+	if err != nil {
+		return KubeadmNode{}, err
+	}
+	n := KubeadmNode{Name: name, PeerURLs: peerURLs}
+	if _, err := fs.Stat(Root, kubeadm.Patches[1:]); err == nil {
+		n.Patches = kubeadm.Patches
+	}
+	endpoint, known := ownEndpoint()
+	switch i := slices.IndexFunc(old, func(e netip.AddrPort) bool { return slices.Contains(own, e.Addr().String()) }); {
+	case known:
+		n.Address, n.Port = endpoint.Addr(), endpoint.Port()
+	case i >= 0:
+		n.Address, n.Port = old[i].Addr(), old[i].Port()
+	case len(old) > 0:
+		n.Port = old[0].Port()
+	}
+	if len(peerURLs) == 0 {
+		return n, nil
+	}
+	i := slices.IndexFunc(own, func(address string) bool { return IsAt(ctx, peerURLs[0], []string{address}) })
+	if i < 0 {
+		return n, fail.WithHint(fail.Usagef("peer URL %s does not lead to this host", peerURLs[0]), "its addresses are %s", strings.Join(own, ", "))
+	}
+	n.Address, err = netip.ParseAddr(own[i])
+	return n, err
+}
+
+// NodeName returns the name of this host in Kubernetes: that in the certificate of kubelet, also in an expired one, or else the host name.
+func NodeName() (string, error) {
+	data, _ := fs.ReadFile(Root, KubeletCertificate[1:])
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return strings.TrimPrefix(cert.Subject.CommonName, "system:node:"), nil
+		}
+	}
+	hostname, err := os.Hostname()
+	return strings.ToLower(hostname), err
+}
+
+// ownEndpoint returns the address and the port of the kube-apiserver of this host, also if its manifest is lost.
+func ownEndpoint() (netip.AddrPort, bool) {
+	if f := FindAPIServer(); f != nil {
+		address, _ := f.Value("--advertise-address")
+		port, _ := f.Value("--secure-port")
+		if endpoint, err := netip.ParseAddrPort(net.JoinHostPort(address, port)); err == nil {
+			return endpoint, true
+		}
+	}
+	for _, c := range readKubeconfig(schedulerKubeconfig).Clusters {
+		if endpoint, err := netip.ParseAddrPort(strings.TrimPrefix(c.Cluster.Server, "https://")); err == nil && !endpoint.Addr().IsLoopback() && IsLocal(c.Cluster.Server) {
+			return endpoint, true
+		}
+	}
+	return netip.AddrPort{}, false
+}
+
+// EmbeddedKubeletCertificate returns the certificate in [KubeletKubeconfig], in PEM, or nil if that only names a file. Nothing renews an embedded one.
+func EmbeddedKubeletCertificate() []byte {
+	for _, u := range readKubeconfig(KubeletKubeconfig).Users {
+		if len(u.User.Certificate) > 0 {
+			return u.User.Certificate
+		}
+	}
+	return nil
+}
+
+// kubeconfig has the fields of a kubeconfig that are used here.
+type kubeconfig struct {
+	Clusters []struct{ Cluster struct{ Server string } }
+	Users    []struct {
+		User struct {
+			Certificate []byte `json:"client-certificate-data"`
+		}
+	}
+}
+
+// readKubeconfig returns an empty kubeconfig if the file cannot be read.
+func readKubeconfig(name string) (config kubeconfig) {
+	data, _ := fs.ReadFile(Root, name[1:])
+	if yaml.Unmarshal(data, &config) != nil {
+		return kubeconfig{}
+	}
+	return config
+}
+
+// KubeadmWithoutCluster returns as much of the cluster's configuration as kubeadm needs to write a kubeconfig on this host. It has the version of the
+// installed kubeadm, which would otherwise ask the Internet.
+func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
+	printed, err := exec.CommandContext(ctx, "kubeadm", "version", "-o", "short").Output()
+	if err != nil {
+		return nil, fmt.Errorf("kubeadm version: %w", err)
+	}
+	installed, err := version.ParseSemantic(strings.TrimSpace(string(printed)))
+	if err != nil {
+		return nil, fmt.Errorf("kubeadm version: %w", err)
+	}
+	api, certificates := "v1beta4", KubeadmPKI
+	if installed.Minor() < 31 {
+		api = "v1beta3"
+	}
+	if f := FindAPIServer(); f != nil {
+		if name, _ := f.Value("--kubelet-client-certificate"); name != "" {
+			certificates = path.Dir(name)
+		}
+	}
+	const form = "apiVersion: kubeadm.k8s.io/%s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
+	return &KubeadmCluster{Configuration: fmt.Sprintf(form, api, installed, certificates)}, nil
+}
