@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -215,37 +214,6 @@ func TestRecoverIsInterrupted(t *testing.T) {
 			t.Errorf("%s uses %v", h.name, got)
 		}
 	}
-}
-
-// All hosts are lost. The control plane comes back on new ones, which have only what an administrator installs: ssh, kubelet and kubeadm.
-func TestRecoverToNewHosts(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 3)
-	old, new := []*host{s.cps[0], s.etcds[0]}, s.etcds[1:]
-	s.cps = s.cps[:1]
-	s.startEtcds(old...)
-	s.cps[0].startAPIServer(localEtcd("", "new"))
-	s.awaitReady(t, s.cps[0])
-	key, err := age.GenerateX25519Identity()
-	check(t, err)
-	store := t.TempDir()
-	old[0].etcdha("snapshot", "save", "--store="+store, "--encrypt-to="+key.Recipient().String(), "--with-files=kubeadm")
-	s.uploadConfig(singleEtcd)
-	s.captures(t, store, old[0], "kept", "--encrypt-to="+key.Recipient().String())
-	for _, h := range old {
-		h.stop()
-	}
-
-	s.cps, s.etcds = new, nil
-	for _, h := range new {
-		h.must("sh", "-c", "rm -r "+pki+" /etc/kubernetes/*.conf")
-	}
-	s.listen(t, new[0])
-	new[0].write("/etc/kubernetes/key.txt", key.String()+"\n")
-	new[1].admits("admin")
-	new[0].write("/etc/kubernetes/cluster.yaml", strings.Replace(target(t, new...), "name: e3", "ssh: admin@"+new[1].address+", name: e3", 1))
-	r := &recoverer{site: s, members: new, flags: []string{"--store=" + store, "--identity=/etc/kubernetes/key.txt", "--target=/etc/kubernetes/cluster.yaml", "--gone=cp1", "--gone=e1"}}
-	r.brings(t, "with the backup and its log", func(*testing.T) {}, "etcdha restore files")
 }
 
 // lose stops the etcd of hosts, and then empties their disks: one that still ran would send its data to the others.

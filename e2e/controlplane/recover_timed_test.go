@@ -16,7 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 )
 
-var recoverKeys = flag.Int("recover-keys", 1000, "keys of 1.5 KiB in TestRecoverInTime and TestSecondSite")
+var recoverKeys = flag.Int("recover-keys", 1000, "keys of 1.5 KiB in TestRecoverInTime")
 
 // All disks of a stacked control plane are lost, and the newest backup comes back: by the line, and by a runbook that is typed without a pause.
 func TestRecoverInTime(t *testing.T) {

@@ -40,15 +40,5 @@ func (s *site) listen(t *testing.T, has ...*host) {
 	}
 }
 
-// admits lets an administrator log in, who is not root and can use sudo.
-func (h *host) admits(user string) {
-	h.t.Helper()
-	h.must("useradd", "--no-create-home", "--home-dir=/", "--shell=/bin/sh", user)
-	h.must("usermod", "--password=*", user) // not locked, and without a password
-	h.write("/etc/sudoers.d/lab", user+" ALL=(ALL) NOPASSWD: ALL\nDefaults:"+user+" !requiretty,secure_path="+programs()+":/usr/sbin:/usr/bin:/sbin:/bin\n")
-	h.must("chmod", "755", "/etc/kubernetes", sshDir)
-	h.must("chmod", "644", sshDir+"/authorized_keys")
-}
-
 // programs is where a host has those of Kubernetes, and its systemctl.
 func programs() string { return systemdDir + ":" + tool("kubernetes") }

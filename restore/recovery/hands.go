@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
@@ -70,13 +71,15 @@ func (s *SSH) Connect(ctx context.Context, destinations ...string) error {
 			return err
 		}
 		for i, n := range next {
+			same := slices.IndexFunc(s.hosts, func(other *connected) bool { return errs[i] == nil && other.seen.sameAs(found[i].seen) })
 			switch {
 			case fail.Hint(errs[i]) != "": // it answers, and lets nobody in
 				return errs[i]
 			case errs[i] != nil:
 				s.silent = append(s.silent, Silent{n, errs[i].Error()})
-			case slices.ContainsFunc(s.hosts, func(other *connected) bool { return other.seen.sameAs(found[i].seen) }):
-				found[i].Close() // under another name
+			case same >= 0: // under another name
+				s.hosts[same].seen.Aliases = append(s.hosts[same].seen.Aliases, found[i].seen.Aliases...)
+				found[i].Close()
 			default:
 				s.hosts = append(s.hosts, found[i])
 			}
@@ -134,6 +137,11 @@ func (s *SSH) dial(ctx context.Context, destination string) (*connected, error) 
 		h.Close()
 		return nil, err
 	}
+	for _, m := range s.Target { // its peer URLs can have DNS names, which a new host does not know
+		if hosts := etcdclient.Hosts(m.PeerURLs...); destination == m.SSH || m.SSH == "" && slices.Contains(hosts, destination) {
+			c.seen.Aliases = append(c.seen.Aliases, hosts...)
+		}
+	}
 	return c, nil
 }
 
@@ -183,6 +191,7 @@ func (s *SSH) Look(ctx context.Context) (*View, error) {
 		}
 		hosts[i].Backup, hosts[i].BackupErr = c.seen.Backup, c.seen.BackupErr
 		hosts[i].Others = c.seen.Others // a member that has joined names fewer
+		hosts[i].Aliases = c.seen.Aliases
 		hosts[i].Wanted = s.wanted(hosts[i])
 		v.Hosts, answering = append(v.Hosts, hosts[i]), append(answering, c)
 	}

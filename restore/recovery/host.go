@@ -25,6 +25,7 @@ import (
 type Host struct {
 	At        string    `json:"-"` // destination of ssh; "": this host
 	Wanted    bool      `json:"-"` // the user has named it
+	Aliases   []string  `json:"-"` // names by which it was reached
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
 	Clock     time.Time `json:"clock"`
@@ -44,6 +45,8 @@ type Kubeadm struct {
 	Program      bool `json:"program"`
 	Authorities  bool `json:"authorities"`  // the CAs, with their keys
 	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to etcd
+	Kubelet      bool `json:"kubelet"`      // its kubeconfig and its settings
+	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
 }
 
 // Neighbour is a host that is named in data or settings.
@@ -64,11 +67,12 @@ type Etcd struct {
 	WALDir     string   `json:"walDir,omitempty"` // if it is not in DataDir
 	Owner      string   `json:"owner,omitempty"`  // UID:GID of DataDir
 
-	Enabled bool   `json:"enabled"`         // it runs, or would be started again
-	Aside   bool   `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
-	Serves  *State `json:"serves,omitempty"`
-	Learner bool   `json:"learner,omitempty"`
-	Alarm   string `json:"alarm,omitempty"` // of the cluster, such as NOSPACE
+	Enabled  bool   `json:"enabled"`         // it runs, or would be started again
+	Aside    bool   `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
+	Serves   *State `json:"serves,omitempty"`
+	Learner  bool   `json:"learner,omitempty"`
+	Alarm    string `json:"alarm,omitempty"`    // of the cluster, such as NOSPACE
+	Unmarked bool   `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
 
 	Data *Data `json:"data,omitempty"` // in DataDir
 	Kept *Data `json:"kept,omitempty"` // in [runbook.Aside]: a recovery was interrupted before it had restored them
@@ -174,5 +178,6 @@ func (d *Data) lacks(b *Backup) bool {
 
 // is reports whether the host has an address or a name.
 func (h *Host) is(address string) bool {
-	return address == h.At && h.At != "" || address == h.Name || slices.Contains(h.Addresses, address) || slices.Contains(etcdclient.Hosts(h.Etcd.PeerURLs...), address)
+	named := address == h.At && h.At != "" || address == h.Name || slices.Contains(h.Aliases, address)
+	return named || slices.Contains(h.Addresses, address) || slices.Contains(etcdclient.Hosts(h.Etcd.PeerURLs...), address)
 }

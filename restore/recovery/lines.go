@@ -38,6 +38,9 @@ func (h *Host) join(s *State) string {
 		c := h.book()
 		commands = append(c.Etcd.Stop[:len(c.Etcd.Stop):len(c.Etcd.Stop)], c.SetAside()...)
 	}
+	if h.Etcd.Data == nil && h.Etcd.Service == membership.RenderStaticPod { // kubelet would create it for all to read
+		commands = append(commands, "mkdir -p -m 700 "+text.Quote(h.Etcd.DataDir))
+	}
 	line := runbook.Join
 	if h.Etcd.Service == "" { // nothing there says who the member is
 		line += " " + text.Quote(h.Etcd.Name) + " --peer-urls=" + text.Quote(strings.Join(h.Etcd.PeerURLs, ","))

@@ -8,10 +8,13 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/runbook"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -99,8 +102,27 @@ func observeServing(ctx context.Context, flags []string, e *Etcd) {
 	}
 	if found, err := client.Get(ctx, systemNamespace, clientv3.WithSerializable()); err == nil && len(found.Kvs) > 0 {
 		e.Serves.Born = createdAt(found.Kvs[0].Value)
+		e.Unmarked = lacksLabel(ctx, client)
 	}
 	if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 		e.Alarm = alarms.Alarms[0].Alarm.String()
 	}
+}
+
+// lacksLabel reports whether the Node of this host is missing, or lacks the label of the control plane. It reports false if that cannot be read.
+func lacksLabel(ctx context.Context, client clientv3.KV) bool {
+	name, err := host.NodeName()
+	if err != nil {
+		return false
+	}
+	found, err := client.Get(ctx, apiserver.DefaultEtcdPrefix+"/minions/"+name)
+	if err != nil {
+		return false
+	}
+	var node corev1.Node
+	if len(found.Kvs) > 0 && kubeobject.Decode(found.Kvs[0].Value, &node) != nil {
+		return false
+	}
+	_, marked := node.Labels[host.ControlPlaneRole]
+	return !marked
 }

@@ -101,25 +101,33 @@ func observeAPIServer(ctx context.Context) (a APIServer) {
 
 func observeKubeadm() (k Kubeadm) {
 	_, err := exec.LookPath("kubeadm")
-	exists := func(name string) bool { _, err := os.Stat(filepath.Join(host.KubeadmPKI, name)); return err == nil }
+	exists := func(names ...string) bool {
+		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
+	}
 	k.Program = err == nil
-	k.Authorities = exists("ca.key") && exists("etcd/ca.key")
-	k.Certificates = exists("apiserver.crt") && exists("apiserver-etcd-client.crt")
+	k.Authorities = exists(host.KubeadmPKI+"/ca.key", host.KubeadmPKI+"/etcd/ca.key")
+	k.Certificates = exists(host.KubeadmPKI+"/apiserver.crt", host.KubeadmPKI+"/apiserver-etcd-client.crt")
+	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)
+	k.Embedded = exists(host.KubeletCertificate) && host.EmbeddedKubeletCertificate() != nil
 	return k
 }
 
 // expiredCertificates returns the certificates of this host that are not valid now.
 func expiredCertificates(setup *etcdflags.Setup) (all []string) {
-	names := []string{"/var/lib/kubelet/pki/kubelet-client-current.pem", host.KubeadmPKI + "/apiserver.crt", host.KubeadmPKI + "/apiserver-etcd-client.crt"}
+	kubelet, embedded := host.KubeletCertificate, host.EmbeddedKubeletCertificate()
+	if embedded != nil { // kubelet starts with that one
+		kubelet = host.KubeletKubeconfig
+	}
+	names := []string{kubelet, host.KubeadmPKI + "/apiserver.crt", host.KubeadmPKI + "/apiserver-etcd-client.crt"}
 	for _, flag := range []string{"cert-file", "peer-cert-file"} {
 		if name, set := etcdflags.Value(setup.Flags, flag); set {
 			names = append(names, name)
 		}
 	}
 	for _, name := range names {
-		data, err := os.ReadFile(name)
-		if err != nil {
-			continue
+		data, _ := os.ReadFile(name) // a missing file has no certificate
+		if name == host.KubeletKubeconfig {
+			data = embedded
 		}
 		for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type != "CERTIFICATE" {

@@ -26,6 +26,8 @@ const (
 	Drop            Kind = "remove the learner of a lost host"
 	Join            Kind = "join the cluster, and get its data"
 	StartAPIServers Kind = "start kube-apiserver"
+	Mark            Kind = "label and taint the node"
+	Rotate          Kind = "let kubelet renew its certificate"
 	Rewire          Kind = "let kube-apiserver use all members"
 	Finish          Kind = "compare with the backup, and take a new one"
 	Wait            Kind = "wait"
@@ -127,9 +129,6 @@ func (v *View) restoring(s *source) (*Host, error) {
 
 // stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.
 func stop(on []*Host) *Step {
-	if without := filter(on, func(h *Host) bool { return h.lacksKubelet() && h.Kubeadm.Authorities }); len(without) > 0 { // nothing would end their containers
-		return &Step{Kind: Renew, On: without, Lines: renew}
-	}
 	if serving := filter(on, func(h *Host) bool { return h.APIServer.Enabled }); len(serving) > 0 {
 		return &Step{Kind: StopAPIServers, On: serving, Lines: stopAPIServer}
 	}
@@ -195,6 +194,12 @@ func (v *View) complete(s *source) (*Step, error) {
 	}
 	if waiting := v.where(func(h *Host) bool { return canServe(h) && !h.APIServer.Ready }); len(waiting) > 0 {
 		return &Step{Kind: Wait, On: waiting, For: forAPIServer}, nil
+	}
+	if unmarked := v.where(v.isUnmarked); len(unmarked) > 0 {
+		return &Step{Kind: Mark, On: unmarked, Lines: mark}, nil
+	}
+	if embedded := v.where(func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded && h.APIServer.Ready }); len(embedded) > 0 {
+		return &Step{Kind: Rotate, On: embedded, Lines: rotate}, nil
 	}
 	if behind := v.where(func(h *Host) bool { return canServe(h) && s.at.isMoreThan(h.APIServer.Servers) }); len(behind) > 0 { // one restarts at a time
 		return &Step{Kind: Rewire, On: behind[:1], Lines: func(*Host) string { return "etcdha apiserver rewire --from-members --yes" }}, nil

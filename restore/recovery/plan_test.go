@@ -82,7 +82,7 @@ func TestPlans(t *testing.T) {
 		"whole off, founded, founded":     "stop kube-apiserver m1 m2 m3; stop etcd m2 m3; restore the data m1; start etcd m1; start kube-apiserver m1; join the cluster, and get its data m2; start kube-apiserver m2; join the cluster, and get its data m3; start kube-apiserver m3; compare with the backup, and take a new one m1",
 		"empty, whole off, behind off":    "stop kube-apiserver m1; stop etcd m1; start etcd m2 m3; join the cluster, and get its data m1; start kube-apiserver m1",
 		"empty off, empty off, behind":    "stop kube-apiserver m1 m2 m3; stop etcd m3; restore the data m1; start etcd m1; start kube-apiserver m1; join the cluster, and get its data m2; start kube-apiserver m2; join the cluster, and get its data m3; start kube-apiserver m3; compare with the backup, and take a new one m1",
-		"empty expired":                   "renew the certificates m1; stop kube-apiserver m1; stop etcd m1; restore the data m1; start etcd m1; start kube-apiserver m1; compare with the backup, and take a new one m1",
+		"empty expired":                   "stop kube-apiserver m1; stop etcd m1; restore the data m1; renew the certificates m1; start etcd m1; start kube-apiserver m1; let kubelet renew its certificate m1; compare with the backup, and take a new one m1",
 		"founded":                         "stop kube-apiserver m1; stop etcd m1; restore the data m1; start etcd m1; start kube-apiserver m1; compare with the backup, and take a new one m1",
 	} {
 		plan, err := world(strings.Split(hosts, ", ")...).Plan()

@@ -74,9 +74,15 @@ func (v *View) after(step *Step) View {
 func (h *Host) take(step *Step, s *source) {
 	switch step.Kind {
 	case Renew:
+		h.Kubeadm.Embedded = h.Kubeadm.Embedded || h.lacksKubelet()
 		h.Expired = nil
 	case Certify:
-		h.Kubeadm.Authorities, h.Kubeadm.Certificates = true, true
+		h.Kubeadm = Kubeadm{Program: true, Authorities: true, Certificates: true, Kubelet: true, Embedded: true}
+		h.Etcd.Service, h.Etcd.Unmarked = cmp.Or(h.Etcd.Service, membership.RenderStaticPod), true
+	case Mark:
+		h.Etcd.Unmarked = false
+	case Rotate:
+		h.Kubeadm.Embedded = false
 	case SetUpEtcd:
 		h.Etcd.Service, h.Etcd.Enabled = membership.RenderStaticPod, true
 	case SetUpAPIServer:

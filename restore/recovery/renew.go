@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/runbook"
 )
 
@@ -11,19 +12,25 @@ import (
 func renew(h *Host) string {
 	commands := []string{"kubeadm certs renew all"}
 	if h.lacksKubelet() {
-		commands = append(commands, "cd /etc/kubernetes && mv kubelet.conf kubelet.conf.old && kubeadm init phase kubeconfig kubelet", "systemctl restart kubelet")
+		old := host.KubeletKubeconfig // kubeadm keeps a file that exists
+		commands = append(commands, runbook.KubeadmConfig("--node-only"), "[ ! -e "+old+" ] || mv -f "+old+" "+old+".old", phase("kubeconfig kubelet"), "systemctl restart kubelet")
 	}
-	etcd := h.book().Etcd
-	if h.APIServer.Enabled {
-		commands = append(commands, runbook.StopAPIServer...)
-	}
+	restart := ""
 	if h.Etcd.Enabled {
-		commands = slices.Concat(commands, etcd.Stop, etcd.Start)
+		restart += " etcd"
 	}
 	if h.APIServer.Enabled {
-		commands = append(commands, runbook.StartAPIServer...)
+		restart += " apiserver"
+	}
+	if restart != "" {
+		commands = append(commands, "etcdha host restart"+restart)
 	}
 	return typed(commands...)
+}
+
+// rotate lets kubelet use the certificate that it renews, in place of the one that kubeadm has embedded in its kubeconfig.
+func rotate(*Host) string {
+	return typed(runbook.KubeadmConfig("--node-only"), phase("kubelet-finalize all"))
 }
 
 // lacksKubelet reports whether kubelet cannot start, because its certificate ended while the host was off.

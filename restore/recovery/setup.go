@@ -3,6 +3,7 @@ package recovery
 import (
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -55,9 +56,12 @@ func (v *View) nameNew() {
 	}
 }
 
-// certify writes the CAs and certificates of new hosts.
+// certify writes the CAs and certificates of new hosts, and the manifest of their etcd, as that of a stopped one. It starts their kubelet last.
 func (v *View) certify() (*Step, error) {
-	bare := v.where(func(h *Host) bool { return v.targets(h) != nil && h.Kubeadm.Program && !h.Kubeadm.Certificates })
+	bare := v.where(func(h *Host) bool {
+		interrupted := !h.Kubeadm.Kubelet && h.APIServer.File == ""
+		return v.targets(h) != nil && h.Kubeadm.Program && (!h.Kubeadm.Certificates || interrupted)
+	})
 	if len(bare) == 0 {
 		return nil, nil
 	}
@@ -70,10 +74,11 @@ func (v *View) certify() (*Step, error) {
 		if !v.Backup.Files {
 			commands = nil
 		}
-		return typed(append(commands, runbook.KubeadmSettings(v.moment()), h.initConfiguration(),
-			"kubeadm init phase certs all --config=kubeadm.yaml",
-			"kubeadm init phase kubeconfig all --config=kubeadm.yaml",
-			"kubeadm init phase kubelet-start --config=kubeadm.yaml")...)
+		commands = append(commands, h.kubeadmConfig(v.moment()), phase("certs all"), phase("kubeconfig all"))
+		if h.Etcd.Service == "" { // kubelet must not see the manifest before the host has its data
+			commands = append(commands, `KUBEADM_INIT_DRYRUN_DIR="$PWD" `+phase("etcd local --dry-run"), "mv etcd.yaml /etc/kubernetes/")
+		}
+		return typed(append(commands, phase("kubelet-start"))...)
 	}}, nil
 }
 
@@ -85,7 +90,7 @@ func setUpEtcd(on []*Host) (*Step, error) {
 		}
 	}
 	return &Step{Kind: SetUpEtcd, On: on, Lines: func(h *Host) string {
-		return typed(runbook.KubeadmSettings(text.Quote(h.Etcd.DataDir+"/member/snap/db")), h.initConfiguration(), "kubeadm init phase etcd local --config=kubeadm.yaml")
+		return typed(h.kubeadmConfig(text.Quote(h.Etcd.DataDir)), phase("etcd local"))
 	}}, nil
 }
 
@@ -98,11 +103,23 @@ func (v *View) lacksAPIServer(h *Host, s *source) bool {
 }
 
 func setUpAPIServer(h *Host) string {
-	return typed(runbook.KubeadmSettings("--now"), h.initConfiguration(), "kubeadm init phase control-plane all --config=kubeadm.yaml")
+	return typed(h.kubeadmConfig("--now"), phase("control-plane all"))
 }
 
-// initConfiguration returns the command that adds the address of this host to kubeadm's configuration. kubeadm would take that of the default route.
-func (h *Host) initConfiguration() string {
-	address := slices.Concat(etcdclient.Hosts(h.Etcd.PeerURLs...), h.Addresses)[0]
-	return `printf -- '---\n%s\nkind: InitConfiguration\nlocalAPIEndpoint: {advertiseAddress: "%s"}\n' "$(grep ^apiVersion: kubeadm.yaml)" ` + text.Quote(address) + " >> kubeadm.yaml"
+// isUnmarked reports whether a host of the target runs a kube-apiserver, and its Node lacks the label of the control plane.
+func (v *View) isUnmarked(h *Host) bool {
+	return v.targets(h) != nil && h.Kubeadm.Program && h.Kubeadm.Kubelet && h.APIServer.Ready && h.Etcd.Unmarked
 }
+
+func mark(h *Host) string { return typed(h.kubeadmConfig("--now"), phase("mark-control-plane")) }
+
+// kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. from names the data of the cluster.
+func (h *Host) kubeadmConfig(from string) string {
+	if h.Etcd.Name == "" {
+		return runbook.KubeadmConfig(from)
+	}
+	return runbook.KubeadmConfig(from, "--name="+text.Quote(h.Etcd.Name), "--peer-urls="+text.Quote(strings.Join(h.Etcd.PeerURLs, ",")))
+}
+
+// phase returns the command that runs a phase of kubeadm init.
+func phase(name string) string { return "kubeadm init phase " + name + " --config=kubeadm.yaml" }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -37,10 +38,15 @@ func (c *Cluster) hostsLost() Disaster {
 		d.Steps = []Step{
 			{On: FirstNew, Commands: append(first, c.restore(newest))},
 			{
-				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, also that of etcd, and keeps the data. Its settings come from the backup, too: their controlPlaneEndpoint has to lead to this host.", On: FirstNew,
-				Commands: []string{KubeadmSettings(newest), "kubeadm init --config=kubeadm.yaml --upload-certs --ignore-preflight-errors=DirAvailable-" + strings.ReplaceAll(c.DataDir, "/", "-")},
+				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, also that of etcd. It keeps the data, and changes no restored object. " +
+					"Its settings come from the data: their controlPlaneEndpoint has to lead to this host.", On: FirstNew,
+				Commands: []string{KubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml"},
 			},
-			{Note: "Add them as to any control plane, with the line for control-plane nodes that kubeadm init prints. Each brings a member of etcd.", On: OtherNew, Commands: []string{"kubeadm join --control-plane ..."}},
+			{Note: "This prints the line with which the other hosts join.", On: FirstNew, Commands: []string{printJoin}},
+			{
+				Note: "Each brings a member of etcd. Add --apiserver-bind-port and --patches, if kubeadm.yaml has another bindPort than 6443, or patches.", On: OtherNew,
+				Commands: []string{"kubeadm join --control-plane ..."},
+			},
 		}
 		return d
 	}
@@ -60,10 +66,12 @@ func (c *Cluster) hostsLost() Disaster {
 	return d
 }
 
-// KubeadmSettings returns the command that takes the ClusterConfiguration out of the ConfigMap that kubeadm keeps in the cluster. from is what
-// etcdha snapshot extract takes.
-func KubeadmSettings(from string) string {
-	return "etcdha snapshot extract " + from + ` configmaps/kubeadm-config -n kube-system | sed -nE '/^  ClusterConfiguration:/,/^ ? ?[^ ]/s/^    //p' > kubeadm.yaml`
+// printJoin prints the command that adds a control-plane node.
+const printJoin = `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
+
+// KubeadmConfig returns the command that writes kubeadm.yaml for its host. The arguments are words of a shell.
+func KubeadmConfig(arguments ...string) string {
+	return "etcdha restore kubeadm-config " + strings.Join(arguments, " ") + " > kubeadm.yaml"
 }
 
 // startNew returns the commands that start a member whose unit or manifest was just written.
