@@ -62,6 +62,18 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 	return membersFor(o, marks, revision), nil
 }
 
+// SharedFlags returns the flags that a new member needs, to have the settings of the others.
+func (e *Etcd) SharedFlags(ctx context.Context) ([]string, error) {
+	o, err := membership.Observe(ctx, e.client, e.observe)
+	if err != nil {
+		return nil, err
+	}
+	if !o.HasQuorum {
+		return nil, errNoQuorum
+	}
+	return membership.NewMember(o, 0, "").Flags, nil
+}
+
 // oneHistory returns an error if the servers of the apiserver have different data. Then nobody knows which members are
 // the right ones.
 func (e *Etcd) oneHistory(o *membership.Observation) error {

@@ -29,7 +29,7 @@ func Command() *cli.Command {
 		Usage:  "keep --etcd-servers of kube-apiservers up to date with the members",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
-			apiserverShowCommand(), rewireCommand(), rollbackCommand(), followCommand(), installCommand(),
+			apiserverShowCommand(), rewireCommand(), rollbackCommand(), kubeadmCommand(), followCommand(), installCommand(),
 		},
 	}
 }

@@ -2,6 +2,7 @@ package apiservercmd
 
 import (
 	"bytes"
+	"errors"
 	"io/fs"
 	"log/slog"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -36,4 +38,18 @@ func useRoot(t *testing.T, root fs.FS) {
 	before := host.Root
 	t.Cleanup(func() { host.Root = before })
 	host.Root = root
+}
+
+// kubeadm's configuration is for all hosts, so it never gets the etcd on this one.
+func TestExternalTopologyRefusesThisHost(t *testing.T) {
+	for servers, want := range map[string]error{
+		"https://127.0.0.1:2379":                           fail.ErrUnsafe,
+		"https://203.0.113.11:2379,https://localhost:2379": fail.ErrUnsafe,
+		"https://203.0.113.11:2379":                        nil,
+	} {
+		f := &etcdservers.File{Servers: strings.Split(servers, ","), Args: []string{"kube-apiserver"}}
+		if _, err := toExternal(f); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", servers, err, want)
+		}
+	}
 }

@@ -1,0 +1,137 @@
+package apiservercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// topologyOptions are the flags of apiserver kubeadm.
+type topologyOptions struct {
+	file, topology string
+	dryRun, yes    bool
+	kubeconfig     option.Kubeconfig
+	etcd           option.Connection
+}
+
+func kubeadmCommand() *cli.Command {
+	o := new(topologyOptions)
+	return &cli.Command{
+		Name:  "kubeadm",
+		Usage: "change kubeadm's configuration in the cluster between stacked and external etcd",
+		UsageText: `etcdha apiserver kubeadm --topology external --dry-run
+etcdha apiserver kubeadm --topology stacked`,
+		Description: `kubeadm upgrade and kubeadm join write the manifests of all nodes from this configuration.
+etcd.external gets the servers and certificates of the apiserver on this host. etcd.local
+gets the settings that the members share. No manifest changes, and nothing restarts.`,
+		Flags: append([]cli.Flag{
+			fileFlag(&o.file),
+			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the change"},
+			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
+			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
+		}, o.etcd.Flags()...),
+		Action: cmdline.Action(changeTopology, o),
+	}
+}
+
+// configChange returns the new text of kubeadm's ClusterConfiguration.
+type configChange func(string) (string, error)
+
+func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) error {
+	if o.topology == "" {
+		return fail.WithHint(fail.Usagef("the topology is missing"), "--topology external, or --topology stacked")
+	}
+	_, f, err := findStarted(c, o.file)
+	if err != nil {
+		return err
+	}
+	var change configChange
+	if apiserver.Topology(o.topology) == apiserver.External {
+		change, err = toExternal(f)
+	} else {
+		change, err = o.toStacked(ctx, c, f)
+	}
+	if err != nil {
+		return err
+	}
+	client, err := o.kubeconfig.Client()
+	if err != nil {
+		return err
+	}
+	if client == nil {
+		return fail.WithHint(fail.Usagef("no kubeconfig was found"), "--kubeconfig FILE")
+	}
+	return o.apply(ctx, c, client, change)
+}
+
+// toExternal returns the change to the etcd that an apiserver uses. It refuses a server on this host.
+func toExternal(f *etcdservers.File) (configChange, error) {
+	own, _, err := controlplane.Addresses(f)
+	if err != nil {
+		return nil, err
+	}
+	for _, server := range f.Servers {
+		if apiserver.TopologyOf([]string{server}, own) == apiserver.Stacked {
+			return nil, fail.WithHint(fail.Unsafef("the apiserver still uses the etcd on this host, %s", server),
+				"give it the external members first: etcdha apiserver rewire --etcd-servers LIST")
+		}
+	}
+	external := host.ExternalEtcd{Endpoints: f.Servers}
+	external.CAFile, external.CertFile, external.KeyFile = apiserver.Certificates(f)
+	return func(configuration string) (string, error) { return host.ExternalByKubeadm(configuration, external) }, nil
+}
+
+// toStacked returns the change to a stacked etcd with the settings of the members that an apiserver uses.
+func (o *topologyOptions) toStacked(ctx context.Context, c *cmdline.Call, f *etcdservers.File) (configChange, error) {
+	config, err := o.etcd.ConfigOfAPIServer(ctx, c, f, f.Servers)
+	if err != nil {
+		return nil, err
+	}
+	etcd := openEtcd(config, f)
+	defer etcd.Close()
+	flags, err := etcd.SharedFlags(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the settings of the members: %w", err)
+	}
+	return func(configuration string) (string, error) { return host.StackedByKubeadm(configuration, flags) }, nil
+}
+
+// apply shows the change, asks for approval, and makes it.
+func (o *topologyOptions) apply(ctx context.Context, c *cmdline.Call, client *apiserver.KubeClient, change configChange) error {
+	var shown string // the configuration whose change was approved
+	changed, err := client.ChangeClusterConfiguration(ctx, func(before string) (string, error) {
+		after, err := change(before)
+		if err != nil || after == before || before == shown {
+			return after, err
+		}
+		shown = before
+		console.PrintDiff(c.Stdout, "kubeadm's configuration in the cluster", []byte(before), []byte(after))
+		if o.dryRun {
+			return before, nil
+		}
+		return after, console.Approve(ctx, o.yes, "Change it for all nodes?")
+	})
+	switch {
+	case errors.Is(err, apiserver.ErrNoKubeadm):
+		return fail.As(fail.ErrUsage, err)
+	case err != nil:
+		return err
+	case changed:
+		console.Printf(c.Stdout, "done: for kubeadm, etcd is %s\n", o.topology)
+	case shown == "":
+		console.Printf(c.Stdout, "nothing to do: for kubeadm, etcd is %s\n", o.topology)
+	}
+	return nil
+}
