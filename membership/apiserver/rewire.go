@@ -32,6 +32,9 @@ type Site struct {
 	// Restart makes the apiserver read its file. It returns when the old process has
 	// ended, or is certain to end. It is nil where kubelet restarts the apiserver.
 	Restart func(context.Context) error
+	// Revive is used in place of a nil Restart if the apiserver is not ready before the change. A kubelet that
+	// has not reached an apiserver since it started ignores a changed manifest. May be nil.
+	Revive func(context.Context) error
 	// Recheck is called under the lock, with the present members, before anything is
 	// written. An error ends the rewiring. May be nil.
 	Recheck func(*Membership) error

@@ -123,7 +123,7 @@ func (c *rewrite) resume(ctx context.Context) error {
 // complete finishes a change whose file was written, or reverts it.
 func (c *rewrite) complete(ctx context.Context) error {
 	var err error
-	if _, all := c.runWith(ctx, c.record.To); c.Restart != nil && !all {
+	if _, all := c.runWith(ctx, c.record.To); (c.Restart != nil || c.Revive != nil) && !all {
 		if err := c.checkOthers(ctx); err != nil {
 			return err // the record stays, so that a later call tries again
 		}

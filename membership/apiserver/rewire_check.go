@@ -173,7 +173,8 @@ func sameHistory(all []answer) error {
 
 // checkOthers refuses to restart this apiserver if there are others and none of them is
 // ready. It also refuses if the process or the readiness of this one cannot be seen,
-// because then nobody could tell whether it has come back.
+// because then nobody could tell whether it has come back. If this one is not ready, the
+// restart is not left to kubelet: see [Site.Revive].
 func (c *rewrite) checkOthers(ctx context.Context) error {
 	own := c.ownReady(ctx)
 	switch {
@@ -181,6 +182,8 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		return ctx.Err()
 	case own != nil && !errors.Is(own, ErrNotReady):
 		return fail.As(fail.ErrUnsafe, fmt.Errorf("check whether this apiserver is ready: %w", own))
+	case own != nil && c.Restart == nil:
+		c.Restart = c.Revive
 	}
 	if err := c.visible(ctx, own == nil); err != nil || len(c.Others) == 0 {
 		return err

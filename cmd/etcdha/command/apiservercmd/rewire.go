@@ -11,12 +11,16 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
 )
+
+// kubeletManifest is the manifest from which a [host.Control] starts the apiserver.
+const kubeletManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 // rewireOptions are the flags of apiserver rewire and apiserver rollback.
 type rewireOptions struct {
@@ -185,9 +189,20 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 	if err != nil {
 		return err
 	}
-	site.Recheck = r.Recheck(ctx)
+	site.Recheck, site.Revive = r.Recheck(ctx), r.revive()
 	r.printLeftOut()
 	return r.change(ctx, site)
+}
+
+// revive returns the function that makes kubelet run the changed manifest. It is nil for another file, and where the container runtime
+// cannot be reached, as in a pod.
+func (r *rewiring) revive() func(context.Context) error {
+	if r.File.Path != kubeletManifest || cri.Socket(host.Root) == "" {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		return option.HostControl(r.Call, r.site.timeout).Start(ctx, host.APIServer(ctx)[0]) // its controllers keep running
+	}
 }
 
 func (r *rewiring) change(ctx context.Context, site *apiserver.Site) error {
