@@ -19,7 +19,7 @@ type shown struct {
 
 func (h *host) show(more ...string) shown {
 	h.t.Helper()
-	r := h.must(append([]string{tool("etcdha"), "apiserver", "show", "-w", "json"}, more...)...)
+	r := h.etcdha(append([]string{"apiserver", "show", "-w", "json"}, more...)...)
 	var s shown
 	if err := json.Unmarshal([]byte(r.stdout), &s); err != nil {
 		h.t.Fatalf("%v: %v", r, err)
@@ -27,16 +27,25 @@ func (h *host) show(more ...string) shown {
 	return s
 }
 
-// showsExternal checks what show prints for apiservers that use these external members.
-func (s *site) showsExternal(t *testing.T, members ...*host) {
+// etcdha runs etcdha on the host, which has to succeed.
+func (h *host) etcdha(args ...string) result {
+	h.t.Helper()
+	return h.must(append([]string{tool("etcdha")}, args...)...)
+}
+
+func sorted(list []string) []string { return slices.Sorted(slices.Values(list)) }
+
+const stackedServer = "https://127.0.0.1:2379"
+
+// areStacked checks that both apiservers use the member of their host, and have restarted one at a time.
+func (s *site) areStacked(t *testing.T) {
 	t.Helper()
 	for _, h := range s.cps {
 		got := h.show()
-		if got.File != manifest || got.Form != "static-pod" || got.Flag != "--etcd-servers" || got.Topology != "external" {
-			t.Errorf("%s: %+v", h.name, got)
-		}
-		if want := clientURLs(members...); !slices.Equal(got.Servers, want) {
-			t.Errorf("%s: the servers are %v, expected %v", h.name, got.Servers, want)
+		if got.Topology != "stacked" || !slices.Equal(got.Servers, []string{stackedServer}) || !slices.Equal(h.running(), got.Servers) {
+			t.Errorf("%s: %+v, and the process has %v", h.name, got, h.running())
 		}
 	}
+	s.oneEach(t)
+	s.neverBothRestarting(t)
 }
