@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -119,22 +118,6 @@ func TestHostsJoinByOneLine(t *testing.T) {
 		for _, h := range members {
 			says(t, h.joins(t, 1, "--wait=6s"), "this host has no data")
 		}
-	})
-}
-
-// The first node of kubeadm has lost its disk, and its apiserver has used the new cluster that its etcd has founded.
-func TestAStackedHostJoins(t *testing.T) {
-	t.Parallel()
-	s := stacked(t, 1)
-	s.creates(t, "kept")
-	h := s.cps[0]
-	h.startEtcd(h.peer(), "new")
-	s.awaitReady(t, h)
-	h.burns()
-	h.joins(t, 0, "--set-aside", "--endpoints="+strings.Join(clientURLs(s.cps[1], s.etcds[0]), ","))
-	h.ends(unix.SIGTERM, "kube-apiserver")
-	wait.Until(t, "its apiserver serves what was there", func(context.Context) error {
-		return s.responds(h, configMaps+"/kept", http.StatusOK)
 	})
 }
 

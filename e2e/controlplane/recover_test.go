@@ -3,7 +3,6 @@
 package controlplane
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -13,70 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
-
-// One line brings back a stacked control plane after each disaster.
-func TestRecoverAStackedControlPlane(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 2)
-	s.endQuickly()
-	members := append(s.cps[:2:2], s.etcds[0])
-	s.startEtcds(members...)
-	s.startAPIServers(localEtcd("", "new"))
-	s.uploadConfig(singleEtcd)
-	s.listen(t, members[0])
-	s.creates(t, "kept")
-	store := t.TempDir()
-	s.saves(store, members[0])
-	r := &recoverer{site: s, members: members, flags: []string{"--store=" + store}}
-
-	r.brings(t, "nothing has happened", func(t *testing.T) { r.tries(t) }, "Nothing to do")
-	r.brings(t, "every etcd is stopped, and some manifests are deleted", func(t *testing.T) {
-		for _, h := range members {
-			h.must("sh", "-c", stopEtcd)
-		}
-		s.cps[1].must("rm", "/etc/kubernetes/etcd.yaml", manifest)
-	}, "3 of 3 members have their data", "kubeadm init phase etcd local")
-	r.brings(t, "all certificates have run out", func(t *testing.T) {
-		for _, h := range members {
-			h.must("sh", "-c", "echo 'certificateValidityPeriod: 1s' >> "+kubeadmConfig+"; "+tool("kubernetes/kubeadm")+" certs renew all --config="+kubeadmConfig)
-			h.ends(unix.SIGTERM, "etcd", "kube-apiserver")
-		}
-		wait.Until(t, "no apiserver serves", func(context.Context) error {
-			for _, h := range s.cps[:2] {
-				if s.checkReady(h) == nil {
-					return fmt.Errorf("%s is ready", h.name)
-				}
-			}
-			return nil
-		})
-	}, "kubeadm certs renew all")
-	var w *traffic
-	r.brings(t, "power fails under load, and a disk is lost with it", func(t *testing.T) {
-		w = s.write()
-		w.flows(t)
-		for _, h := range members {
-			h.must("mv", etcdManifest, "/etc/kubernetes/")
-			h.ends(unix.SIGKILL, "etcd")
-		}
-		members[1].must("rm", "-r", "/var/lib/etcd/member")
-		w.cancel()
-		w.done.Wait()
-	}, "2 of 3 members have their data")
-	there := w.there(t, s.cps[0])
-	for name := range w.acked {
-		if !there[name] {
-			t.Errorf("%s was acknowledged, and is lost", name)
-		}
-	}
-	laptop := *r
-	laptop.from, laptop.flags = s.etcds[1], append([]string{"--hosts=" + s.cps[0].address}, r.flags...)
-	laptop.brings(t, "most disks are lost", func(t *testing.T) { lose(members[:2]...) }, "The newest are those of e1", "etcdha restore /var/lib/etcd/member.lost")
-	r.brings(t, "all disks are lost", func(t *testing.T) { lose(members...) }, "No host has the data", "3 of 3 healthy")
-}
 
 // tries tries the recovery on a good day, for which the audit looks, and on a day when a host is out of reach.
 func (r *recoverer) tries(t *testing.T) {
@@ -102,7 +39,7 @@ func (r *recoverer) tries(t *testing.T) {
 	r.consists(t, r.members...)
 }
 
-// So it does with an external etcd, whose members found new clusters on their empty disks. The objects are only in the log.
+// One line brings back a control plane with an external etcd, whose members found new clusters on their empty disks. The objects are only in the log.
 func TestRecoverAnExternalEtcd(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3)
@@ -115,6 +52,7 @@ func TestRecoverAnExternalEtcd(t *testing.T) {
 	proven := s.captures(t, store, s.etcds[0], "kept")
 	last := s.captures(t, store, s.etcds[0], "last")
 	r := &recoverer{site: s, members: s.etcds, flags: []string{"--store=" + store}}
+	r.brings(t, "nothing has happened", r.tries, "Nothing to do")
 	lose(s.etcds...)
 	r.namesDamage(t, store, proven)
 
@@ -231,7 +169,6 @@ type recoverer struct {
 	*site
 	members []*host
 	flags   []string
-	from    *host // nil: the first one with a kube-apiserver
 }
 
 // brings lets something happen, and types the line. Afterwards, every apiserver serves what was there, and all members vote.
@@ -240,7 +177,7 @@ func (r *recoverer) brings(t *testing.T, disaster string, happens func(t *testin
 	ok := t.Run(disaster, func(t *testing.T) {
 		happens(t)
 		began := time.Now()
-		typed := cmp.Or(r.from, r.cps[0]).in(t).run(slices.Concat([]string{"env", "PATH=" + programs() + ":/usr/sbin:/usr/bin:/sbin:/bin", tool("etcdha"), "recover", "--yes", "--lose-after=2020-01-01T00:00:00Z"}, r.flags)...)
+		typed := r.cps[0].in(t).run(slices.Concat([]string{"env", "PATH=" + programs() + ":/usr/sbin:/usr/bin:/sbin:/bin", tool("etcdha"), "recover", "--yes", "--lose-after=2020-01-01T00:00:00Z"}, r.flags)...)
 		t.Logf("%.0f s\n%s", time.Since(began).Seconds(), typed)
 		if typed.code != 0 {
 			t.FailNow()

@@ -30,18 +30,6 @@ func TestRunbookOfAnExternalEtcd(t *testing.T) {
 	typeRunbook(t, s, s.etcds[:3], s.etcds[3:])
 }
 
-// So is that of a stacked control plane.
-func TestRunbookOfAStackedControlPlane(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, 2)
-	s.endQuickly()
-	members := append(slices.Clone(s.cps), s.etcds[0])
-	s.startEtcds(members...)
-	s.startAPIServers(localEtcd("", "new"))
-	s.uploadConfig(singleEtcd)
-	typeRunbook(t, s, members, s.etcds[1:])
-}
-
 // typeRunbook causes each disaster, and does what the runbook says. new are hosts without a member.
 func typeRunbook(t *testing.T, s *site, members, new []*host) {
 	store := t.TempDir()
@@ -184,19 +172,13 @@ func (b *book) leaseAfter(t *testing.T, at time.Time) (renewed time.Time) {
 
 var backupID = regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}`)
 
-// loseHosts moves etcd to new hosts. With a stacked one, the new host gets an apiserver, too.
+// loseHosts moves etcd to new hosts.
 func loseHosts(t *testing.T, b *book, title string) {
 	for _, h := range b.members {
 		h.removeEtcd()
 	}
 	last := b.new[len(b.new)-1]
-	b.known = strings.NewReplacer("10.0.0.11", b.new[0].address, "10.0.0.12", last.address,
-		// There are no containers here, and what needs a node.
-		"kubeadm init --config=kubeadm.yaml", "cat "+kubeadmConfig+" >> kubeadm.yaml; kubeadm init --config=kubeadm.yaml "+withoutKubelet)
-	if len(b.new) == 1 {
-		last.write(kubeadmConfig, "---\n"+initConfiguration(last)) // this host has no default route, whose address kubeadm would take
-		b.cps = b.new
-	}
+	b.known = strings.NewReplacer("10.0.0.11", b.new[0].address, "10.0.0.12", last.address)
 	b.follow(t, title)
 }
 

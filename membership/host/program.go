@@ -46,7 +46,7 @@ type state struct {
 	since  time.Time // when that process started; zero: not known
 	stale  bool      // that process is of another manifest than the one in place
 	exit   string    // identifies its last end; "": none is known
-	gaveUp bool      // the manager does not start it again
+	gaveUp bool      // it has ended, and the manager does not start it again at once
 }
 
 const (

@@ -67,7 +67,8 @@ func (u unit) state(ctx context.Context) (state, error) {
 	if p["MainPID"] != "0" && p["ActiveState"] != "deactivating" {
 		s.run = p["MainPID"]
 	}
-	s.exit, s.gaveUp = p["NRestarts"], p["ActiveState"] == "failed" && p["Job"] == ""
+	s.gaveUp = (p["ActiveState"] == "failed" || p["SubState"] == "auto-restart") && p["Job"] == ""
+	s.exit = p["NRestarts"] // for a process that ends between two calls
 	return s, nil
 }
 

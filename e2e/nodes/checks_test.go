@@ -1,0 +1,81 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"os"
+	"strings"
+)
+
+// store is a directory that every node has, as with a mounted file system.
+const store = "/share/store"
+
+// prints runs a line that has to end with an exit code, and to print all parts. It returns what was printed.
+func (n *node) prints(line string, code int, parts ...string) string {
+	n.t.Helper()
+	r := n.run(line)
+	printed := r.stdout + r.stderr
+	n.cluster.logf("%s", printed)
+	if r.code != code {
+		n.t.Fatalf("%s# %s: exit code %d, want %d", n.name, line, r.code, code)
+	}
+	for _, part := range parts {
+		if !strings.Contains(printed, part) {
+			n.t.Errorf("%s# %s does not print %q", n.name, line, part)
+		}
+	}
+	return printed
+}
+
+// recovers runs etcdha recover, and accepts the loss of what the store does not have.
+func (n *node) recovers(flags string, parts ...string) {
+	n.t.Helper()
+	n.prints("etcdha recover --yes --lose-after=2020-01-01T00:00:00Z --store="+store+" "+flags, 0, parts...)
+}
+
+// cutPower powers nodes off at the same time, and on again. Those in lost come back without the data of etcd.
+func (c *cluster) cutPower(off []*node, lost ...*node) {
+	c.t.Helper()
+	for _, n := range off {
+		n.powerOff()
+	}
+	for _, n := range lost {
+		check(c.t, os.RemoveAll(n.disk("/var/lib/etcd/member")))
+	}
+	for _, n := range off {
+		n.powerOn()
+	}
+}
+
+// isWhole waits until exactly these nodes have healthy voters, and the apiserver of each has the ConfigMaps. All manifests have to be in place.
+func (c *cluster) isWhole(all []*node, configMaps ...string) {
+	c.t.Helper()
+	voters := fmt.Sprintf("^%d voters*, %[1]d healthy", len(all))
+	for _, n := range all {
+		c.until(n.name+" is whole", func() error {
+			return n.run(fmt.Sprintf(`set -e; etcdha member status | grep '%s'
+kubectl --server=https://%s:6443 --request-timeout=10s get configmap %s`, voters, n.address, strings.Join(configMaps, " "))).err()
+		})
+		n.must("cd /etc/kubernetes/manifests; ls etcd.yaml kube-apiserver.yaml kube-controller-manager.yaml kube-scheduler.yaml")
+	}
+}
+
+// isGuardedHost checks that the manifest of etcd founds no cluster, and names no other member.
+func (n *node) isGuardedHost() {
+	n.t.Helper()
+	manifest := n.read("/etc/kubernetes/manifests/etcd.yaml")
+	for _, flag := range []string{"--initial-cluster-state=existing\n", "--initial-cluster=" + n.name + "=https://" + n.address + ":2380\n"} {
+		if !strings.Contains(manifest, flag) {
+			n.t.Errorf("%s is not guarded: its manifest lacks %q\n%s", n.name, flag, manifest)
+		}
+	}
+}
+
+// etcdHasEnded waits until the etcd of a node has refused to start twice, so that kubelet is in its back-off.
+func (n *node) etcdHasEnded(reason string) {
+	n.t.Helper()
+	n.cluster.until("etcd has refused to start on "+n.name, func() error {
+		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && etcdha host log etcd | grep -q '" + reason + "'").err()
+	})
+}

@@ -1,0 +1,90 @@
+//go:build linux
+
+package nodes
+
+import (
+	"strings"
+	"testing"
+)
+
+// noCluster is what a guarded etcd logs on an empty disk.
+const noCluster = "could not retrieve cluster information"
+
+// The only node of a cluster comes back in each state in which a disaster leaves its kubelet.
+func TestOneNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	cp1 := c.node("cp1")
+	all := []*node{cp1}
+	c.deploy()
+	cp1.must("kubectl create configmap kept; etcdha snapshot save --store=" + store)
+
+	c.logf("kubelet is stopped, the data are lost, and a Pod runs an etcd of its own")
+	cp1.must(`kubectl run etcd --namespace=kube-system --overrides='{"spec": {"tolerations": [{"operator": "Exists"}]}}' \
+  --image="$(sed -n 's/.*image: //p' /etc/kubernetes/manifests/etcd.yaml)" --command -- etcd --data-dir=/tmp/own
+kubectl wait --namespace=kube-system --for=condition=Ready pod/etcd --timeout=5m
+etcdha snapshot save --store=` + store)
+	const other = "pgrep -fx 'etcd --data-dir=/tmp/own'"
+	before := cp1.must(other)
+	cp1.must("systemctl stop kubelet; rm -r /var/lib/etcd/member; kill -9 $(" + processOf("etcd-cp1") + ")")
+	cp1.recovers("", "No host has the data")
+	c.isWhole(all, "kept")
+	if after := cp1.must(other); after != before {
+		t.Errorf("the etcd of the Pod was process %s, and is %s", before, after)
+	}
+	cp1.must("kubectl delete --namespace=kube-system pod/etcd --wait=false")
+
+	c.logf("the guard is taken back if etcd does not start, and otherwise ends when the API is back")
+	guardIsTakenBack(cp1)
+	c.isWhole(all, "kept")
+	cp1.prints("etcdha member guard --yes", 0, "kube-apiserver of this host uses only this etcd", "done: ")
+	cp1.must("kubectl --server=https://" + cp1.address + ":6443 get --raw /readyz")
+	cp1.isGuardedHost()
+	if config := cp1.must("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, "value: existing\n") != 1 {
+		t.Errorf("kubeadm's configuration in the cluster:\n%s", config)
+	}
+
+	c.logf("what was stopped stays stopped after a power cut")
+	cp1.must("kubectl create configmap later; etcdha host stop etcd apiserver; flock -n /var/lib/etcd/member/snap/db true")
+	c.cutPower(all)
+	c.until("kubelet has read its manifests", func() error { return cp1.run("journalctl -b -u kubelet | grep -q 'main sync loop'").err() })
+	cp1.must("flock -n /var/lib/etcd/member/snap/db true; ! ls /etc/kubernetes/manifests/*.yaml")
+	cp1.recovers("", "1 of 1 members have their data")
+	c.isWhole(all, "kept", "later")
+	c.serves()
+
+	c.logf("manifests are deleted while their containers run")
+	cp1.must("systemctl stop kubelet; rm /etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml; etcdha host stop etcd apiserver")
+	cp1.recovers("", "1 of 1 members have their data", "kubeadm init phase etcd local")
+	c.isWhole(all, "kept", "later")
+
+	c.logf("the disk is lost in a power cut, and etcd is in its back-off")
+	cp1.must("etcdha snapshot save --store=" + store)
+	c.cutPower(all, cp1)
+	cp1.etcdHasEnded(noCluster)
+	cp1.prints("etcdha host start etcd", 1, "etcd ends after each start", noCluster)
+	cp1.prints("etcdha host log etcd", 0, noCluster)
+	cp1.recovers("", "No host has the data")
+	c.isWhole(all, "kept", "later")
+	cp1.isGuardedHost()
+	c.serves()
+}
+
+// processOf returns a line that prints the id of the process in a static pod.
+func processOf(pod string) string {
+	return `ctr -n k8s.io tasks ls | grep RUNNING | grep -F "$(ctr -n k8s.io containers ls -q 'labels."io.kubernetes.pod.name"==` + pod +
+		`,labels."io.cri-containerd.kind"==container')" | awk '{print $2}'`
+}
+
+// guardIsTakenBack guards a node whose etcd does not start again, because a part of its log is missing. The old manifest comes back.
+func guardIsTakenBack(n *node) {
+	const manifest, stray = "/etc/kubernetes/manifests/etcd.yaml", "/var/lib/etcd/member/wal/00000000000000f{0-00000000000000f0,f-00000000000000ff}.wal"
+	before := n.read(manifest)
+	n.must("touch " + stray)
+	guard := n.start("etcdha member guard --yes --wait=20s")
+	n.cluster.until("the manifest has changed", func() error { return n.run("grep -q state=existing " + manifest).err() })
+	n.must("while grep -q state=existing " + manifest + "; do sleep 0.1; done; rm " + stray)
+	if r := guard.wait(); r.code != 1 || !strings.Contains(r.stderr, "the change was taken back") || n.read(manifest) != before {
+		n.t.Fatalf("the guard was not taken back: %+v", r)
+	}
+}

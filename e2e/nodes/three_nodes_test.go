@@ -1,0 +1,80 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// One, two and all of three nodes lose their power, with and without their disks. member join, recover and the runbook bring them back.
+func TestPowerCutsOfThreeNodes(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	cp1, cp2, cp3 := c.node("cp1"), c.node("cp2"), c.node("cp3")
+	all := []*node{cp1, cp2, cp3}
+	c.deploy()
+	cp1.must("kubectl create configmap kept; etcdha snapshot save --store=" + store)
+	book := readRunbook(all, cp1.must("etcdha restore runbook --store="+store))
+	join := "etcdha member join --endpoints="
+	for _, n := range all {
+		join += "https://" + n.address + ":2379,"
+	}
+	join = strings.TrimSuffix(join, ",")
+
+	c.logf("one node comes back without its disk: it was guarded, and stays so")
+	cp2.must("etcdha member guard --yes")
+	c.cutPower(all[1:2], cp2)
+	cp2.etcdHasEnded(noCluster)
+	cp2.prints(join, 0, "cp2 has lost its data", "promoted")
+	cp2.isGuardedHost()
+	c.isWhole(all, "kept")
+
+	c.logf("one node comes back with its disk, and then two")
+	for _, off := range [][]*node{all[2:], all[1:]} {
+		c.cutPower(off)
+		cp3.must(join)
+		c.isWhole(all, "kept")
+	}
+
+	c.logf("all nodes come back with their disks, and nothing starts etcd")
+	for _, n := range all {
+		n.must("mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/")
+	}
+	c.cutPower(all)
+	book.follow("No member answers")
+	c.isWhole(all, "kept")
+
+	c.logf("a node has lost its data and its manifest: the image is that of the others")
+	const image = "grep ' image: ' /etc/kubernetes/manifests/etcd.yaml | tr -d ' -'"
+	cp3.must("etcdha host stop etcd; rm -r /etc/kubernetes/etcd.yaml /var/lib/etcd/member")
+	book.follow("A member is lost", cp3)
+	if got, want := cp3.must(image), cp1.must(image); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	c.isWhole(all, "kept")
+	c.serves()
+
+	c.logf("two nodes lose their disks, and the first one founds an empty cluster. The third has rebooted, and has every write")
+	writer := cp3.start(fmt.Sprintf(`for ((i = 0; ; i++)); do
+  etcdctl --cacert=%s/ca.crt --cert=%[1]s/healthcheck-client.crt --key=%[1]s/healthcheck-client.key put /written $i && echo $i >>/share/acknowledged
+done`, "/etc/kubernetes/pki/etcd"))
+	c.until("a client writes", func() error { return cp1.run("grep -qx 5 /share/acknowledged").err() })
+	cp1.must("kubectl create configmap later")
+	c.cutPower([]*node{cp3, cp1, cp2}, cp1, cp2)
+	writer.wait()
+	c.boot("w1").recovers("--hosts=cp2", "The newest are those of cp3", "3 of 3 healthy") // from a host that is no part of the cluster
+	cp1.must(`[ "$(etcdctl --cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/peer.crt --key=/etc/kubernetes/pki/etcd/peer.key \
+  get /written --print-value-only)" -ge "$(tail -n 1 /share/acknowledged)" ]`)
+	c.isWhole(all, "kept", "later")
+	cp2.isGuardedHost()
+	c.serves()
+
+	c.logf("all nodes lose their disks")
+	book = readRunbook(all, cp1.must("etcdha restore runbook --store="+store))
+	c.cutPower(all, all...)
+	book.follow("No data directory is left", all...)
+	c.isWhole(all, "kept", "later")
+	c.serves()
+}
