@@ -96,6 +96,9 @@ type EtcdConfig = etcdclient.Config
 // error if none answers, or if they belong to different clusters. If only some do not
 // answer, Connect logs them.
 func Connect(ctx context.Context, config EtcdConfig, log *slog.Logger) (*Cluster, error) {
+	if len(config.Endpoints) == 0 || config.CommandTimeout <= 0 {
+		return nil, fail.Usagef("connect to etcd: the configuration needs an endpoint and a positive command timeout")
+	}
 	members := make([]*Member, len(config.Endpoints))
 	errs := make([]error, len(config.Endpoints))
 	var wg fail.Group

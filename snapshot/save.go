@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
@@ -53,6 +54,11 @@ type SaveOptions struct {
 func (o *SaveOptions) fill() error {
 	if o.File == "" && o.Out == nil && len(o.Catalogs) == 0 {
 		return fail.WithHint(fail.Usagef("nowhere to save to"), "give a FILE, or --store, or both")
+	}
+	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
+		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
+			return fail.Usagef("a catalog needs a store, and a cluster name that is one element of a path; got %q", c.Cluster)
+		}
 	}
 	if err := o.Seal.Check(); err != nil {
 		return fail.As(fail.ErrUsage, err)

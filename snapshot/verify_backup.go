@@ -20,7 +20,7 @@ import (
 // VerifyBackup verifies a backup: its records, the stored bytes, and the plain snapshot,
 // which it writes to a spool in spoolDir. It returns the spool for more checks, and the
 // caller closes it. The spool is nil if the stored bytes are damaged, or if no identity
-// can decrypt them.
+// can decrypt them. Damage is not an error: see [Checks.Err] and [Verification.Readable], which mean nothing if the error is not nil.
 func (c *Catalog) VerifyBackup(ctx context.Context, b *Backup, spoolDir string, now func() time.Time) (*Verification, *Spool, error) {
 	checks, err := c.checkRecords(ctx, b)
 	if err != nil {
