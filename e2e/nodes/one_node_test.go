@@ -45,7 +45,12 @@ etcdha snapshot save --store=` + store)
 	}
 
 	c.logf("what was stopped stays stopped after a power cut")
-	cp1.must("kubectl create configmap later; etcdha host stop etcd apiserver; flock -n /var/lib/etcd/member/snap/db true")
+	cp1.must("kubectl create configmap later; cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
+	cp1.prints("etcdha host stop etcd apiserver", 11, "kubelet can run etcd from /etc/kubernetes/manifests/etcd.yaml.bak")
+	cp1.must("rm /etc/kubernetes/manifests/etcd.yaml.bak")
+	twice := cp1.start("etcdha host stop etcd apiserver")
+	cp1.must("etcdha host stop etcd apiserver; flock -n /var/lib/etcd/member/snap/db true")
+	check(t, twice.wait().err())
 	c.cutPower(all)
 	c.until("kubelet has read its manifests", func() error { return cp1.run("journalctl -b -u kubelet | grep -q 'main sync loop'").err() })
 	cp1.must("flock -n /var/lib/etcd/member/snap/db true; ! ls /etc/kubernetes/manifests/*.yaml")

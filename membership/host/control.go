@@ -42,6 +42,9 @@ type Control struct {
 // Stop ends programs in this order. Afterwards nothing starts them again, not even after a reboot, and no process has the db of etcd open.
 // If a process remains, the error is a [fail.ErrUnsafe].
 func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
+	if err := check(programs); err != nil {
+		return err
+	}
 	reread := false
 	for _, p := range managed(programs) {
 		again, err := p.manager.disable(ctx, c)
@@ -95,6 +98,9 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 // Start lets programs run from their manifests or units, also after a reboot, and waits until they do. It leaves a program alone that does so
 // already. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
 func (c *Control) Start(ctx context.Context, programs ...*Program) error {
+	if err := check(programs); err != nil {
+		return err
+	}
 	reread := false
 	before := make(map[*Program]state)
 	for _, p := range managed(programs) {
@@ -189,6 +195,9 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 // Restart ends programs in this order, and starts them in the opposite one. Their manifests stay in place, so that they also come back if the call
 // is killed.
 func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
+	if err := check(programs); err != nil {
+		return err
+	}
 	for _, p := range managed(programs) {
 		s, err := p.manager.state(ctx)
 		if err != nil && s.exists {
@@ -209,6 +218,15 @@ func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 func (c *Control) end(ctx context.Context, p *Program) error {
 	c.Waiting(fmt.Sprintf("%s ends, or is killed after %s", p.Name, p.grace))
 	return p.manager.end(ctx, c, p.grace)
+}
+
+func check(programs []*Program) error {
+	for _, p := range managed(programs) {
+		if err := p.manager.check(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func managed(programs []*Program) []*Program {

@@ -29,6 +29,8 @@ type Program struct {
 
 // manager is kubelet or systemd, for one program.
 type manager interface {
+	// check returns an error if the manager has a way to start the program that disable does not close.
+	check() error
 	// disable makes sure that nothing starts the program again, and enable undoes that. Both report whether kubelet has to read its manifests anew.
 	disable(ctx context.Context, c *Control) (reread bool, err error)
 	enable(ctx context.Context, c *Control) (reread bool, err error)
@@ -111,6 +113,15 @@ func listening(ctx context.Context, address string) string {
 	}
 	_ = conn.Close()
 	return "a server listens at " + address
+}
+
+// Exists reports whether the host has a manifest or a unit of the program.
+func (p *Program) Exists(ctx context.Context) bool {
+	if p.manager == nil {
+		return false
+	}
+	s, _ := p.manager.state(ctx) // it knows this without the runtime
+	return s.exists
 }
 
 // Log returns the last lines of the program's log, or none if it has no log that can be read.

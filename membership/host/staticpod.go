@@ -1,10 +1,10 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/cri"
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // kubelet runs what is in manifestDir, and nothing that is only in asideDir.
@@ -31,15 +32,26 @@ func newStaticPod(name string) *staticPod {
 	return &staticPod{name: name, inPlace: filepath.Join(manifestDir, name+".yaml"), aside: filepath.Join(asideDir, name+".yaml")}
 }
 
+// check refuses a second manifest of the pod, such as etcd.yaml.bak: kubelet reads every file, and would run the program from that one.
+func (p *staticPod) check() error {
+	own := p.manifest()
+	for path, m := range otherManifests(p.inPlace) {
+		if m.name == own.name && m.namespace == own.namespace {
+			return fail.WithHint(fail.Unsafef("kubelet can run %s from %s", p.name, path),
+				"move that file out of %s, or name it %s if it is the only one", manifestDir, filepath.Base(p.inPlace))
+		}
+	}
+	return nil
+}
+
 func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !HasContent(p.inPlace) {
 		s, _ := p.state(ctx) // the wait reports a runtime that does not answer
 		return s.active, nil // an earlier call may have ended after the move
 	}
-	if _, err := os.Lstat(p.aside); err == nil {
-		if err := os.Rename(p.aside, fmt.Sprintf("%s.%d", p.aside, c.Now().UnixNano())); err != nil {
-			return false, err
-		}
+	// A link keeps an older manifest. A rename could take away the one that another call has just moved here.
+	if err := os.Link(p.aside, fmt.Sprintf("%s.%d", p.aside, c.Now().UnixNano())); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return false, err
 	}
 	return true, c.move(p.inPlace, p.aside)
 }
@@ -61,7 +73,10 @@ func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err er
 
 // move renames a manifest durably: it must not come back after a power cut.
 func (c *Control) move(from, to string) error {
-	if err := os.Rename(from, to); err != nil {
+	switch err := os.Rename(from, to); {
+	case errors.Is(err, fs.ErrNotExist) && HasContent(to): // another call was faster
+		return nil
+	case err != nil:
 		return err
 	}
 	c.Did(from + " is now " + to)
@@ -131,15 +146,11 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 		return err
 	}
 	defer r.Close()
-	m, found := readManifest(p.inPlace)
-	if !found {
-		m, _ = readManifest(p.aside)
+	m := p.manifest()
+	var others []string
+	for _, other := range otherManifests(p.inPlace) {
+		others = append(others, other.name)
 	}
-	m.name, m.container = cmp.Or(m.name, p.name), cmp.Or(m.container, p.name) // as kubeadm has them
-	if !found && m.namespace == "" {
-		m.namespace = "kube-system"
-	}
-	others := otherPodNames(p.inPlace)
 	all, err := r.StaticPods(ctx, func(namespace, name string) bool { return m.isPod(namespace, name, others) })
 	if err != nil {
 		return err
@@ -147,14 +158,25 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 	return fn(r, m, all)
 }
 
-// otherPodNames returns the names in the other manifests that kubelet has.
-func otherPodNames(own string) (names []string) {
+// manifest returns that of the pod. If it was deleted, the names are those of kubeadm.
+func (p *staticPod) manifest() manifest {
+	for _, path := range []string{p.inPlace, p.aside} {
+		if m, found := readManifest(path); found {
+			return m
+		}
+	}
+	return manifest{namespace: "kube-system", name: p.name, container: p.name}
+}
+
+// otherManifests returns the other manifests that kubelet reads, by their paths.
+func otherManifests(own string) map[string]manifest {
+	all := make(map[string]manifest)
 	files, _ := os.ReadDir(manifestDir) // without the directory, there are none
 	for _, f := range files {
 		path := filepath.Join(manifestDir, f.Name())
 		if m, found := readManifest(path); found && path != own && !strings.HasPrefix(f.Name(), ".") {
-			names = append(names, m.name)
+			all[path] = m
 		}
 	}
-	return names
+	return all
 }

@@ -32,6 +32,9 @@ const (
 	apiServer = "apiserver"
 )
 
+// arguments has them by the names of their programs.
+var arguments = map[string]string{"etcd": etcd, "kube-apiserver": apiServer}
+
 // controlOptions are the flags of host stop, start and restart.
 type controlOptions struct{ wait time.Duration }
 
@@ -86,8 +89,20 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if err := option.HostControl(c, o.wait).Stop(ctx, all...); err != nil {
 		return err
 	}
-	console.Printf(c.Stdout, "stopped: %s\n", strings.Join(c.Args, ", "))
-	console.PrintNext(c.Stderr, "etcdha host start %s", strings.Join(c.Args, " "))
+	var stopped []string
+	for _, p := range all {
+		switch arg := arguments[p.Name]; {
+		case arg == "":
+		case p.Exists(ctx):
+			stopped = append(stopped, arg)
+		default:
+			console.Printf(c.Stdout, "this host has no manifest and no unit of %s\n", p.Name)
+		}
+	}
+	if len(stopped) > 0 {
+		console.Printf(c.Stdout, "stopped: %s\n", strings.Join(stopped, ", "))
+		console.PrintNext(c.Stderr, "etcdha host start %s", strings.Join(stopped, " "))
+	}
 	return nil
 }
 
