@@ -6,8 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptrace"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -23,7 +21,7 @@ const apiserverHint = "stop every kube-apiserver first (kubeadm: move kube-apise
 // answers at url. url may be "". An apiserver that keeps running during a restore serves
 // objects from its cache that etcd no longer has.
 func CheckNoAPIServer(ctx context.Context, url string) error {
-	if pid := findProcess("/proc", kubeprocess.IsAPIServer); pid != "" {
+	if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
 		return fail.WithHint(fail.Unsafef("a kube-apiserver runs on this host (process %s)", pid), apiserverHint)
 	}
 	if url == "" {
@@ -71,20 +69,4 @@ func speaksTLS(err error) bool {
 	_, alert := errors.AsType[tls.AlertError](err)
 	_, header := errors.AsType[tls.RecordHeaderError](err)
 	return alert || header || strings.Contains(err.Error(), "remote error: tls")
-}
-
-// findProcess returns the id of a process whose command line is a wanted one, or "". On systems without /proc it finds
-// none.
-func findProcess(proc string, wanted func(args []string) bool) string {
-	lines, _ := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
-	for _, file := range lines {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			continue // it has ended
-		}
-		if wanted(strings.Split(string(data), "\x00")) {
-			return filepath.Base(filepath.Dir(file))
-		}
-	}
-	return ""
 }

@@ -91,6 +91,12 @@ func mountHost(disk string) error {
 			return os.NewSyscallError("mount "+dir, err)
 		}
 	}
+	// etcdha must not find a container runtime of the machine.
+	for _, dir := range []string{"/run/containerd", "/run/crio", "/var/lib/kubelet"} {
+		if err := unix.Mount("tmpfs", dir, "tmpfs", 0, ""); err != nil && !errors.Is(err, unix.ENOENT) {
+			return os.NewSyscallError("mount "+dir, err)
+		}
+	}
 	return os.MkdirAll(manifests, 0o700)
 }
 

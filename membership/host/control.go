@@ -88,7 +88,7 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 	if p.sign == nil || !p.exact && unknown == nil {
 		return ""
 	}
-	sign := p.sign(ctx)
+	sign := p.sign()
 	if sign != "" && unknown != nil {
 		return fmt.Sprintf("%s, and its container is not known: %v", sign, unknown)
 	}
@@ -169,7 +169,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 	return func() (string, error) {
 		s, unknown := p.manager.state(ctx)
 		if unknown != nil {
-			if p.sign == nil || p.sign(ctx) != "" {
+			if p.sign == nil || p.sign() != "" {
 				return "", nil
 			}
 			return fmt.Sprintf("%s does not run: %v", p.Name, unknown), nil

@@ -3,12 +3,11 @@ package host
 import (
 	"cmp"
 	"context"
-	"net"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/internal/kubeprocess"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -22,8 +21,8 @@ type Program struct {
 	client   *Program      // a static pod on this host that hangs without this one; may be nil
 
 	// sign returns what shows that the program runs, or "", without asking its manager. It is nil if nothing would show that.
-	sign func(context.Context) string
-	// exact is true if the sign counts whatever the manager says. Otherwise another program can cause it.
+	sign func() string
+	// exact is true if the sign counts whatever the manager says. Otherwise a Pod can cause it, and it counts only while the manager does not answer.
 	exact bool
 }
 
@@ -66,7 +65,7 @@ func Etcd() *Program {
 }
 
 func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
-	p := &Program{Name: "etcd", grace: etcdGrace, exact: true, sign: func(context.Context) string {
+	p := &Program{Name: "etcd", grace: etcdGrace, exact: true, sign: func() string {
 		if datadir.InUse(datadir.In(dataDir).DB) {
 			return "data directory " + dataDir + " is in use by a running etcd"
 		}
@@ -99,20 +98,19 @@ func APIServer(ctx context.Context) []*Program {
 		}
 		all = append(all, p)
 	}
-	if f := FindAPIServer(); f != nil {
-		all[0].sign = func(ctx context.Context) string { return listening(ctx, apiserver.OwnAddress(f)) }
+	all[0].sign = func() string {
+		if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
+			return "process " + pid + " is a kube-apiserver"
+		}
+		return ""
 	}
 	return all
 }
 
-// listening returns a sentence if something accepts connections at an address, and else "".
-func listening(ctx context.Context, address string) string {
-	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return ""
-	}
-	_ = conn.Close()
-	return "a server listens at " + address
+// Runs reports whether the program runs, or a start of it is under way.
+func (p *Program) Runs(ctx context.Context) bool {
+	s, unknown := p.manager.state(ctx)
+	return s.active || unknown != nil && p.sign != nil && p.sign() != ""
 }
 
 // Exists reports whether the host has a manifest or a unit of the program.

@@ -16,7 +16,6 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/runbook"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -89,7 +88,7 @@ func observeAPIServer(ctx context.Context) (a APIServer) {
 	}
 	a.File, a.Servers = f.Path, f.Servers
 	a.Stacked = host.IsStacked(f)
-	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || restore.CheckNoAPIServer(ctx, "") != nil
+	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || host.APIServer(ctx)[0].Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	if a.Enabled {
 		ctx, cancel := context.WithTimeout(ctx, busyTimeout)
