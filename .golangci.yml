@@ -698,6 +698,7 @@ linters:
             - google.golang.org/grpc
             - google.golang.org/protobuf
             - k8s.io/apimachinery
+            - k8s.io/cri-api
             - sigs.k8s.io/yaml
 
         test-support:
