@@ -12,5 +12,6 @@
 // go test starts parallel tests from the last file to the first, so the longest test is in the last one.
 //
 // A stand-in for kubelet runs the manifests; see kubelet_test.go for what it does
-// as kubelet does. `make test-kubernetes` builds what is needed and runs the tests.
+// as kubelet does. It has no container runtime, and does not reboot: a story that depends on those belongs in package nodes.
+// `make test-kubernetes` builds what is needed and runs the tests.
 package controlplane

@@ -36,9 +36,6 @@ const singleEtcd = `
     extraArgs:
     - {name: unsafe-no-fsync, value: "true"}`
 
-// withoutKubelet leaves out the phases of kubeadm init that need a kubelet, or an API that is ready.
-const withoutKubelet = "--skip-phases=preflight,kubelet-start,wait-control-plane,upload-config,upload-certs,mark-control-plane,bootstrap-token,kubelet-finalize,addon,show-join-command"
-
 // externalEtcd returns kubeadm's configuration of an external etcd.
 func externalEtcd(endpoints []string) string {
 	return fmt.Sprintf(`
