@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeprocess"
 )
 
-const apiserverHint = "stop every kube-apiserver first (kubeadm: move kube-apiserver.yaml out of /etc/kubernetes/manifests; systemd: systemctl stop kube-apiserver); " +
+const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host stop apiserver); " +
 	"its caches and controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check"
 
 // CheckNoAPIServer returns [fail.ErrUnsafe] if a kube-apiserver runs on this host or
