@@ -139,13 +139,13 @@ test-kubernetes: build $(ETCD) $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(say) test './e2e/controlplane'
 	$(Q)go test -vet=off -timeout 60m -parallel 3 ./e2e/controlplane
 
-# Needs root. The stories mostly wait for kubelet, so four at a time fit on two cores. Never from the cache: go does not see what
+# Needs root. Three stories at a time keep two cores busy; with more, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
 .PHONY: test-nodes
 test-nodes: lab-programs $(VERSITYGW)
 	$(Q)$(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
-	$(Q)go test -vet=off -timeout 60m -parallel 4 -count=1 ./e2e/nodes
+	$(Q)go test -vet=off -timeout 40m -parallel 3 -count=1 ./e2e/nodes
 
 # CONTROL_PLANES=0 starts a lab without a cluster.
 CONTROL_PLANES := 3

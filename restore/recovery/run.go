@@ -35,8 +35,8 @@ type Recovery struct {
 const (
 	pause = time.Second
 
-	// patience is how long an etcd or a kube-apiserver may take after its start. etcd reads all of its data.
-	patience = 5 * time.Minute
+	// patience is how long an etcd or a kube-apiserver may take after its start. Both read all data, on hosts that may be overloaded.
+	patience = 7 * time.Minute
 )
 
 // Run takes one step after the other until none is left. It returns an error if a step fails, or if nothing changes for too long. Without a host that is
