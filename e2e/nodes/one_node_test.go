@@ -44,6 +44,18 @@ etcdha snapshot save --store=` + store)
 		t.Errorf("kubeadm's configuration in the cluster:\n%s", config)
 	}
 
+	c.logf("nothing is ended that could not start again")
+	etcd := cp1.must(processOf("etcd-cp1"))
+	const scheduler, dropIn = "/etc/kubernetes/manifests/kube-scheduler.yaml", "/etc/systemd/system/kubelet.service.d/fails.conf"
+	cp1.must("cp " + scheduler + " good.yaml; echo ' : [' >>" + scheduler)
+	cp1.prints("etcdha host restart etcd apiserver", 11, scheduler+" is not a valid manifest")
+	cp1.write(dropIn, "[Service]\nExecStart=\nExecStart=/bin/false\n")
+	cp1.must("cp good.yaml " + scheduler + "; systemctl daemon-reload")
+	cp1.prints("etcdha host restart etcd", 11, "kubelet does not start")
+	if now := cp1.must("rm " + dropIn + "; systemctl daemon-reload; systemctl restart kubelet; " + processOf("etcd-cp1")); now != etcd {
+		t.Errorf("etcd was process %s, and is %s", etcd, now)
+	}
+
 	c.logf("what was stopped stays stopped after a power cut")
 	cp1.must("kubectl create configmap later; cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
 	cp1.prints("etcdha host stop etcd apiserver", 11, "kubelet can run etcd from /etc/kubernetes/manifests/etcd.yaml.bak")

@@ -115,7 +115,7 @@ func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) erro
 
 // Details is what the runtime knows of one container.
 type Details struct {
-	Started time.Time
+	Started time.Time // zero if it never started
 	LogPath string
 	Args    []string // of its process; none if the runtime does not report them, as containerd and CRI-O do
 }
@@ -132,7 +132,11 @@ func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
 		RuntimeSpec struct{ Process struct{ Args []string } }
 	}
 	_ = json.Unmarshal([]byte(answer.GetInfo()["info"]), &info) // the CRI does not specify it
-	return Details{Started: time.Unix(0, answer.GetStatus().GetStartedAt()), LogPath: answer.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}, nil
+	d := Details{LogPath: answer.GetStatus().GetLogPath(), Args: info.RuntimeSpec.Process.Args}
+	if started := answer.GetStatus().GetStartedAt(); started > 0 {
+		d.Started = time.Unix(0, started)
+	}
+	return d, nil
 }
 
 func (r *Runtime) failed(what string, err error) error {

@@ -27,7 +27,7 @@ const (
 	maxExits = 2
 )
 
-// Control stops and starts the programs of this host. Each call may be repeated, also after it was killed.
+// Control stops and starts the programs of this host. Calls on one host take turns. Each may be repeated, also after it was killed.
 //
 // It does not rely on kubelet to act on a manifest. A kubelet that has not reached an apiserver since it started ends no pod, and so does not start
 // a changed one. A running kubelet may have a start under way, or a back-off of five minutes. Control therefore ends containers itself, and restarts
@@ -42,9 +42,11 @@ type Control struct {
 // Stop ends programs in this order. Afterwards nothing starts them again, not even after a reboot, and no process has the db of etcd open.
 // If a process remains, the error is a [fail.ErrUnsafe].
 func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
-	if err := check(programs); err != nil {
+	unlock, err := c.begin(ctx, programs, false)
+	if err != nil {
 		return err
 	}
+	defer unlock()
 	reread := false
 	for _, p := range managed(programs) {
 		again, err := p.manager.disable(ctx, c)
@@ -61,7 +63,7 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	for _, p := range programs {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
 		if errors.Is(err, errLimit) {
-			return fail.WithHint(fail.As(fail.ErrUnsafe, err), "stop that %s, and repeat the command", p.Name)
+			return fail.WithHint(fail.As(fail.ErrUnsafe, err), "stop that %s, or start the container runtime if it is stopped, and repeat the command", p.Name)
 		}
 		if err != nil {
 			return err
@@ -98,9 +100,15 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 // Start lets programs run from their manifests or units, also after a reboot, and waits until they do. It leaves a program alone that does so
 // already. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
 func (c *Control) Start(ctx context.Context, programs ...*Program) error {
-	if err := check(programs); err != nil {
+	unlock, err := c.begin(ctx, programs, true)
+	if err != nil {
 		return err
 	}
+	defer unlock()
+	return c.start(ctx, programs)
+}
+
+func (c *Control) start(ctx context.Context, programs []*Program) error {
 	reread := false
 	before := make(map[*Program]state)
 	for _, p := range managed(programs) {
@@ -195,7 +203,12 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 // Restart ends programs in this order, and starts them in the opposite one. Their manifests stay in place, so that they also come back if the call
 // is killed.
 func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
-	if err := check(programs); err != nil {
+	unlock, err := c.begin(ctx, programs, true)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if err := c.tryKubelet(ctx, programs); err != nil {
 		return err
 	}
 	for _, p := range managed(programs) {
@@ -212,21 +225,12 @@ func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 	}
 	programs = slices.Clone(programs)
 	slices.Reverse(programs)
-	return c.Start(ctx, programs...)
+	return c.start(ctx, programs)
 }
 
 func (c *Control) end(ctx context.Context, p *Program) error {
 	c.Waiting(fmt.Sprintf("%s ends, or is killed after %s", p.Name, p.grace))
 	return p.manager.end(ctx, c, p.grace)
-}
-
-func check(programs []*Program) error {
-	for _, p := range managed(programs) {
-		if err := p.manager.check(); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func managed(programs []*Program) []*Program {
@@ -243,7 +247,7 @@ func (c *Control) kubelet(ctx context.Context, verb string) error {
 	if err := systemctl(ctx, verb, "kubelet"); err != nil {
 		return err
 	}
-	c.Did("kubelet was restarted, and has read its manifests")
+	c.Did("kubelet was restarted, so that it reads its manifests again")
 	return nil
 }
 

@@ -2,6 +2,7 @@ package host
 
 import (
 	"cmp"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -17,8 +18,18 @@ type manifest struct {
 	args                       []string // command and args
 }
 
-// readManifest reports whether a file is a manifest, and returns it.
-func readManifest(path string) (manifest, bool) {
+// CheckManifests returns an error if one of these programs has a file in kubelet's directory that is not a manifest, or cannot be read.
+func CheckManifests(programs ...string) error {
+	for _, name := range programs {
+		path := newStaticPod(name).inPlace
+		if _, err := readManifest(path); err != nil && HasContent(path) {
+			return err
+		}
+	}
+	return nil
+}
+
+func readManifest(path string) (manifest, error) {
 	var pod struct {
 		Metadata struct{ Name, Namespace string }
 		Spec     struct {
@@ -29,11 +40,17 @@ func readManifest(path string) (manifest, bool) {
 		}
 	}
 	text, err := os.ReadFile(path)
-	if err != nil || yaml.Unmarshal(text, &pod) != nil || len(pod.Spec.Containers) == 0 {
-		return manifest{}, false
+	if err != nil {
+		return manifest{}, err
+	}
+	if err := yaml.Unmarshal(text, &pod); err != nil {
+		return manifest{}, fmt.Errorf("%s is not a valid manifest: %w", path, err)
+	}
+	if len(pod.Spec.Containers) == 0 {
+		return manifest{}, fmt.Errorf("%s is not a valid manifest: it has no container", path)
 	}
 	c := pod.Spec.Containers[0]
-	return manifest{namespace: cmp.Or(pod.Metadata.Namespace, "default"), name: pod.Metadata.Name, container: c.Name, args: slices.Concat(c.Command, c.Args)}, true
+	return manifest{namespace: cmp.Or(pod.Metadata.Namespace, "default"), name: pod.Metadata.Name, container: c.Name, args: slices.Concat(c.Command, c.Args)}, nil
 }
 
 // isPod reports whether a static pod is that of the manifest. kubelet appends the name of the node, which can be any, so the pod of another

@@ -33,7 +33,11 @@ func newStaticPod(name string) *staticPod {
 }
 
 // check refuses a second manifest of the pod, such as etcd.yaml.bak: kubelet reads every file, and would run the program from that one.
-func (p *staticPod) check() error {
+// To start the program, its own manifest also has to be valid.
+func (p *staticPod) check(starts bool) error {
+	if err := CheckManifests(p.name); err != nil && starts {
+		return fail.WithHint(fail.As(fail.ErrUnsafe, err), "as root, correct the file, and repeat the command")
+	}
 	own := p.manifest()
 	for path, m := range otherManifests(p.inPlace) {
 		if m.name == own.name && m.namespace == own.namespace {
@@ -102,14 +106,13 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 	err := p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error {
 		s.active = slices.ContainsFunc(all, cri.Sandbox.Active)
 		for _, c := range m.runs(all) {
-			if c.Exited {
-				s.exit = c.ID
-			}
-			if !c.Running {
-				continue
-			}
-			if d, err := r.Details(ctx, c); err == nil { // otherwise kubelet has just removed it
+			d, err := r.Details(ctx, c)
+			switch {
+			case err != nil: // kubelet has just removed it
+			case c.Running:
 				s.run, s.since, s.stale = c.ID, d.Started, s.stale || m.differs(d.Args)
+			case c.Exited && !d.Started.IsZero(): // otherwise a restart of kubelet may have interrupted its start
+				s.exit = c.ID
 			}
 		}
 		return nil
@@ -117,7 +120,7 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 	return s, err
 }
 
-// log returns the end of the log of the newest container, or that of kubelet if it has made none from this manifest.
+// log returns the end of the log of the newest container. If that should run and does not, what kubelet says about it follows.
 func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error { // without the runtime, kubelet's log says why
 		for _, c := range slices.Backward(m.runs(all)) {
@@ -127,11 +130,26 @@ func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 		}
 		return nil
 	})
-	if len(last) == 0 || IsStopped(ctx, "kubelet") && HasContent(p.inPlace) {
-		last = append(last, journal(ctx, "kubelet", lines)...)
+	s, unknown := p.state(ctx)
+	if s.run != "" || !HasContent(p.inPlace) {
+		return last
+	}
+	said := journal(ctx, "kubelet", tailLines)
+	if unknown == nil && properties(ctx, "kubelet")["ActiveState"] == "active" { // most of its lines are about the apiserver that it cannot reach
+		m := p.manifest()
+		said = slices.DeleteFunc(said, func(line string) bool {
+			isAbout := strings.Contains(line, p.inPlace) || strings.Contains(line, m.namespace+"/"+m.name+"-")
+			return !isAbout || !strings.HasPrefix(line, "E") // klog begins an error so
+		})
+	}
+	for _, line := range said[max(0, len(said)-kubeletLines):] {
+		last = append(last, "kubelet: "+line)
 	}
 	return last
 }
+
+// kubeletLines has the error with which kubelet ends, and the two lines of systemd after it.
+const kubeletLines = 3
 
 var errNoRuntime = errors.New("this host shows no socket of a container runtime")
 
@@ -161,7 +179,7 @@ func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, man
 // manifest returns that of the pod. If it was deleted, the names are those of kubeadm.
 func (p *staticPod) manifest() manifest {
 	for _, path := range []string{p.inPlace, p.aside} {
-		if m, found := readManifest(path); found {
+		if m, err := readManifest(path); err == nil {
 			return m
 		}
 	}
@@ -174,7 +192,7 @@ func otherManifests(own string) map[string]manifest {
 	files, _ := os.ReadDir(manifestDir) // without the directory, there are none
 	for _, f := range files {
 		path := filepath.Join(manifestDir, f.Name())
-		if m, found := readManifest(path); found && path != own && !strings.HasPrefix(f.Name(), ".") {
+		if m, err := readManifest(path); err == nil && path != own && !strings.HasPrefix(f.Name(), ".") {
 			all[path] = m
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // unit is the [manager] of a program that systemd runs.
 type unit string
 
-func (unit) check() error { return nil }
+func (unit) check(bool) error { return nil }
 
 func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !IsEnabled(ctx, string(u)) {

@@ -22,7 +22,7 @@ func logCommand() *cli.Command {
 		UsageText: "etcdha host log etcd",
 		ArgsUsage: "etcd|apiserver",
 		Description: `The lines are those of its newest container or of its unit, without the stacks of a panic.
-If kubelet has not started a container, they are those of kubelet.`,
+If the container does not run although it should, the errors of kubelet follow.`,
 		Flags: []cli.Flag{&cli.IntFlag{Name: "lines", Destination: &o.lines, Value: 20, Usage: "print `N` lines", Action: func(_ *cli.Context, n int) error {
 			if n <= 0 {
 				return fail.Usagef("--lines must be positive, got %d", n)

@@ -1,0 +1,78 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/filelock"
+	"github.com/etcdha/etcdha/internal/timer"
+)
+
+// begin takes the lock of this host, and refuses programs that cannot be stopped, or started, as they are set up.
+func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (unlock func(), err error) {
+	if programs = managed(programs); len(programs) == 0 {
+		return func() {}, nil
+	}
+	if unlock, err = c.lock(ctx); err != nil {
+		return nil, err
+	}
+	for _, p := range programs {
+		if err := p.manager.check(starts); err != nil {
+			unlock()
+			return nil, err
+		}
+	}
+	return unlock, nil
+}
+
+// lock waits for other calls on this host. The lock is beside the manifests or the units, and a host with neither needs none.
+func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
+	dirs := []string{asideDir, filepath.Dir(UnitFile)}
+	for began := c.Now(); len(dirs) > 0; {
+		f, err := filelock.Open(filepath.Join(dirs[0], ".etcdha-host.lock"), os.O_RDWR|os.O_CREATE)
+		switch {
+		case err == nil:
+			return func() { _ = f.Close() }, nil
+		case errors.Is(err, fs.ErrNotExist):
+			dirs = dirs[1:]
+			continue
+		case !errors.Is(err, unix.EWOULDBLOCK):
+			return nil, fail.WithHint(err, "type it as root")
+		case c.Now().Sub(began) >= c.Wait:
+			return nil, fail.Unsafef("after %s, another etcdha still stops or starts programs on this host", c.Wait)
+		}
+		c.Waiting("another etcdha stops or starts programs on this host")
+		if err := timer.Sleep(ctx, pollInterval); err != nil {
+			return nil, err
+		}
+	}
+	return func() {}, nil
+}
+
+// tryKubelet restarts kubelet before static pods are ended, and refuses if it does not stay up: nothing would start them again.
+func (c *Control) tryKubelet(ctx context.Context, programs []*Program) error {
+	isPod := func(p *Program) bool { _, is := p.manager.(*staticPod); return is && p.Exists(ctx) }
+	if !slices.ContainsFunc(programs, isPod) || !isLoaded(ctx, "kubelet") {
+		return nil
+	}
+	if err := systemctl(ctx, "restart", "kubelet"); err != nil {
+		return err
+	}
+	if err := timer.Sleep(ctx, settleTime); err != nil {
+		return err
+	}
+	if properties(ctx, "kubelet")["ActiveState"] == "active" {
+		return nil
+	}
+	err := fmt.Errorf("nothing was ended, because kubelet does not start; its log ends with:\n  %s", strings.Join(journal(ctx, "kubelet", kubeletLines), "\n  "))
+	return fail.As(fail.ErrUnsafe, err)
+}
