@@ -32,6 +32,7 @@ type Host struct {
 	Free      int64     `json:"free"` // bytes on the disk of etcd
 	Etcd      Etcd      `json:"etcd"`
 	APIServer APIServer `json:"apiServer"`
+	Invalid   string    `json:"invalid,omitempty"` // why a manifest of the control plane cannot be used; "": all can
 	Expired   []string  `json:"expired,omitempty"` // certificates of both that are not valid now
 	Kubeadm   Kubeadm   `json:"kubeadm"`
 

@@ -38,6 +38,9 @@ func (h *Host) Observe(ctx context.Context) (err error) {
 	h.Free = freeAt(h.Etcd.DataDir)
 	h.APIServer = observeAPIServer(ctx)
 	h.Kubeadm = observeKubeadm()
+	if err := host.CheckManifests("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"); err != nil {
+		h.Invalid = err.Error()
+	}
 	h.Expired = expiredCertificates(setup)
 	for _, dir := range []string{h.Etcd.DataDir, filepath.Join(h.Etcd.DataDir, runbook.Aside)} {
 		_ = host.WithDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them

@@ -175,7 +175,7 @@ func (v *View) complete(s *source) (*Step, error) {
 		return step, err
 	}
 	if without := v.where(func(h *Host) bool { return v.lacksAPIServer(h, s) }); len(without) > 0 {
-		return &Step{Kind: SetUpAPIServer, On: without, Lines: setUpAPIServer}, nil
+		return keepsManifests(&Step{Kind: SetUpAPIServer, On: without, Lines: setUpAPIServer})
 	}
 	canServe := func(h *Host) bool { return h.APIServer.File != "" && (!h.APIServer.Stacked || h.Etcd.votes(s.at)) }
 	stopped := v.where(func(h *Host) bool { return canServe(h) && (!h.APIServer.Enabled || h.APIServer.Aside) })

@@ -26,8 +26,8 @@ type Recovery struct {
 	Hands Hands
 	Now   func() time.Time
 	Sleep func(context.Context, time.Duration) error
-	// Waiting is called while a step waits, about every second.
-	Waiting func(step *Step)
+	// Waiting is called about every second while a step waits. notStarted is why what it waits for has not started, or nil.
+	Waiting func(step *Step, notStarted error)
 	// Did is called after each step with the time that it took, what its lines have printed, and its error.
 	Did func(step *Step, took time.Duration, printed string, err error)
 }
@@ -107,12 +107,13 @@ func (r *Recovery) wait(ctx context.Context, step *Step, v *View) error {
 	run := func(line string) (string, error) {
 		return r.take(ctx, &Step{Kind: step.Kind, On: step.On, Lines: func(*Host) string { return line }})
 	}
-	r.Waiting(step)
+	r.Waiting(step, nil)
+	var notStarted error
 	if step.For != forEtcd { // that one runs
-		_, _ = run("etcdha host start " + program) // if that matters, the wait ends with the log
+		_, notStarted = run("etcdha host start --wait=20s " + program) // it may still start, and other hosts may be a quorum
 	}
 	for began := r.Now(); r.Now().Sub(began) < patience; {
-		r.Waiting(step)
+		r.Waiting(step, notStarted)
 		if err := r.Sleep(ctx, pause); err != nil {
 			return err
 		}

@@ -89,9 +89,19 @@ func setUpEtcd(on []*Host) (*Step, error) {
 			return nil, fail.WithHint(fail.Unsafef("nothing on %s starts its etcd", h.Name), "write its unit or manifest as on another host, and repeat the command")
 		}
 	}
-	return &Step{Kind: SetUpEtcd, On: on, Lines: func(h *Host) string {
+	return keepsManifests(&Step{Kind: SetUpEtcd, On: on, Lines: func(h *Host) string {
 		return typed(h.kubeadmConfig(text.Quote(h.Etcd.DataDir)), phase("etcd local"))
-	}}, nil
+	}})
+}
+
+// keepsManifests returns a step in which kubeadm writes manifests, unless it could overwrite one that only has a mistake.
+func keepsManifests(step *Step) (*Step, error) {
+	for _, h := range step.On {
+		if h.Invalid != "" {
+			return nil, fail.WithHint(fail.Unsafef("%s: %s", h.Name, h.Invalid), "correct that file, or move it away so that kubeadm writes a new one, and repeat the command")
+		}
+	}
+	return step, nil
 }
 
 // lacksAPIServer reports whether a host of kubeadm had a kube-apiserver, or will have one, and can run it now.

@@ -35,3 +35,12 @@ func TestPlanForNewHosts(t *testing.T) {
 		t.Error(lines)
 	}
 }
+
+// A manifest with a mistake has settings that kubeadm does not know.
+func TestAnInvalidManifestIsNotOverwritten(t *testing.T) {
+	v := world("whole off")
+	v.Hosts[0].Etcd.Service, v.Hosts[0].Invalid = "", "etcd.yaml is not a valid manifest"
+	if plan, err := v.Plan(); len(plan) > 0 || err == nil || err.Error() != "m1: etcd.yaml is not a valid manifest" {
+		t.Errorf("%+v, %v", plan, err)
+	}
+}

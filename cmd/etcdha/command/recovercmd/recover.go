@@ -108,7 +108,14 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	console.Printf(c.Stdout, "\n")
 	report := c.NewStages()
-	waiting := func(step *recovery.Step) { report.Waiting(step.Label()) }
+	var shown error
+	waiting := func(step *recovery.Step, notStarted error) {
+		if notStarted != nil && !errors.Is(notStarted, shown) {
+			console.Printf(c.Stderr, "%s\n", text.Error(notStarted))
+			shown = notStarted
+		}
+		report.Waiting(step.Label())
+	}
 	r := recovery.Recovery{Hands: hands, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: waiting, Did: func(step *recovery.Step, took time.Duration, printed string, err error) {
 		printStep(c, step, took, err)
 		if step.Kind == recovery.Finish {
