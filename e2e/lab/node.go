@@ -84,7 +84,7 @@ func (n *Node) start(ctx context.Context) error {
 // IsOn reports whether the node was powered on, and not off again.
 func (n *Node) IsOn() bool { return n.systemd.Load() != nil }
 
-// PowerOff kills every process of the node at once. Its files stay, also those that it has not synced.
+// PowerOff kills every process of the node at once. Its files are kept, including unsynced writes.
 func (n *Node) PowerOff() error {
 	if p := n.systemd.Swap(nil); p != nil {
 		if err := p.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) { // the kernel kills the rest of its PID namespace

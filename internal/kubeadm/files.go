@@ -64,8 +64,8 @@ var webhooks = []string{"authentication-token-webhook-config-file", "authorizati
 // names are below it. Missing files are allowed, such as ca.key with an external CA. But a file that
 // kube-apiserver reads, or to which a link leads, is an error if it is missing, as in a container that does not mount it.
 //
-// The [Patches], and other files that static pods read and that kubeadm cannot make again, are found by a [search]. omitted are
-// those that are not kept, each with the reason.
+// The [Patches], and other files that static pods read and that kubeadm cannot make again, are found by a [search]. omitted lists
+// the skipped files, each with the reason.
 func Files(root string) (files, omitted []string, err error) {
 	data, err := os.ReadFile(filepath.Join(root, manifest))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -97,8 +97,8 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 	return sign
 }
 
-// Start lets programs run from their manifests or units, also after a reboot, and waits until they do. It leaves a program alone that does so
-// already. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
+// Start enables and starts programs from their manifests or units, and waits until they run. A program that already runs from its current
+// manifest is not restarted. It does not wait until they serve: etcd needs the other members for that. If a program keeps ending, the error is an [ErrExits].
 func (c *Control) Start(ctx context.Context, programs ...*Program) error {
 	unlock, err := c.begin(ctx, programs, true)
 	if err != nil {

@@ -26,7 +26,7 @@ type KubeadmNode struct {
 	PeerURLs []string   // of that member; none: kubeadm's default. They need an Address.
 }
 
-// overwritingPhases are the phases of kubeadm init that replace objects of the cluster, and the one that prints their results.
+// overwritingPhases are the phases of kubeadm init that replace objects of the cluster. show-join-command is included because it depends on them.
 var overwritingPhases = []string{"upload-config", "bootstrap-token", "addon", "show-join-command"}
 
 // kubeadmPeerPort is the port on which kubeadm lets etcd listen for its peers.

@@ -28,7 +28,7 @@ type Program struct {
 
 // manager is kubelet or systemd, for one program.
 type manager interface {
-	// check returns an error if the manager has a way to start the program that disable does not close, or, if it starts, none that works.
+	// check returns an error if the program has a second manifest. If starts is true, it also rejects an invalid manifest.
 	check(starts bool) error
 	// disable makes sure that nothing starts the program again, and enable undoes that. Both report whether kubelet has to read its manifests anew.
 	disable(ctx context.Context, c *Control) (reread bool, err error)

@@ -53,7 +53,7 @@ func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err e
 		s, _ := p.state(ctx) // the wait reports a runtime that does not answer
 		return s.active, nil // an earlier call may have ended after the move
 	}
-	// A link keeps an older manifest. A rename could take away the one that another call has just moved here.
+	// The older manifest is kept as a hard link, because the move below replaces it.
 	if err := os.Link(p.aside, fmt.Sprintf("%s.%d", p.aside, c.Now().UnixNano())); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}

@@ -28,7 +28,7 @@ func renew(h *Host) string {
 	return typed(commands...)
 }
 
-// rotate lets kubelet use the certificate that it renews, in place of the one that kubeadm has embedded in its kubeconfig.
+// rotate returns the commands that replace the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.
 func rotate(*Host) string {
 	return typed(runbook.KubeadmConfig("--node-only"), phase("kubelet-finalize all"))
 }

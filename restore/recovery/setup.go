@@ -94,7 +94,7 @@ func setUpEtcd(on []*Host) (*Step, error) {
 	}})
 }
 
-// keepsManifests returns a step in which kubeadm writes manifests, unless it could overwrite one that only has a mistake.
+// keepsManifests returns step, or an error if one of its hosts has an invalid manifest that kubeadm could overwrite.
 func keepsManifests(step *Step) (*Step, error) {
 	for _, h := range step.On {
 		if h.Invalid != "" {

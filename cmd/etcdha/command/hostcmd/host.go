@@ -130,7 +130,7 @@ func started(c *cmdline.Call, err error) error {
 	return err
 }
 
-// programs returns those that the arguments name, in the order in which they stop: no apiserver loses its etcd.
+// programs returns the programs named by the arguments, in stop order: the apiserver before etcd.
 func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
 		if arg != etcd && arg != apiServer {
