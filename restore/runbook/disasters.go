@@ -36,7 +36,7 @@ func (c *Cluster) stopped() Disaster {
 		When:  when + ".",
 		Steps: []Step{
 			{On: EveryMember, Commands: c.Etcd.Start},
-			{On: OneMember, Commands: []string{untilServes}},
+			{On: OneMember, Commands: []string{untilServes("")}},
 		},
 	}
 }
@@ -112,7 +112,7 @@ func (c *Cluster) stopAll() []Step {
 func (c *Cluster) comeBack(first Hosts) []Step {
 	steps := []Step{
 		// Without restored data, etcd would begin an empty cluster.
-		{Note: "Go on only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes)},
+		{Note: "Go on only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes(""))},
 		c.startAPIServers(),
 	}
 	if len(c.Members) > 1 {
@@ -165,8 +165,11 @@ func (c *Cluster) restoreAll(source string, flags ...string) []Step {
 	return slices.Concat(c.stopAll(), []Step{{On: OneMember, Commands: c.RestoreBackup(source, flags...)}}, c.comeBack(OneMember))
 }
 
-// untilServes ends when etcd has a leader.
-const untilServes = "until etcdha member status; do sleep 2; done"
+// untilServes returns a command that waits until etcd has a leader, or fails with the end of its log. It starts no other shell, because etcdha
+// is a function in that of a rehearsal.
+func untilServes(flags string) string {
+	return "(for try in $(seq 90); do etcdha member status" + flags + " && exit; sleep 2; done; etcdha host log etcd; false)"
+}
 
 func (c *Cluster) namespaceDeleted() Disaster {
 	return Disaster{

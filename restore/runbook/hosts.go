@@ -61,7 +61,7 @@ func (c *Cluster) hostsLost() Disaster {
 		{On: FirstNew, Commands: then(append(first, restore), c.startNew()...)},
 		{On: EveryAPIServer, Commands: then([]string{"FIRST=" + firstAddress, Rewire(firstURL)}, StartAPIServer...)},
 		{On: OtherNew, Commands: []string{"FIRST=" + firstAddress, "etcdha member join --endpoints=" + firstURL}},
-		{On: EveryAPIServer, Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
+		{Note: "Go on when every kube-apiserver is ready.", On: EveryAPIServer, Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
 	}
 	return d
 }
@@ -76,7 +76,7 @@ func KubeadmConfig(arguments ...string) string {
 
 // startNew returns the commands that start a member whose unit or manifest was just written.
 func (c *Cluster) startNew() []string {
-	wait := strings.Replace(untilServes, "status", "status --endpoints="+c.clientURL("$ADDRESS"), 1)
+	wait := untilServes(" --endpoints=" + c.clientURL("$ADDRESS"))
 	if c.Etcd.Form == staticPod { // kubelet has started it
 		return []string{wait}
 	}
