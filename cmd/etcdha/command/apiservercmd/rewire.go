@@ -2,9 +2,12 @@ package apiservercmd
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net/url"
 	"path/filepath"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -13,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -283,13 +287,29 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	} else if err != nil {
 		console.Printf(r.Stderr, "cannot write the report to etcd, which the removal of a member waits for: %v\n", err)
 	}
-	switch err := r.updateConfig(ctx, f); {
+	err = r.updateConfig(ctx, f)
+	if isUnreachable(err) && !same {
+		console.Printf(r.Stderr, "   waiting up to %s for the address of the API: %v\n", balancerDelay, err)
+		for end := cmdline.Now().Add(balancerDelay); isUnreachable(err) && cmdline.Now().Before(end) && timer.Sleep(ctx, time.Second) == nil; {
+			err = r.updateConfig(ctx, f)
+		}
+	}
+	switch {
 	case err != nil && same:
 		console.Printf(r.Stderr, "cannot check kubeadm's configuration in the cluster: %v\n", err)
 	case err != nil:
 		return fmt.Errorf("the apiserver has the new list, but kubeadm's configuration was not updated: %w", err)
 	}
 	return nil
+}
+
+// balancerDelay is how long a load balancer may take to use an apiserver again after its restart. That is a few of its health checks.
+const balancerDelay = time.Minute
+
+func isUnreachable(err error) bool {
+	_, failed := errors.AsType[*url.Error](err)
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return failed && !untrusted
 }
 
 // updateConfig updates kubeadm's configuration, or warns that kubeadm upgrade would undo the change.
