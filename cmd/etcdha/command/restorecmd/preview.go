@@ -132,7 +132,6 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file 
 	if err != nil {
 		return "", err
 	}
-	config.CommandTimeout = min(config.CommandTimeout, option.LiveTimeout)
 	cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return "", err
