@@ -77,10 +77,7 @@ func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err er
 
 // move renames a manifest durably: it must not come back after a power cut.
 func (c *Control) move(from, to string) error {
-	switch err := os.Rename(from, to); {
-	case errors.Is(err, fs.ErrNotExist) && HasContent(to): // another call was faster
-		return nil
-	case err != nil:
+	if err := os.Rename(from, to); err != nil {
 		return err
 	}
 	c.Did(from + " is now " + to)
