@@ -28,7 +28,7 @@ TYPES := bin/gopackages
 PACKAGES := age openssl zstd zip ip=iproute2 $(if $(shell command -v apt-get),strace systemd-analyze=systemd)
 
 # Programs that run on the hosts of e2e/controlplane.
-LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl ssh=openssh-client sshd=openssh-server sudo
+LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl
 
 # Programs that run on the nodes of e2e/lab. busybox must be the static one.
 NODES := age buildah containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
@@ -139,13 +139,13 @@ test-kubernetes: build $(ETCD) $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(say) test './e2e/controlplane'
 	$(Q)go test -vet=off -timeout 60m -parallel 3 ./e2e/controlplane
 
-# Needs root. Three stories at a time keep two cores busy; with more, apiservers starve. Never from the cache: go does not see what
+# Needs root. Four stories at a time keep two cores busy; with more, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
 .PHONY: test-nodes
 test-nodes: lab-programs $(VERSITYGW)
 	$(Q)$(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
-	$(Q)go test -vet=off -timeout 40m -parallel 3 -count=1 ./e2e/nodes
+	$(Q)go test -vet=off -timeout 40m -parallel 4 -count=1 ./e2e/nodes
 
 # CONTROL_PLANES=0 starts a lab without a cluster.
 CONTROL_PLANES := 3

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/e2e/lab"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -77,7 +78,7 @@ func (c *cluster) start(name string, args ...string) {
 	log, err := os.Create(filepath.Join(c.t.ArtifactDir(), name+".log"))
 	check(c.t, err)
 	cmd := exec.Command(tool("kubernetes/"+name), args...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = lab.FrugalGo, log, log
 	check(c.t, cmd.Start())
 	c.t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGKILL)

@@ -114,16 +114,6 @@ func (h *host) pid(container string) int {
 	return runs[i].PID
 }
 
-// ends sends a signal to containers of the host, by their process ids.
-func (h *host) ends(signal unix.Signal, containers ...string) {
-	h.t.Helper()
-	for _, r := range h.runs() {
-		if slices.Contains(containers, r.Container) && r.Ended.IsZero() {
-			_ = h.call("Signal", SignalArgs{r.PID, signal}, nil) // it can have ended meanwhile
-		}
-	}
-}
-
 // etcdLeader returns the host of etcd's leader.
 func (f *fleet) etcdLeader() (leader *host) {
 	f.t.Helper()

@@ -260,5 +260,16 @@ type Run struct {
 	Args            []string
 	Started         time.Time
 	Ended           time.Time // zero while it lives
-	Killed          bool      // it did not end within its grace period
+}
+
+// list returns the names in a directory of the host.
+func (h *host) list(dir string) []string {
+	h.t.Helper()
+	entries, err := os.ReadDir(h.path(dir))
+	check(h.t, err)
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	return names
 }

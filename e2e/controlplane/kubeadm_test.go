@@ -3,8 +3,14 @@
 package controlplane
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 const (
@@ -29,12 +35,6 @@ func localEtcd(initialCluster, state string) string {
     - {name: initial-cluster-state, value: %s}
     - {name: unsafe-no-fsync, value: "true"}`, initialCluster, state)
 }
-
-// singleEtcd is kubeadm's configuration of a stacked etcd that begins with one member. Others can join it.
-const singleEtcd = `
-  local:
-    extraArgs:
-    - {name: unsafe-no-fsync, value: "true"}`
 
 // externalEtcd returns kubeadm's configuration of an external etcd.
 func externalEtcd(endpoints []string) string {
@@ -150,5 +150,26 @@ func etcdFlags(members ...*host) []string {
 		"--endpoints=" + strings.Join(clientURLs(members...), ","),
 		"--cacert=" + pki + "/etcd/ca.crt",
 		"--cert=" + pki + "/etcd/healthcheck-client.crt", "--key=" + pki + "/etcd/healthcheck-client.key",
+	}
+}
+
+// removeEtcd removes the member of a host, with its data.
+func (h *host) removeEtcd() {
+	if err := os.Remove(h.path(etcdManifest)); err != nil && !errors.Is(err, os.ErrNotExist) {
+		h.t.Error(err)
+	}
+	err := wait.For(h.t.Context(), wait.Patience, func(context.Context) error {
+		for _, r := range h.runs() {
+			if r.Container == "etcd" && r.Ended.IsZero() {
+				return fmt.Errorf("process %d runs since %v", r.PID, r.Started)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		h.t.Errorf("%s: etcd does not end: %v", h.name, err)
+	}
+	if err := os.RemoveAll(h.path(filepath.Join("/var/lib/etcd", "member"))); err != nil {
+		h.t.Error(err)
 	}
 }

@@ -15,16 +15,17 @@ import (
 
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/e2e/lab"
 )
 
 // kubelet replaces the real one for static pods:
 //
 //   - It runs every file of the manifests directory whose name does not start with a dot. With two manifests of an
 //     apiserver, two apiservers run.
-//   - When a file has changed, comments apart, it ends the old pod, and then starts the new one. A preStop hook runs first, during
-//     which the old process serves and is ready. SIGTERM follows, and SIGKILL at the end of the grace period.
+//   - When a file has changed, comments apart, it ends the old pod, and then starts the new one. It sends SIGTERM, and
+//     SIGKILL at the end of the grace period.
 //   - It restarts a container that has ended, after growing pauses.
-//   - It drops the capabilities of a container that must have none.
 //
 // A container is a process with the binaries, paths and addresses of the host.
 type kubelet struct {
@@ -198,9 +199,9 @@ func (w *worker) runOnce(p *pod, c container, stop <-chan struct{}) {
 		return
 	case <-stop:
 	}
-	if !terminate(cmd.Process, p.grace(), c.preStop(), ended) {
-		w.kubelet.record(func() { r.Killed = true })
-	}
+	_ = cmd.Process.Signal(unix.SIGTERM)
+	defer time.AfterFunc(p.grace(), func() { _ = cmd.Process.Kill() }).Stop()
+	<-ended
 }
 
 func (k *kubelet) record(change func()) {
@@ -209,36 +210,9 @@ func (k *kubelet) record(change func()) {
 	change()
 }
 
-// terminate ends a container with its preStop hook and grace period, and reports whether it ended by itself.
-func terminate(process *os.Process, grace, preStop time.Duration, ended <-chan struct{}) bool {
-	killed := time.After(grace)
-	select {
-	case <-ended:
-		return true
-	case <-killed:
-	case <-time.After(preStop):
-		_ = process.Signal(unix.SIGTERM)
-		select {
-		case <-ended:
-			return true
-		case <-killed:
-		}
-	}
-	_ = process.Kill()
-	<-ended
-	return false
-}
-
 // prepare returns the command of a container. Its output goes to a file.
 func (w *worker) prepare(c container) (*exec.Cmd, *os.File, error) {
-	env := map[string]string{"PATH": strings.Join([]string{tool("kubernetes"), tool("etcd37"), bin, os.Getenv("PATH")}, ":")}
-	for _, e := range c.Env {
-		env[e.Name] = expand(e.Value, env)
-	}
-	var args []string
-	for _, word := range slices.Concat(c.Command, c.Args) {
-		args = append(args, expand(word, env))
-	}
+	args := slices.Concat(c.Command, c.Args)
 	if len(args) == 0 {
 		return nil, nil, fmt.Errorf("%s has no command, and there are no images here", c.Name)
 	}
@@ -247,15 +221,7 @@ func (w *worker) prepare(c container) (*exec.Cmd, *os.File, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cmd := &exec.Cmd{Path: program(args[0]), Args: args, Stdout: log, Stderr: log}
-	if slices.Contains(c.SecurityContext.Capabilities.Drop, "ALL") {
-		drop := []string{"setpriv", "--bounding-set=-all", "--inh-caps=-all", "--no-new-privs", "--", program(args[0])}
-		cmd.Path, cmd.Args = program(drop[0]), append(drop, args[1:]...)
-	}
-	for key, value := range env {
-		cmd.Env = append(cmd.Env, key+"="+value)
-	}
-	return cmd, log, nil
+	return &exec.Cmd{Path: program(args[0]), Args: args, Env: lab.FrugalGo, Stdout: log, Stderr: log}, log, nil
 }
 
 // program returns the path of a program that an image would contain.

@@ -5,6 +5,8 @@ package controlplane
 import (
 	"testing"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // apiservers returns all processes of apiservers on a host.
@@ -17,6 +19,24 @@ func (h *host) apiservers() []Run {
 		}
 	}
 	return all
+}
+
+// hasLives returns an error unless that many containers of a file run.
+func (h *host) hasLives(file string, want int) error {
+	n := h.lives(file)
+	return wait.That(n == want, "%d containers of %s run", n, file)
+}
+
+// lives returns the number of running containers of a file.
+func (h *host) lives(file string) int {
+	h.t.Helper()
+	n := 0
+	for _, r := range h.runs() {
+		if r.File == file && r.Ended.IsZero() {
+			n++
+		}
+	}
+	return n
 }
 
 // oneEach checks that kubelet never ran two apiservers at the same time on a host. It would with a copy in
@@ -38,9 +58,6 @@ func (s *site) oneEach(t *testing.T) {
 		}
 	}
 }
-
-// starts returns how often an apiserver was started on the host.
-func (h *host) starts() int { return len(h.apiservers()) }
 
 // neverBothRestarting checks that the apiservers of the two hosts never restarted at the same time.
 func (s *site) neverBothRestarting(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
+const writePause = 200 * time.Millisecond // two cores run everything
+
 // users are two clients of a load balancer: a writer, which also reads, and a watcher. Each has one request in flight
 // at a time.
 type users struct {

@@ -45,7 +45,7 @@ func play(m *testing.M, part string) (int, error) {
 			return 0, fmt.Errorf("%w\nhint: make test-kubernetes builds what these tests run", err)
 		}
 	}
-	for command, in := range map[string]string{"ip": "iproute2", "haproxy": "haproxy", "nginx": "libnginx-mod-stream", "openssl": "openssl", "ssh": "openssh-client", "sshd": "openssh-server", "sudo": "sudo"} {
+	for command, in := range map[string]string{"ip": "iproute2", "haproxy": "haproxy", "nginx": "libnginx-mod-stream", "openssl": "openssl"} {
 		if _, err := exec.LookPath(command); err != nil {
 			return 0, fmt.Errorf("%w\nhint: it is in Debian's package %s", err, in)
 		}

@@ -3,7 +3,6 @@
 package controlplane
 
 import (
-	"strings"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -18,13 +17,8 @@ type podSpec struct {
 }
 
 type container struct {
-	Name            string
-	Command, Args   []string
-	Env             []struct{ Name, Value string }
-	SecurityContext struct{ Capabilities struct{ Drop []string } }
-	Lifecycle       struct {
-		PreStop struct{ Sleep struct{ Seconds int } }
-	}
+	Name          string
+	Command, Args []string
 }
 
 // parsePod reads a manifest, YAML or JSON. An empty one is a pod without containers.
@@ -39,36 +33,4 @@ func (p *pod) grace() time.Duration {
 		return time.Duration(*s) * time.Second
 	}
 	return 30 * time.Second // kubelet's default
-}
-
-func (c container) preStop() time.Duration {
-	return time.Duration(c.Lifecycle.PreStop.Sleep.Seconds) * time.Second
-}
-
-// expand replaces $(NAME) as kubelet does: $$ is a dollar sign, and an unknown name stays.
-func expand(word string, env map[string]string) string {
-	var out strings.Builder
-	for i := 0; i < len(word); i++ {
-		if word[i] != '$' || i+1 == len(word) {
-			out.WriteByte(word[i])
-			continue
-		}
-		if word[i+1] == '$' {
-			out.WriteByte('$')
-			i++
-			continue
-		}
-		end := strings.IndexByte(word[i:], ')')
-		value, ok := "", false
-		if word[i+1] == '(' && end > 0 {
-			value, ok = env[word[i+2:i+end]]
-		}
-		if !ok {
-			out.WriteByte('$')
-			continue
-		}
-		out.WriteString(value)
-		i += end
-	}
-	return out.String()
 }

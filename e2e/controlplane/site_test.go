@@ -48,18 +48,6 @@ func newSite(t *testing.T, etcds int) *site {
 	return s
 }
 
-// in returns the site for a subtest.
-func (s *site) in(t *testing.T) *site {
-	same := site{t: t, client: s.client}
-	for _, h := range s.cps {
-		same.cps = append(same.cps, h.in(t))
-	}
-	for _, h := range s.etcds {
-		same.etcds = append(same.etcds, h.in(t))
-	}
-	return &same
-}
-
 // external starts a control plane with an external etcd, which has members on the first hosts.
 func external(t *testing.T, members, hosts int) *site {
 	t.Helper()
@@ -210,3 +198,5 @@ func (s *site) awaitReady(t *testing.T, h *host) {
 	t.Helper()
 	wait.Until(t, "the apiserver of "+h.name+" is ready", func(context.Context) error { return s.checkReady(h) })
 }
+
+const configMaps = "/api/v1/namespaces/default/configmaps"

@@ -21,6 +21,10 @@ import (
 // imagePath is the PATH of every image.
 const imagePath = "/usr/local/bin"
 
+// FrugalGo is the environment of Kubernetes, etcd and containerd. Dozens of them share few cores, where idle threads that look for work and
+// frequent garbage collections only take time from the others.
+var FrugalGo = []string{"GOMAXPROCS=1", "GOGC=300"}
+
 // An image has one layer. The keys of the maps are paths in it.
 type image struct {
 	name       string
@@ -50,7 +54,7 @@ func (i image) archive() ([]byte, error) {
 	config, err := json.Marshal(map[string]any{
 		"architecture": runtime.GOARCH,
 		"os":           "linux",
-		"config":       map[string]any{"Env": []string{"PATH=" + imagePath}, "Entrypoint": i.entrypoint},
+		"config":       map[string]any{"Env": append([]string{"PATH=" + imagePath}, FrugalGo...), "Entrypoint": i.entrypoint},
 		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}},
 	})
 	if err != nil {

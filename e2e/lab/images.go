@@ -96,6 +96,7 @@ func describeImage(name, bin string, applets []string) (image, bool) {
 // key changes when an image would. It is the same for all checkouts that link to the same programs.
 func (s images) key() (string, error) {
 	h := sha256.New()
+	fmt.Fprintf(h, "%v\n", FrugalGo)
 	for _, i := range s.all {
 		stamps := map[string]string{}
 		for place, source := range i.copies {

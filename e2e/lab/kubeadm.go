@@ -55,7 +55,10 @@ func (k Kubeadm) initConfig(version string) (string, error) {
 
 // JoinControlPlane runs kubeadm join --control-plane on n with a token from via, and waits until n is Ready.
 func (k Kubeadm) JoinControlPlane(ctx context.Context, n, via *Node) error {
-	return k.join(ctx, n, via, `set -eo pipefail; key=$(kubeadm init phase upload-certs --upload-certs | tail -n 1)
+	// Without the configuration, kubeadm omits the certificates of an external etcd.
+	return k.join(ctx, n, via, `set -eo pipefail
+		kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration} >/tmp/cluster.yaml
+		key=$(kubeadm init phase upload-certs --upload-certs --config=/tmp/cluster.yaml | tail -n 1)
 		kubeadm token create --print-join-command --certificate-key "$key"`)
 }
 

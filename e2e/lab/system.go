@@ -38,6 +38,7 @@ type system struct {
 	Hosts     []host
 	MachineID string
 	Pause     string
+	FrugalGo  string
 
 	// One key, made for this lab, is root's and the host's on every node. So root reaches all others, and a new host is known.
 	PublicKey  string
@@ -53,7 +54,7 @@ func newSystem(dir string, h host, pause string) (system, error) {
 	}
 	public, err := os.ReadFile(filepath.Join(dir, "key.pub"))
 	return system{
-		Host: h, Hosts: hosts(), MachineID: hex.EncodeToString(id), Pause: pause,
+		Host: h, Hosts: hosts(), MachineID: hex.EncodeToString(id), Pause: pause, FrugalGo: strings.Join(FrugalGo, " "),
 		PublicKey: strings.TrimSpace(string(public)), privateKey: private,
 	}, err
 }

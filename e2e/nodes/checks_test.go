@@ -5,7 +5,9 @@ package nodes
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
+	"testing"
 )
 
 // store is a directory that every node has, as with a mounted file system.
@@ -31,7 +33,7 @@ func (n *node) prints(line string, code int, parts ...string) string {
 // recovers runs etcdha recover, and accepts the loss of what the store does not have.
 func (n *node) recovers(flags string, parts ...string) {
 	n.t.Helper()
-	n.prints("etcdha recover --yes --lose-after=2020-01-01T00:00:00Z --store="+store+" "+flags, 0, parts...)
+	n.prints(recoverLine+anyLoss+" "+flags, 0, parts...)
 }
 
 // cutPower powers nodes off at the same time, and on again. Those in lost come back without the data of etcd.
@@ -78,4 +80,25 @@ func (n *node) etcdHasEnded(reason string) {
 	n.cluster.until("etcd has refused to start on "+n.name, func() error {
 		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && etcdha host log etcd | grep -q '" + reason + "'").err()
 	})
+}
+
+// eventually repeats lines until they succeed, and returns their standard output.
+func (n *node) eventually(line string) string {
+	n.t.Helper()
+	var r result
+	n.cluster.until("this succeeds on "+n.name+": "+line, func() error {
+		r = n.run("set -e; " + line)
+		return r.err()
+	})
+	return r.stdout
+}
+
+// find returns the last group of a pattern in a text, or the whole match.
+func find(t *testing.T, pattern, text string) string {
+	t.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		t.Fatalf("no %s in:\n%s", pattern, text)
+	}
+	return found[len(found)-1]
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/e2e/lab"
 )
 
-// The limits are for three stories at once on two cores.
+// The limits are for four stories at once on two cores.
 const (
 	commandLimit = 20 * time.Minute
 	untilLimit   = 6 * time.Minute

@@ -12,7 +12,10 @@ import (
 
 // A book is a runbook, and the nodes of its cluster.
 type book struct {
-	nodes     []*node
+	members, apiservers []*node
+	spare               []*node // new hosts for etcd
+
+	known     *strings.Replacer     // puts in what only the operator knows
 	steps     map[string][]bookStep // by title
 	variables map[string]string     // what was set in the shell of each host; "" for all
 }
@@ -28,8 +31,8 @@ var (
 )
 
 // readRunbook reads a runbook as a person does.
-func readRunbook(nodes []*node, markdown string) *book {
-	b := &book{nodes: nodes, steps: make(map[string][]bookStep), variables: make(map[string]string)}
+func readRunbook(members, apiservers []*node, markdown string) *book {
+	b := &book{members: members, apiservers: apiservers, known: strings.NewReplacer(), steps: make(map[string][]bookStep), variables: make(map[string]string)}
 	title := ""
 	for line := range strings.Lines(markdown) {
 		if heading, ok := strings.CutPrefix(line, "## "); ok {
@@ -42,7 +45,7 @@ func readRunbook(nodes []*node, markdown string) *book {
 			b.steps[title][len(b.steps[title])-1].lines += typed
 		}
 	}
-	for _, settings := range b.steps["Settings"] {
+	for _, settings := range b.take("Settings") {
 		b.variables[strings.TrimPrefix(string(settings.on), "each host")] = settings.lines
 	}
 	return b
@@ -50,22 +53,27 @@ func readRunbook(nodes []*node, markdown string) *book {
 
 // follow types everything below the title that begins with these words. Every command has to succeed.
 func (b *book) follow(words string, lost ...*node) {
-	t := b.nodes[0].t
-	t.Helper()
-	for title, steps := range b.steps {
-		if !strings.HasPrefix(title, words) {
-			continue
-		}
-		for _, step := range steps {
-			b.typeStep(step, lost)
-		}
-		return
+	for _, step := range b.take(words) {
+		b.typeStep(step, lost)
 	}
-	t.Fatalf("the runbook has no title %q", words)
 }
 
-// typeStep types a step on all of its hosts at the same time, unless it says otherwise.
-func (b *book) typeStep(step bookStep, lost []*node) {
+// take removes the steps below the title that begins with these words, and returns them.
+func (b *book) take(words string) []bookStep {
+	for title, steps := range b.steps {
+		if strings.HasPrefix(title, words) {
+			b.members[0].cluster.logf("%s", title)
+			delete(b.steps, title)
+			return steps
+		}
+	}
+	b.members[0].t.Fatalf("the runbook has no title %q", words)
+	return nil
+}
+
+// typeStep types a step on all of its hosts at the same time, unless it says otherwise. It returns the output of the last host.
+func (b *book) typeStep(step bookStep, lost []*node) string {
+	step.lines = b.known.Replace(step.lines)
 	var typed []*command
 	for _, n := range b.hosts(step.on, lost) {
 		typed = append(typed, n.start("set -e\n"+b.variables[""]+b.variables[n.name]+step.lines))
@@ -75,25 +83,39 @@ func (b *book) typeStep(step bookStep, lost []*node) {
 		}
 	}
 	for _, c := range typed {
-		check(b.nodes[0].t, c.wait().err())
+		check(b.members[0].t, c.wait().err())
 	}
+	if len(typed) == 0 {
+		return ""
+	}
+	return typed[len(typed)-1].wait().stdout
 }
 
 func (b *book) hosts(on runbook.Hosts, lost []*node) []*node {
 	switch on {
-	case runbook.EveryMember, runbook.RunningMembers, runbook.EveryAPIServer:
-		return b.nodes
-	case runbook.OneMember:
-		return b.nodes[:1]
+	case runbook.EveryMember, runbook.RunningMembers:
+		return b.members
+	case runbook.OneMember, runbook.NewestMember:
+		return b.members[:1]
 	case runbook.OtherMembers:
-		return b.nodes[1:]
+		return b.members[1:]
 	case runbook.LostMember:
 		return lost
+	case runbook.LeftMembers:
+		return slices.DeleteFunc(slices.Clone(b.members), func(n *node) bool { return slices.Contains(lost, n) })
+	case runbook.FirstNew:
+		return b.spare[:1]
+	case runbook.OtherNew:
+		return b.spare[1:]
+	case runbook.EveryAPIServer:
+		return b.apiservers
+	case runbook.OneAPIServer:
+		return b.apiservers[:1]
 	case runbook.ServingAPIServers:
-		return slices.DeleteFunc(slices.Clone(b.nodes), func(n *node) bool {
+		return slices.DeleteFunc(slices.Clone(b.apiservers), func(n *node) bool {
 			return n.run("test -e /etc/kubernetes/manifests/etcd.yaml && etcdha endpoint health --endpoints=https://127.0.0.1:2379 --command-timeout=30s").code != 0
 		})
 	}
-	b.nodes[0].t.Fatalf("unknown hosts: %q", on)
+	b.members[0].t.Fatalf("unknown hosts: %q", on)
 	return nil
 }

@@ -93,11 +93,7 @@ const restoredRevision = `changes +\d+ revisions? up to (\d+)`
 // numberIn returns the last group of a pattern, or the whole match, as a number.
 func numberIn(t *testing.T, pattern, text string) int64 {
 	t.Helper()
-	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
-	if found == nil {
-		t.Fatalf("%s is not in\n%s", pattern, text)
-	}
-	number, err := strconv.ParseInt(found[len(found)-1], 10, 64)
+	number, err := strconv.ParseInt(find(t, pattern, text), 10, 64)
 	check(t, err)
 	return number
 }

@@ -4,7 +4,6 @@ package nodes
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -16,12 +15,8 @@ func TestPowerCutsOfThreeNodes(t *testing.T) {
 	all := []*node{cp1, cp2, cp3}
 	c.deploy()
 	cp1.must("kubectl create configmap kept; etcdha snapshot save --store=" + store)
-	book := readRunbook(all, cp1.must("etcdha restore runbook --store="+store))
-	join := "etcdha member join --endpoints="
-	for _, n := range all {
-		join += "https://" + n.address + ":2379,"
-	}
-	join = strings.TrimSuffix(join, ",")
+	book := readRunbook(all, all, cp1.must("etcdha restore runbook --store="+store))
+	join := "etcdha member join --endpoints=" + clientURLs(all...)
 
 	c.logf("one node comes back without its disk: it was guarded, and stays so")
 	cp2.must("etcdha member guard --yes")
@@ -72,7 +67,7 @@ done`, "/etc/kubernetes/pki/etcd"))
 	c.serves()
 
 	c.logf("all nodes lose their disks")
-	book = readRunbook(all, cp1.must("etcdha restore runbook --store="+store))
+	book = readRunbook(all, all, cp1.must("etcdha restore runbook --store="+store))
 	c.cutPower(all, all...)
 	book.follow("No data directory is left", all...)
 	c.isWhole(all, "kept", "later")
