@@ -71,11 +71,34 @@ type Lease struct {
 // Content reads the small buckets. An entry that etcd does not write is a
 // [*CorruptError].
 func (f *File) Content(ctx context.Context) (*Content, error) {
-	c := new(Content)
-	readers := []struct {
-		bucket string
-		entry  func(key, value []byte) error
-	}{
+	c, damaged := f.ReadableContent(ctx)
+	for _, r := range c.readers() {
+		if err := damaged[r.bucket]; err != nil && !errors.Is(err, ErrNoBucket) {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// ReadableContent is like [File.Content], but continues after a bucket that is damaged or missing. It returns their errors by name.
+func (f *File) ReadableContent(ctx context.Context) (c *Content, damaged map[string]error) {
+	c, damaged = new(Content), make(map[string]error)
+	for _, r := range c.readers() {
+		if err := f.ForEach(ctx, r.bucket, nil, r.entry); err != nil {
+			damaged[r.bucket] = err
+		}
+	}
+	c.CompactRevision = max(c.CompactRevision, c.FinishedCompact)
+	return c, damaged
+}
+
+type bucketReader struct {
+	bucket string
+	entry  pairFunc
+}
+
+func (c *Content) readers() []bucketReader {
+	return []bucketReader{
 		{bucketMeta, c.addMeta},
 		{bucketCluster, c.addCluster},
 		{bucketMembers, c.addMember},
@@ -84,14 +107,6 @@ func (f *File) Content(ctx context.Context) (*Content, error) {
 		{bucketAlarm, c.addAlarm},
 		{bucketAuth, c.addAuth},
 	}
-	for _, r := range readers {
-		err := f.ForEach(ctx, r.bucket, nil, r.entry)
-		if err != nil && !errors.Is(err, ErrNoBucket) {
-			return nil, err
-		}
-	}
-	c.CompactRevision = max(c.CompactRevision, c.FinishedCompact)
-	return c, nil
 }
 
 func (c *Content) addMeta(key, value []byte) error {

@@ -12,6 +12,7 @@
 // structure and the records in one pass, and returns the values of etcdutl's
 // snapshot status and more. [File.HashKV] computes the same hash as
 // Maintenance.HashKV of a live member. [File.ForEach] iterates over a bucket.
+// [OpenDamaged] and [ScanRecords] read what is left of a damaged file.
 package dbfile
 
 import (

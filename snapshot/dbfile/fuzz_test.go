@@ -83,8 +83,10 @@ func FuzzFile(f *testing.F) {
 	f.Add(craft(branchTo("a", 3), leafOf(1, "key", bucketAt(2))))
 	f.Fuzz(func(t *testing.T, db []byte) {
 		db = bytes.Clone(db)
+		examineDamaged(t, db)
 		repairMetas(db)
 		examine(t, db)
+		examineDamaged(t, db)
 	})
 }
 

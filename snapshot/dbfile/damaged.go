@@ -1,0 +1,180 @@
+package dbfile
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"iter"
+	"slices"
+)
+
+// commonPageSize is that of x86-64, and of most other Linux hosts. It is assumed if both meta pages are lost.
+const commonPageSize = 4096
+
+// OpenDamaged returns the states of a db that [Open] may refuse, the newest first: one for each meta page whose root page can be read.
+// Without any, it searches the file for the newest root page. The result is empty if there is none.
+//
+// Pages of a state can be missing, or belong to another one: see [File.ReadableRecords] and [File.ReadableContent].
+func OpenDamaged(ctx context.Context, r io.ReaderAt, size int64) []*File {
+	f := openPages(r, size)
+	var states []*File
+	for i, m := range f.metas {
+		if f.metaErr[i] != nil || m.pageSize != f.meta.pageSize {
+			continue
+		}
+		state := *f
+		state.meta, state.meta.pages = m, min(m.pages, f.meta.pages)
+		if state.raftIndex(ctx) > 0 {
+			states = append(states, &state)
+		}
+	}
+	if len(states) == 0 {
+		return f.searchRoot(ctx)
+	}
+	slices.SortFunc(states, func(a, b *File) int { return cmp.Compare(b.meta.txid, a.meta.txid) })
+	return slices.CompactFunc(states, func(a, b *File) bool { return a.meta.root == b.meta.root })
+}
+
+// openPages returns a file without a root, whose pages can be read.
+func openPages(r io.ReaderAt, size int64) *File {
+	f := &File{r: r, dbSize: size}
+	_ = f.readMetas() // metaErr has the result
+	pageSize := cmp.Or(f.meta.pageSize, commonPageSize)
+	f.meta = meta{pageSize: pageSize, pages: pageID(size / int64(pageSize)), freelist: noFreelist}
+	return f
+}
+
+// raftIndex returns the consistent index, or 0 if it cannot be read.
+func (f *File) raftIndex(ctx context.Context) uint64 {
+	var c Content
+	if f.ForEach(ctx, bucketMeta, nil, c.addMeta) != nil {
+		return 0
+	}
+	return c.RaftIndex
+}
+
+// maxRoots limits the search in a file that consists of root pages. A commit frees one, and the next commits use it again.
+const maxRoots = 256
+
+func (f *File) searchRoot(ctx context.Context) (found []*File) {
+	newest, tried := uint64(0), 0
+	for p := range f.leaves(ctx) {
+		if !p.element(0).isBucket {
+			continue
+		}
+		state := *f
+		state.meta.root = p.id
+		if index := state.raftIndex(ctx); index > newest {
+			newest, found = index, []*File{&state}
+		}
+		if tried++; tried == maxRoots {
+			break
+		}
+	}
+	return found
+}
+
+// A RawRecord is a record with its pair of the key bucket.
+type RawRecord struct {
+	Record
+	RawKey, RawValue []byte
+}
+
+// ReadableRecords iterates over the key bucket in order of revision. In place of the records of a page that is damaged, or is not the one that
+// its parent describes, it yields an error, and continues. A record is valid until the next one. If ctx ends, its error is the last.
+func (f *File) ReadableRecords(ctx context.Context) iter.Seq2[RawRecord, error] {
+	return func(yield func(RawRecord, error) bool) {
+		w := &tolerantWalk{pageReader: f.newPageReader(ctx), yield: yield}
+		where, header, err := f.newWalk(ctx).find(BucketKey)
+		switch {
+		case err != nil:
+		case len(header) < bucketSize:
+			err = corrupt(where, "bucket header of %d bytes", len(header))
+		case binary.LittleEndian.Uint64(header) != 0:
+			err = w.tree(alone(pageID(binary.LittleEndian.Uint64(header))), bounds{}, 0)
+		default:
+			var inline page
+			if inline, err = parsePage(where, header[bucketSize:]); err == nil {
+				err = w.page(inline, bounds{}, 0)
+			}
+		}
+		if err != nil && !errors.Is(err, errStop) {
+			yield(RawRecord{}, err)
+		}
+	}
+}
+
+// tolerantWalk is a walk of the key bucket that continues after damage.
+type tolerantWalk struct {
+	*pageReader
+	yield   func(RawRecord, error) bool
+	records []RawRecord // of one leaf
+}
+
+func (w *tolerantWalk) tree(s span, b bounds, depth int) error {
+	id := s.first
+	p, err := w.read(s, depth)
+	if err != nil {
+		return err
+	}
+	if p.count == 0 {
+		return corrupt(id, "empty page")
+	}
+	// bbolt gives a parent the first key of each child (node.spill). Other content of the page rarely begins with the same one.
+	if b.min != nil && !bytes.Equal(p.element(0).key, b.min) {
+		return corrupt(id, "first key differs from its parent's")
+	}
+	return atPage(id, w.page(p, b, depth))
+}
+
+func (w *tolerantWalk) page(p page, b bounds, depth int) error {
+	if p.count > 0 {
+		if err := checkBranch(p.id, p, b); err != nil { // the keys of a leaf have the same order
+			return err
+		}
+	}
+	if p.isLeaf() {
+		return w.leaf(p)
+	}
+	for i := range int(p.count) {
+		child := bounds{min: p.element(i).key, max: b.max}
+		if i+1 < int(p.count) {
+			child.max = p.element(i + 1).key
+		}
+		switch err := w.tree(p.adjacent(i, w.file.readAhead()), child, depth+1); {
+		case err == nil:
+		case errors.Is(err, errStop), w.ended() != nil:
+			return err
+		case !w.yield(RawRecord{}, atPage(p.id, err)):
+			return errStop
+		}
+	}
+	return nil
+}
+
+// leaf yields all records of a page or none: damage that shows in one of them can extend into the values of others.
+func (w *tolerantWalk) leaf(p page) error {
+	w.records = w.records[:0]
+	for i := range int(p.count) {
+		r, err := p.record(i)
+		if err != nil {
+			return err
+		}
+		w.records = append(w.records, r)
+	}
+	for _, r := range w.records {
+		if !w.yield(r, nil) {
+			return errStop
+		}
+	}
+	return nil
+}
+
+func (p page) record(i int) (RawRecord, error) {
+	e := p.element(i)
+	r, err := ParseRecord(e.key, e.value)
+	return RawRecord{r, e.key, e.value}, err
+}
