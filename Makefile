@@ -71,7 +71,7 @@ compile = $(hurry) go list -e -test -export >/dev/null
 
 # The packages that test the binary with real clusters. members takes longest. deploy is next, because it starts the
 # fewest clusters beside the soak in members.
-STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture
+STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture ./e2e/salvage
 
 # The other packages that take longest. They start first, so that none of them runs alone at the end.
 SLOWEST := ./snapshot ./cronjobs ./membership
@@ -185,13 +185,15 @@ kubernetes: $(KUBERNETES)
 
 # The stories are random; -chaos-seed and -daemons-seed repeat one.
 .PHONY: test-chaos
-test-chaos: build tools $(KUBERNETES) ## play random stories: a hundred of membership changes, hundreds of kills, daemons with thirty failures
+test-chaos: build tools bin/bbolt $(KUBERNETES) ## play random stories: a hundred of membership changes, hundreds of kills, daemons with thirty failures
 	$(say) test './e2e/backup, TestKilled*'
 	$(Q)go test -timeout 60m ./e2e/backup -run '^TestKilled' -v -kills=100
 	$(say) test './e2e/restore, TestKilled*, and more data than etcd takes by default'
 	$(Q)go test -timeout 60m ./e2e/restore -run '^(TestKilled|TestRehearsalOfEverythingHard_long$$)' -v -large-mib=2200
 	$(say) test './e2e/restore, TestSalvage_long'
 	$(Q)go test -timeout 60m ./e2e/restore -run '^TestSalvage_long$$' -v -salvage-rounds=50 -salvage-seed=$$(date +%s)
+	$(say) test './e2e/salvage, TestVerdicts_long'
+	$(Q)go test -timeout 60m ./e2e/salvage -run '^TestVerdicts_long$$' -v -artifacts -cases=10000 -compare -seed=$$(date +%s)
 	$(say) test './e2e/capture, TestCaptureOfRandomChanges_long'
 	$(Q)go test -timeout 60m ./e2e/capture -run '^TestCaptureOfRandomChanges_long$$' -v -capture-rounds=30 -capture-seed=$$(date +%s)
 	$(say) test './e2e/members, TestMembership_long with each version of etcd'
@@ -319,6 +321,9 @@ $(VERSITYGW): e2e/tools/versitygw/go.mod e2e/tools/versitygw/go.sum e2e/tools/ve
 $(AZURITE): e2e/tools/azurite/package-lock.json e2e/tools/azurite/install.sh
 	$(say) install $@
 	$(Q)e2e/tools/azurite/install.sh $(@D)
+
+bin/bbolt: e2e/tools/etcd37/go.mod e2e/tools/etcd37/go.sum
+	$(call tool,etcd37,go.etcd.io/bbolt/cmd/bbolt)
 
 $(S5CMD): e2e/tools/s5cmd/go.mod e2e/tools/s5cmd/go.sum
 	$(call tool,s5cmd,github.com/peak/s5cmd/v2)

@@ -66,6 +66,9 @@ type Manifest struct {
 	// is "" for most. See [Backup.Trusted].
 	Suspicious string `json:"suspicious,omitempty"`
 
+	// Missing describes the revisions that a salvage could not find. Keys can then be old, missing, or back from deletion.
+	Missing string `json:"missing,omitempty"`
+
 	Etcdha string `json:"etcdha"` // version that wrote this
 }
 

@@ -35,6 +35,7 @@ type SaveOptions struct {
 	SignKey   ed25519.PrivateKey // signs the manifests; nil for none
 	Files     *Files             // kept in each backup; they have to be encrypted; nil for none
 	Emergency bool               // mark the backup as one of a single survivor
+	Missing   string             // the revisions that a salvaged snapshot lacks, for people; it makes the backup one of an emergency
 	Lineage   string             // for stores without backups of the current lineage; "" begins a new one
 	// NewLineage begins a new lineage although the cluster continues its last backup: it has lost later revisions.
 	// The backup is suspicious.
@@ -66,6 +67,7 @@ func (o *SaveOptions) fill() error {
 	if err := o.checkFilesOptions(); err != nil {
 		return err
 	}
+	o.Emergency = o.Emergency || o.Missing != ""
 	if o.LiveHash == "" {
 		o.LiveHash = LiveAuto
 	}

@@ -287,7 +287,7 @@ func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signatur
 // manifest returns the manifest for one store, without the data object.
 func (s *save) manifest(t *target) *Manifest {
 	m := newManifest(s.verified.Report)
-	m.ID = s.id
+	m.ID, m.Missing = s.id, s.Missing
 	if s.Emergency {
 		m.Kind = KindEmergency
 	}

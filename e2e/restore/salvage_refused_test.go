@@ -114,7 +114,7 @@ func salvageRefused(t *testing.T, version string, denied, full error) {
 }
 
 // TestSalvageOfATornCopy_long salvages a data directory that was copied while its etcd ran: the end of its db is newer than its
-// beginning. If that is noticed, the error says so.
+// beginning. The log still begins with the cluster, so nothing is lost.
 func TestSalvageOfATornCopy_long(t *testing.T) {
 	t.Parallel()
 	dir, url := t.TempDir(), "http://"+e2etest.FreeAddress(t)
@@ -148,12 +148,12 @@ func TestSalvageOfATornCopy_long(t *testing.T) {
 		if err := os.WriteFile(db, slices.Concat(older[:cut], newer[cut:]), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, stderr, code := e2etest.Etcdha(t, "restore", "salvage", data, "--out", filepath.Join(dir, "salvaged.db"))
-		if code != 0 {
+		stdout, stderr, code := e2etest.Etcdha(t, "restore", "salvage", data, "--out", filepath.Join(dir, "salvaged.db"))
+		if strings.HasPrefix(stdout, "Damaged:") {
 			noticed++
 		}
-		if code != 0 && code != 10 || strings.Contains(stderr, "goroutine") {
-			t.Errorf("cut at %d: exit %d\n%s", cut, code, stderr)
+		if code != 0 || !strings.Contains(stdout, "revision 1001, 200 keys") {
+			t.Errorf("cut at %d: exit %d\n%s%s", cut, code, stdout, stderr)
 		}
 	}
 	if noticed == 0 {

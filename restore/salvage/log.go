@@ -1,239 +1,216 @@
 package salvage
 
 import (
-	"bytes"
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"hash/crc32"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// log is the end of the raft log of a member, as its WAL has it.
+// log is the raft log of a member, as far as its WAL can be read.
 type log struct {
-	after   uint64          // entries up to here were not kept
-	entries []*raftpb.Entry // behind after, without those that a later leader has replaced
-	first   uint64          // index of the first entry that was read
-	terms   []uint64        // of the entries from first on
-	last    Position
-	sent    uint64 // index of the last db that a leader has sent; 0: none
-	commit  uint64
-	written time.Time
-	damage  error
+	entries  entries // without those that a later leader has replaced
+	last     Position
+	commit   uint64
+	snapshot uint64 // index of the newest snapshot of raft
+	owner    datadir.Owner
+	written  time.Time
+	damage   []Damage
+
+	bootstrapped bool // the log begins with an empty cluster
+	restored     bool
+	cutOff       bool // entries after last can be lost
+
+	run   int // number of the entries before the last gap
+	files []*os.File
 }
 
-// readLog reads the WAL in dir from the file on that has the entry at index after, and keeps the entries behind it.
-// There are few behind the db of a member. Damage ends the log and is not an error, since other members may have the rest.
-func readLog(dir string, after uint64) *log {
-	l := &log{after: after}
-	files, err := openLog(dir, after)
-	for _, f := range files {
-		defer f.Close()
+// readLog reads the WAL in dir, without the files that end before an index. Damage is not an error, since other sources may have the rest.
+func readLog(dir string, from uint64) *log {
+	l := new(log)
+	files, err := listWAL(dir, from)
+	if len(files) == 0 {
+		if err == nil || errors.Is(err, fs.ErrNotExist) {
+			err = errNoWAL
+		}
+		l.lose(Damage{File: dir, Err: err, Fatal: true})
 	}
-	if err == nil {
-		err = l.read(files)
+	for i, f := range files {
+		if i > 0 && f.number != files[i-1].number+1 {
+			l.lose(Damage{File: f.name, Err: errors.New("the file before it is missing"), Etcd: saysNoSequence, Fatal: true})
+		}
+		if err := l.readFile(f.name, i == len(files)-1); err != nil {
+			l.lose(Damage{File: f.name, Err: err, Fatal: true})
+		}
 	}
-	if err == nil && l.last.Index < l.commit {
-		err = fmt.Errorf("it ends at index %d, and %d was committed", l.last.Index, l.commit)
-	}
-	if err != nil {
-		l.damage = fail.As(fail.ErrVerification, fmt.Errorf("the log is damaged behind index %d: %w", l.last.Index, err))
+	if l.last.Index < l.commit {
+		l.lose(Damage{File: dir, Err: fmt.Errorf("it ends at entry %d, and %d was committed", l.last.Index, l.commit), Fatal: true})
 	}
 	return l
 }
 
-// openLog opens the files of a WAL in their order, without those that end before an index.
-func openLog(dir string, index uint64) (files []*os.File, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return nil, err
+var errNoWAL = fail.As(fs.ErrNotExist, errors.New("no WAL files; if etcd runs with --wal-dir, link that directory here"))
+
+func (l *log) close() {
+	for _, f := range l.files {
+		_ = f.Close() // it was only read
 	}
-	type file struct {
-		name          string
-		number, first uint64 // first is the index of its first entry
-	}
-	var all []file
-	for _, entry := range entries {
-		f := file{name: entry.Name()}
-		if !strings.HasSuffix(f.name, ".wal") {
+}
+
+type walFile struct {
+	name          string
+	number, first uint64 // first is the index of its first entry
+}
+
+func listWAL(dir string, from uint64) (files []walFile, err error) {
+	names, err := os.ReadDir(dir)
+	for _, name := range names {
+		f := walFile{name: filepath.Join(dir, name.Name())}
+		if _, err := fmt.Sscanf(name.Name(), "%016x-%016x.wal\n", &f.number, &f.first); err != nil {
 			continue
 		}
-		if _, err := fmt.Sscanf(f.name, "%016x-%016x.wal", &f.number, &f.first); err != nil {
-			return nil, fmt.Errorf("WAL file %s: unknown name", f.name)
+		if f.first < from {
+			files = files[:0]
 		}
-		if f.first <= index {
-			all = all[:0]
-		}
-		all = append(all, f)
+		files = append(files, f)
 	}
-	for i, f := range all {
-		if i > 0 && f.number != all[i-1].number+1 {
-			return files, fmt.Errorf("the file before %s is missing", f.name)
-		}
-		opened, err := os.Open(filepath.Join(dir, f.name))
-		if err != nil {
-			return files, err
-		}
-		files = append(files, opened)
-	}
-	return files, nil
+	return files, err
 }
 
-// read reads the records of the files.
-func (l *log) read(files []*os.File) error {
-	for i, f := range files {
-		fi, err := f.Stat()
-		if err != nil {
-			return err
+// interrupt notes that records are missing here. They can have replaced or followed the entries so far.
+func (l *log) interrupt() { l.run, l.cutOff = len(l.entries), true }
+
+func (l *log) lose(d Damage) {
+	l.damage = append(l.damage, d)
+	l.interrupt()
+}
+
+func (l *log) readFile(name string, isLast bool) error {
+	file, info, err := openRegular(name)
+	if err != nil {
+		return err
+	}
+	l.files, l.written = append(l.files, file), info.ModTime()
+	end, hole := int64(0), int64(-1) // of the last good record, and the first damage before it
+	used, err := scanWAL(file, info.Size(), func(f frame, record *walpb.Record) {
+		if f.offset != end {
+			l.interrupt()
+			if hole < 0 {
+				hole = end
+			}
 		}
-		l.written = fi.ModTime()
-		// A decoder for each file, so that an incomplete record is seen where it is. Each file begins with a checksum.
-		decoder := wal.NewDecoder(fileutil.NewFileReader(f))
-		err = l.readFile(decoder)
-		if i == len(files)-1 && (err == nil || errors.Is(err, io.ErrUnexpectedEOF)) {
-			err = checkEnd(f, fi.Size(), decoder.LastOffset(), err != nil)
+		if l.add(f, record) == nil {
+			end = f.end()
 		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", filepath.Base(f.Name()), err)
-		}
+	})
+	if err != nil {
+		return err
+	}
+	// etcd allocates the last file in its full size, unless it has cut off a torn record and kept a copy.
+	isCut := end == 0 || isLast && used == info.Size() && !exists(name+".broken")
+	if used > end || isCut {
+		l.interrupt()
+	}
+	switch {
+	case hole >= 0:
+		l.damage = append(l.damage, walDamage(file, hole, false))
+	case used > end, end == 0:
+		l.damage = append(l.damage, walDamage(file, end, isLast && !isCut && end > 0))
+	case isCut:
+		return fmt.Errorf("it was cut off at byte %d, or the next file is missing", end)
 	}
 	return nil
-}
-
-func (l *log) readFile(decoder wal.Decoder) error {
-	for {
-		var record walpb.Record
-		err := decoder.Decode(&record)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err == nil {
-			err = l.add(decoder, &record)
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-var errCutOff = errors.New("the file was cut off, or is damaged")
-
-// checkEnd returns an error if the last file of a WAL may lack records behind an offset. etcd makes its files in their
-// full size, so that zeros follow the last record. It may be torn: then it was never synced, and nothing depends on it.
-func checkEnd(f *os.File, size, off int64, torn bool) error {
-	if _, err := os.Stat(f.Name() + ".broken"); err == nil && off == size {
-		return nil // etcd has cut off a torn record itself, and kept a copy of the file
-	}
-	if torn {
-		var frame [8]byte // length in the lower 56 bits, and then the padding; see package wal
-		if _, err := f.ReadAt(frame[:], off); err != nil {
-			return errCutOff
-		}
-		padding := int64(frame[7] & 7)
-		frame[7] = 0
-		off += int64(len(frame)) + int64(binary.LittleEndian.Uint64(frame[:])) + padding
-	}
-	if off >= size {
-		return errCutOff
-	}
-	rest, buffer := io.NewSectionReader(f, off, size-off), make([]byte, 64<<10)
-	for {
-		n, err := rest.Read(buffer)
-		if len(bytes.Trim(buffer[:n], "\x00")) > 0 {
-			return errCutOff
-		}
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
-			return err
-		}
-	}
 }
 
 // add takes a record. The types are those of etcd's package wal.
-func (l *log) add(decoder wal.Decoder, record *walpb.Record) error {
-	switch record.GetType() {
-	case wal.CrcType:
-		if sum := decoder.LastCRC(); sum != 0 {
-			if err := record.Validate(sum); err != nil {
-				return err
-			}
-		}
-		decoder.UpdateCRC(record.GetCrc())
-	case wal.EntryType:
-		entry := new(raftpb.Entry)
-		if err := proto.Unmarshal(record.Data, entry); err != nil {
-			return err
-		}
-		return l.append(entry)
-	case wal.StateType:
-		var state raftpb.HardState
-		if err := proto.Unmarshal(record.Data, &state); err != nil {
-			return err
-		}
-		l.commit = state.GetCommit()
-	case wal.SnapshotType:
-		var snapshot walpb.Snapshot
-		if err := proto.Unmarshal(record.Data, &snapshot); err != nil {
-			return err
-		}
-		if at := (Position{snapshot.GetTerm(), snapshot.GetIndex()}); at.Compare(l.last) > 0 { // the leader has sent its db in place of entries
-			l.sent = at.Index
-			l.restart(at)
-		}
+func (l *log) add(f frame, record *walpb.Record) error {
+	var (
+		ids      etcdserverpb.Metadata
+		loaded   raftpb.Entry
+		state    raftpb.HardState
+		snapshot walpb.Snapshot
+	)
+	is := func(kind int64, m proto.Message) bool {
+		return record.GetType() == kind && f.offset > 0 && unmarshalStrictly(record.Data, m) == nil
 	}
-	return nil
-}
-
-// restart continues the log behind a position.
-func (l *log) restart(at Position) {
-	l.entries, l.terms, l.first, l.last = nil, nil, at.Index+1, at
-}
-
-// append adds an entry. It replaces all entries from its index on: an earlier leader had written them, and they were
-// never committed.
-func (l *log) append(entry *raftpb.Entry) error {
-	index := entry.GetIndex()
-	if len(l.terms) == 0 {
-		l.first = index
-	}
-	if index > l.first+uint64(len(l.terms)) {
-		return fmt.Errorf("entry %d follows entry %d", index, l.last.Index)
-	}
-	if index < l.first { // all that was read is replaced
-		l.first, l.terms = index, nil
-	}
-	l.terms = append(l.terms[:index-l.first], entry.GetTerm())
-	l.last = Position{entry.GetTerm(), index}
-	if len(l.entries) > 0 {
-		before := max(index, l.entries[0].GetIndex()) - l.entries[0].GetIndex()
-		l.entries = l.entries[:min(before, uint64(len(l.entries)))]
-	}
-	if index > l.after {
-		l.entries = append(l.entries, entry)
-	}
-	return nil
-}
-
-// has reports whether the log has the entry at a position, or had it before the first one that was read.
-func (l *log) has(p Position) bool {
 	switch {
-	case p.Index < l.first:
-		return true
-	case p.Index > l.last.Index:
-		return false
+	case record.GetType() == wal.CrcType && len(record.Data) == 0:
+	case is(wal.MetadataType, &ids) && ids.GetClusterID() != 0:
+		l.owner = cmp.Or(l.owner, datadir.Owner{Member: ids.GetNodeID(), Cluster: ids.GetClusterID()})
+	case is(wal.EntryType, &loaded):
+		return l.append(f, &loaded)
+	case is(wal.StateType, &state):
+		l.commitUpTo(state.GetCommit())
+	case is(wal.SnapshotType, &snapshot):
+		l.addSnapshot(Position{snapshot.GetTerm(), snapshot.GetIndex()})
+	default:
+		return errMalformed
 	}
-	return p.Term == 0 || l.terms[p.Index-l.first] == p.Term // etcd before 3.5 keeps no term in its db
+	return nil
+}
+
+// append adds an entry. It replaces all entries from its index on: an earlier leader had written them, and they were never committed.
+func (l *log) append(f frame, loaded *raftpb.Entry) error {
+	e := entry{Position: Position{loaded.GetTerm(), loaded.GetIndex()}, frame: f, sum: crc32.Checksum(loaded.Data, castagnoli)}
+	isOldBlock := l.cutOff && e.Index <= l.commit
+	if e.Index == 0 || isOldBlock || loaded.GetType() > raftpb.EntryConfChange {
+		return errMalformed
+	}
+	l.entries = l.entries.upTo(e.Index - 1)
+	if n := len(l.entries); n > l.run && l.entries[n-1].Index == e.Index-1 {
+		e.previous = l.entries[n-1].Term
+	} else {
+		l.run = n
+	}
+	// The first members are added in term 1. A restore writes a snapshot after them.
+	if e.previous == 1 && e.Term > 1 {
+		l.bootstrapped = l.entries[l.run].Index == 1 && !l.restored
+	}
+	l.entries, l.last, l.cutOff = append(l.entries, e), e.Position, false
+	return nil
+}
+
+func (l *log) commitUpTo(index uint64) {
+	l.commit = max(l.commit, index)
+	for i := len(l.entries.upTo(index)) - 1; i >= l.run && !l.entries[i].committed; i-- {
+		l.entries[i].committed = true
+	}
+}
+
+func (l *log) addSnapshot(at Position) {
+	l.restored = l.restored || at.Term == 1
+	l.snapshot = max(l.snapshot, at.Index)
+	if at.Compare(l.last) > 0 { // the leader has sent its db in place of entries
+		l.entries = l.entries.upTo(at.Index)
+		l.last, l.run = at, len(l.entries)
+	}
+}
+
+// err returns the first damage with which etcd must not be started.
+func (l *log) err() error {
+	if err := firstFatal(l.damage); err != nil {
+		return fmt.Errorf("the log is damaged: %w", err)
+	}
+	return nil
+}
+
+// LastEntry returns the position of the last entry in the log of a member that does not run, and when its last file was written. applied is the index up
+// to which its db has the entries. Nothing else is read or checked.
+func LastEntry(walDir string, applied uint64) (Position, time.Time, error) {
+	l := readLog(walDir, applied)
+	defer l.close()
+	return l.last, l.written, l.err()
 }

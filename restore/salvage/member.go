@@ -1,12 +1,14 @@
 package salvage
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,39 +19,98 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// read reads what the data directory of a member contains. Damage of one part is not an error: other members may have it.
-func read(ctx context.Context, dir string) (*Member, error) {
+// Member is what the data directory of a member contains.
+type Member struct {
+	Dir           string
+	datadir.Owner           // zero if the beginning of each WAL file is lost
+	Name          string    // "" if no db of the cluster names it
+	Written       time.Time // when the last file of the log was written, by the file system
+
+	Applied  Position // last entry that is in the db
+	Revision int64    // of the db; the log can have later ones
+	DBErr    error    // why the db cannot be used as it is; nil: it was checked
+
+	Last      Position // last entry of the log
+	Committed uint64   // index up to which the member knew entries to be committed
+	LogErr    error    // damage of the log; all other entries were read
+
+	Damage []Damage // of all its files
+
+	lock   *os.File
+	log    *log
+	dbs    []*dbFile // its own, and then those that a leader has sent
+	forked bool      // its log contradicts the newest one
+}
+
+// Err returns why etcd must not be started with the directory, or nil.
+func (m *Member) Err() error { return firstFatal(m.Damage) }
+
+// openMember locks a data directory, and reads its log. Damage is not an error.
+func openMember(dir, walDir string) (*Member, error) {
 	files := filesIn(dir)
-	m := &Member{Dir: dir, db: files.DB}
-	var err error
-	if m.Owner, err = files.Owner(); errors.Is(err, fs.ErrNotExist) {
-		return nil, fail.WithHint(fail.Usagef("%s is not the data directory of a member: there is no log in %s", dir, files.WAL),
-			"if its etcd runs with --wal-dir, copy or link that directory to %s", files.WAL)
-	}
-	if errors.Is(err, unix.ENOTDIR) {
+	files.WAL = cmp.Or(walDir, files.WAL)
+	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, fail.WithHint(fail.Usagef("%s is a file, not the data directory of a member", dir),
-			"name the directory that has member/ in it, and unpack an archive first; a db without its WAL is restored by etcdha restore --skip-hash-check")
+			"name the directory that has member/ in it, and unpack an archive first; a db without its directory goes to DIR/member/snap/db")
 	}
-	if err != nil {
+	m := &Member{Dir: dir, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
+	if m.dbs[0].err == nil {
+		// etcd takes this lock when it starts. Other errors are of file systems without locks.
+		var err error
+		if m.lock, err = filelock.Share(files.DB); errors.Is(err, unix.EWOULDBLOCK) {
+			m.close()
+			return nil, fail.WithHint(fail.Unsafef("%s is in use by a running etcd", dir),
+				"stop that etcd first; if it should stay up, take its data with: etcdha snapshot save --emergency FILE")
+		}
+	}
+	m.log = readLog(files.WAL, 0)
+	m.Owner, m.Written, m.LogErr = m.log.owner, m.log.written, m.log.err()
+	m.Last, m.Committed, m.Damage = m.log.last, m.log.commit, m.log.damage
+	m.openSnapDir(filepath.Dir(files.DB))
+	if err := m.checkAccess(files); err != nil {
+		m.close()
 		return nil, err
 	}
-	// etcd takes this lock when it starts. It would change the files while they are read.
-	if m.lock, err = filelock.Share(files.DB); errors.Is(err, unix.EWOULDBLOCK) { // other errors are of file systems without locks
-		return nil, fail.WithHint(fail.Unsafef("%s is in use by a running etcd", dir),
-			"stop that etcd first; if it should stay up, take its data with: etcdha snapshot save --emergency FILE")
-	}
-	m.readDB(ctx)
-	m.log = readLog(files.WAL, m.Applied.Index)
-	if sent := filepath.Join(filepath.Dir(files.DB), fmt.Sprintf("%016x.snap.db", m.log.sent)); m.log.sent > m.Applied.Index && exists(sent) {
-		m.db = sent // etcd was killed before it had replaced its db by the one that the leader had sent
-		m.readDB(ctx)
-	}
-	m.LogErr, m.Written = m.log.damage, m.log.written
-	if m.Applied.Index > m.log.last.Index { // the log is damaged; all before the end of the db was committed
-		m.log.restart(m.Applied)
-	}
-	m.Last, m.Committed = m.log.last, max(m.log.commit, m.Applied.Index)
 	return m, nil
+}
+
+// checkAccess keeps a wrong path and a wrong user from looking like damage.
+func (m *Member) checkAccess(files datadir.Files) error {
+	dbErr := m.dbs[0].err
+	for _, err := range []error{dbErr, m.LogErr} {
+		if errors.Is(err, fs.ErrPermission) {
+			denied, _ := errors.AsType[*fs.PathError](err)
+			return fail.WithHint(denied, "type it as root")
+		}
+	}
+	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
+		return fail.WithHint(fail.Usagef("%s is not the data directory of a member: it has no db, and there is no log in %s", m.Dir, files.WAL),
+			"name the directory that has member/ in it, such as /var/lib/etcd")
+	}
+	return nil
+}
+
+func (m *Member) openSnapDir(dir string) {
+	names, _ := os.ReadDir(dir) // the db has the same error
+	for _, entry := range slices.Backward(names) {
+		name := filepath.Join(dir, entry.Name())
+		if strings.HasSuffix(name, ".snap.db") {
+			m.dbs = append(m.dbs, openDBFile(name))
+		}
+		if strings.HasSuffix(name, ".snap") {
+			if err := checkSnapFile(name); err != nil {
+				m.Damage = append(m.Damage, Damage{File: name, Err: err, Etcd: saysBadSnap})
+			}
+		}
+	}
+}
+
+func (m *Member) close() {
+	m.log.close()
+	_ = m.lock.Close() // all were only read, and can be nil
+	for _, db := range m.dbs {
+		_ = db.file.Close()
+	}
 }
 
 func exists(name string) bool {
@@ -59,49 +120,47 @@ func exists(name string) bool {
 
 // filesIn returns the files of a data directory, or of the directory "member" in it, which may have been moved.
 func filesIn(dir string) datadir.Files {
-	if !exists(filepath.Join(dir, "member")) && exists(filepath.Join(dir, "wal")) {
-		return datadir.Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
+	moved := datadir.Files{DB: filepath.Join(dir, "snap", "db"), WAL: filepath.Join(dir, "wal")}
+	if !exists(filepath.Join(dir, "member")) && (exists(moved.WAL) || exists(moved.DB)) {
+		return moved
 	}
 	return datadir.In(dir)
 }
 
-// readDB checks the db, and reads up to where the log is applied to it, and who the members are.
-func (m *Member) readDB(ctx context.Context) {
-	m.Applied, m.Revision, m.DBErr = Position{}, 0, nil
-	f, err := os.Open(m.db)
-	if err != nil {
-		m.DBErr = err
-		return
+// describeDB notes the state and the damage of the db with which etcd would start.
+func (m *Member) describeDB() {
+	db := m.dbs[0]
+	for _, sent := range m.dbs[1:] { // etcd was killed before it had replaced its db
+		isBehind := len(db.trees) == 0 || db.trees[0].RaftIndex < m.log.snapshot
+		if db.err == nil && isBehind && filepath.Base(sent.name) == fmt.Sprintf("%016x.snap.db", m.log.snapshot) {
+			db = sent
+		}
 	}
-	defer f.Close()
-	db, report, err := inspect(ctx, f)
-	if err == nil {
-		m.members, err = readMembers(ctx, db, &report.Content)
+	d := Damage{File: db.name, Err: db.err, Fatal: true}
+	if len(db.trees) > 0 {
+		t := db.trees[0]
+		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
+			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("it has writes that the WAL lacks")})
+		}
+		m.Applied, m.Revision, d.Err = t.applied(), t.alone.revision, cmp.Or(d.Err, t.err())
 	}
-	if err != nil {
-		m.DBErr = err
-		return
+	m.DBErr = d.Err
+	if m.DBErr == nil && m.Applied.Index > m.Last.Index {
+		m.Last = m.Applied
 	}
-	m.Applied, m.Revision = Position{report.RaftTerm, report.RaftIndex}, report.CurrentRevision()
-}
-
-// inspect checks every page and record of a db.
-func inspect(ctx context.Context, f *os.File) (*dbfile.File, *dbfile.Report, error) {
-	fi, err := f.Stat()
-	if err != nil {
-		return nil, nil, err
+	m.Committed = max(m.Committed, min(m.Applied.Index, m.Last.Index))
+	corrupt, _ := errors.AsType[*dbfile.CorruptError](db.err)
+	_, openErr := dbfile.Open(db, db.Size())
+	switch isBehind := m.Applied.Index < m.log.snapshot && m.log.snapshot <= m.log.commit; {
+	case openErr != nil && db.Size() > 0:
+		d.Etcd = saysInvalidDB
+	case openErr == nil && corrupt != nil && !corrupt.Record:
+		d.Etcd = saysBadPages
+	case isBehind:
+		d.Etcd = saysNoSnapshot
+		d.Err = cmp.Or(d.Err, fmt.Errorf("it ends at entry %d, before raft's snapshot of entry %d", m.Applied.Index, m.log.snapshot))
 	}
-	db, err := dbfile.Open(f, fi.Size())
-	if err != nil {
-		return nil, nil, err
+	if d.Err != nil {
+		m.Damage = slices.Insert(m.Damage, 0, d)
 	}
-	report, err := db.Inspect(ctx)
-	return db, report, err
-}
-
-// LastEntry returns the position of the last entry in the log of a member that does not run, and when its last file was written. applied is the index up
-// to which its db has the entries. Nothing else is read or checked.
-func LastEntry(wal string, applied uint64) (Position, time.Time, error) {
-	l := readLog(wal, applied)
-	return l.last, l.written, l.damage
 }

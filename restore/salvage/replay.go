@@ -2,7 +2,6 @@ package salvage
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -18,10 +17,8 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -41,18 +38,23 @@ type machine struct {
 	applier apply.UberApplier
 	anyway  apply.UberApplier // ignores the alarms
 
-	refused, overQuota int // see Result
+	compaction         int64 // the newest revision that an entry has compacted
+	refused, overQuota int   // see Result
 }
 
-// openMachine opens a db that was checked.
-func openMachine(db string) (*machine, error) {
+// openBackend opens a db that was checked.
+func openBackend(db string) backend.Backend {
 	cfg := backend.DefaultBackendConfig(etcdLog)
 	cfg.Path = db
 	cfg.Timeout = 10 * time.Second // for the lock of the file
 	cfg.BatchInterval = time.Hour  // of commits in another goroutine, where a panic because of a torn db would end the process
 	cfg.BatchLimit = 100           // writes in memory
 	cfg.UnsafeNoFsync = true       // it is a temporary copy
-	m := &machine{be: backend.New(cfg)}
+	return backend.New(cfg)
+}
+
+func openMachine(db string) (*machine, error) {
+	m := &machine{be: openBackend(db)}
 	cluster := membership.NewCluster(etcdLog)
 	m.lessor = lease.NewLessor(etcdLog, m.be, cluster, lease.LessorConfig{MinLeaseTTL: minLeaseTTL})
 	m.kv = mvcc.New(etcdLog, m.be, m.lessor, mvcc.StoreConfig{})
@@ -94,17 +96,13 @@ func (offline) CommittedIndex() uint64 { return 0 }
 func (offline) AppliedIndex() uint64   { return 0 }
 func (offline) Term() uint64           { return 0 }
 
-// apply applies an entry. A request that the members refused is refused here, too.
-func (m *machine) apply(entry *raftpb.Entry) error {
-	if entry.GetType() != raftpb.EntryNormal || len(entry.Data) == 0 || isOldStore(entry.Data) {
-		return nil // a restore replaces the members
+// apply applies the request of an entry. A request that the members refused is refused here, too.
+func (m *machine) apply(request *etcdserverpb.InternalRaftRequest) {
+	if revision := request.Compaction.GetRevision(); revision <= m.kv.Rev() {
+		m.compaction = max(m.compaction, revision)
 	}
-	request := new(etcdserverpb.InternalRaftRequest)
-	if err := proto.Unmarshal(entry.Data, request); err != nil {
-		return fmt.Errorf("read entry %d: %w", entry.GetIndex(), err)
-	}
-	if !changesData(request) {
-		return nil
+	if proto.Size(request) == 0 || !changesData(request) {
+		return
 	}
 	wrapped := &apply.InternalRaftRequestWrapper{InternalRaftRequest: request, SkipRangeExecution: true}
 	result := m.applier.Apply(wrapped, membership.ApplyBoth)
@@ -117,7 +115,6 @@ func (m *machine) apply(entry *raftpb.Entry) error {
 	if result != nil && errors.Is(result.Err, auth.ErrPermissionDenied) && (alarmed || lessChecked(request.Txn)) {
 		m.refused++
 	}
-	return nil
 }
 
 // putsOnlyNested reports whether a transaction has puts only in nested transactions. Before 3.5.33, 3.6.14 and 3.7.1, etcd
@@ -139,34 +136,18 @@ func lessChecked(txn *etcdserverpb.TxnRequest) bool {
 }
 
 // changesData reports whether a request changes something that a snapshot keeps. The cluster version, the attributes of
-// members and a downgrade belong to the old cluster. A compaction only removes history, and runs in another goroutine.
+// members and a downgrade belong to the old cluster. A compaction is left to the member that starts with the result.
 func changesData(r *etcdserverpb.InternalRaftRequest) bool {
 	return r.Compaction == nil && r.ClusterVersionSet == nil && r.ClusterMemberAttrSet == nil && r.DowngradeInfoSet == nil && r.DowngradeVersionTest == nil &&
 		r.Range == nil && r.Authenticate == nil && r.AuthStatus == nil && r.AuthUserGet == nil && r.AuthRoleGet == nil && r.AuthUserList == nil && r.AuthRoleList == nil
 }
 
-// isOldStore reports whether a request is for the store of etcd 2, in which members before 3.6 also keep their
-// attributes. Such a request has field 2: by itself it is the method, and inside of a newer request it is the old one.
-func isOldStore(data []byte) bool {
-	for len(data) > 0 {
-		number, kind, n := protowire.ConsumeTag(data)
-		if n < 0 {
-			return false
-		}
-		if number == 2 {
-			return true
-		}
-		value := protowire.ConsumeFieldValue(number, kind, data[n:])
-		if value < 0 {
-			return false
-		}
-		data = data[n+value:]
+// finish makes a db that of a member that has applied everything up to last.
+func finish(tx backend.BatchTx, last Position, compaction int64) {
+	tx.LockOutsideApply()
+	if scheduled, _ := mvcc.UnsafeReadScheduledCompact(tx); compaction > scheduled {
+		mvcc.UnsafeSetScheduledCompact(tx, compaction)
 	}
-	return false
-}
-
-// finish makes the db that of a member that has applied everything up to last.
-func (m *machine) finish(last Position) {
-	cindex.UpdateConsistentIndexForce(m.be.BatchTx(), last.Index, last.Term)
-	m.be.ForceCommit()
+	tx.Unlock()
+	cindex.UpdateConsistentIndexForce(tx, last.Index, last.Term)
 }

@@ -1,86 +1,109 @@
-// Package salvage recovers the data of an etcd cluster whose quorum is lost for good from the data directories of its
-// members.
+// Package salvage recovers the data of an etcd cluster from the data directories of its members, after a power cut or when the quorum is lost
+// for good. It writes an ordinary snapshot, and says in a [Verdict] what that has.
 //
-// The db of a member lags behind its write-ahead log. Starting etcd with --force-new-cluster drops entries of the log
-// that the member did not know to be committed, although clients may have been told that they were written. This package
-// applies every entry instead, with etcd's own code, and writes an ordinary snapshot.
+// The logs of all members are joined into one. Each state of each db is checked against it, and repaired from the other dbs. The state from which
+// the log leads furthest is the base, and etcd's own code applies the entries after it. That includes entries which no member knew to be committed:
+// clients may have been told that they were written, and --force-new-cluster drops them. Without any base, the newest value of each key is collected
+// from the pages that are left.
 //
-// It never writes to the directories, and it does not trust them: a db is checked before bbolt opens a copy of it, and
-// the log is read up to the first record whose checksum is wrong.
+// It never writes to the directories, and it does not trust them: bbolt opens only a copy of a db that was checked, or a new one.
 package salvage
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
+	"io"
+	"iter"
 	"slices"
-	"time"
 
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Position is the place of an entry in the raft log.
-type Position struct{ Term, Index uint64 }
+// Options are the options of [OpenWith].
+type Options struct {
+	Dirs   []string // data directories of members, or their directories "member"
+	WALDir string   // etcd's --wal-dir, for a single directory
 
-// Compare orders positions as raft does. Among a majority of the members, the log with the latest last entry has every
-// committed entry.
-func (p Position) Compare(q Position) int {
-	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+	// Snapshots are more sources, the most promising first. The sequence is read only as far as it can help, and a snapshot of another history
+	// is ignored. It gets the id of the cluster, or 0 if that is lost. It may be nil.
+	Snapshots func(cluster uint64) iter.Seq[Snapshot]
+
+	// AcceptPartial lets [Plan.Write] make a [Partial] result, and prefers that to an exact one that ends earlier.
+	AcceptPartial bool
 }
 
-// Member is what the data directory of a member contains.
-type Member struct {
-	Dir string
-	datadir.Owner
-	Name    string    // "" if no db of the cluster names it
-	Written time.Time // when the last file of the log was written, by the file system
-
-	Applied  Position // last entry that is in the db
-	Revision int64    // of the db; the log can have later ones
-	DBErr    error    // why the db cannot be used; nil: it was checked
-
-	Last      Position // last entry of the log
-	Committed uint64   // index up to which the member knew entries to be committed
-	LogErr    error    // damage of the log; the entries before it were read
-
-	db      string // file
-	lock    *os.File
-	log     *log
-	members members // by the db
+// A Snapshot is a plain db, with or without its digest. It has to stay readable until the plan is closed.
+type Snapshot struct {
+	Name string
+	Data io.ReaderAt
+	Size int64 // bytes
 }
 
 // Plan is the best that can be recovered from some members. Close it after use.
 type Plan struct {
-	Members []*Member // the one whose log is used first, then the latest logs first
-	// Voters is the number of voters of the cluster, and Survivors how many of them have an intact log here.
+	Members []*Member       // the latest logs first
+	Cluster []dbfile.Member // all members at the end of the log, also those that are not here
+	// Voters is the number of voters of the cluster, and Survivors how many of them have a log here whose end is intact.
 	Voters, Survivors int
 	// Strangers are members that the log does not know. They were removed, or the log is of a member that was started
 	// with --force-new-cluster.
 	Strangers []*Member
-	// Complete means that these members include a majority of the voters, so that every acknowledged write is here.
-	Complete bool
 
-	db *Member // whose db the log is applied to
+	Verdict  Verdict
+	Complete bool     // the verdict is [Complete]
+	Sources  []string // what is used, for people
+	Ignored  []string // names of the snapshots that were read, and are not known to be of this history
+
+	Revision int64    // of the result before the log is applied
+	Entries  int      // of the log that are applied; each adds at most one revision
+	Last     Position // last entry in the result; zero: not known
+	// LaterData means that a [Partial] result would have later writes than this exact one.
+	LaterData bool
+
+	// Unverified is the number of values of which only one db has a copy. A db has no checksums, so changed bytes in them can go unnoticed.
+	// Doubtful are the keys among them whose value is of Kubernetes, and is malformed or has a sector of zeros; at most 10,000.
+	Unverified int
+	Doubtful   []string
+
+	// These describe a [Partial] result, which can also lack writes after Revision.
+	Missing      []Revisions
+	Guessed      []string // keys that are known to be affected; at most 10,000
+	SettingsLost bool     // users, roles and alarms are lost, and authentication is off
+
+	acceptsPartial bool
+	history        *history
+	snapshots      []*dbFile
+	base           *base  // nil if there is no exact state
+	fullest        *check // see [Plan.choose]
+	partial        *partial
 }
 
-// Open reads the data directories and decides what can be recovered from them. Until the plan is closed, no etcd can
-// start in them.
+// Open is [OpenWith] for some directories. It returns [Plan.Err] if they have no exact state.
 func Open(ctx context.Context, dirs ...string) (*Plan, error) {
-	p := new(Plan)
-	for _, dir := range dirs {
-		m, err := read(ctx, dir)
-		if err != nil {
-			return nil, errors.Join(err, p.Close())
-		}
-		p.Members = append(p.Members, m)
-		if ctx.Err() != nil { // it would look like a damaged db
-			return nil, errors.Join(context.Cause(ctx), p.Close())
-		}
+	p, err := OpenWith(ctx, Options{Dirs: dirs})
+	if err == nil && p.Err() != nil {
+		return nil, errors.Join(p.Err(), p.Members[0].Err(), p.Close())
 	}
-	if err := p.judge(); err != nil {
+	return p, err
+}
+
+// OpenWith reads the data directories, and decides what can be recovered. It writes nothing. Damage is not an error, but a directory that is in use
+// or belongs to another cluster is. Until the plan is closed, no etcd can start with one of the dbs.
+func OpenWith(ctx context.Context, o Options) (*Plan, error) {
+	if len(o.Dirs) == 0 {
+		return nil, fail.WithHint(fail.Usagef("no data directory given"), "name those of all members that are left, such as /var/lib/etcd")
+	}
+	p := &Plan{acceptsPartial: o.AcceptPartial}
+	err := p.readLogs(ctx, o)
+	if err == nil {
+		err = p.readDBs(ctx, o)
+	}
+	if err == nil {
+		err = p.judge(ctx)
+	}
+	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return p, nil
@@ -88,97 +111,84 @@ func Open(ctx context.Context, dirs ...string) (*Plan, error) {
 
 // Close releases the data directories.
 func (p *Plan) Close() error {
-	var errs []error
 	for _, m := range p.Members {
-		if m.lock != nil {
-			errs = append(errs, m.lock.Close())
-		}
+		m.close()
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
-// judge chooses the log, and a db to apply it to.
-func (p *Plan) judge() error {
-	if err := p.checkOwners(); err != nil {
+func (p *Plan) readLogs(ctx context.Context, o Options) error {
+	for _, dir := range o.Dirs {
+		m, err := openMember(dir, o.WALDir)
+		if err != nil {
+			return err
+		}
+		err = cmp.Or(p.checkOwner(m), context.Cause(ctx))
+		if p.Members = append(p.Members, m); err != nil {
+			return err
+		}
+	}
+	slices.SortStableFunc(p.Members, func(a, b *Member) int {
+		return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(b.dbs[0].Size(), a.dbs[0].Size()))
+	})
+	logs := []*log{p.Members[0].log}
+	for _, m := range p.Members[1:] {
+		var overlap bool
+		if overlap, m.forked = compareLogs(logs[0], m.log); overlap && !m.forked {
+			logs = append(logs, m.log)
+		}
+	}
+	p.history = joinLogs(logs...)
+	return p.history.index(ctx)
+}
+
+// checkOwner compares the ids of a member with those of the members so far.
+func (p *Plan) checkOwner(m *Member) error {
+	for _, other := range p.Members {
+		switch {
+		case m.Cluster == 0 || other.Cluster == 0:
+		case m.Cluster != other.Cluster:
+			return fail.Usagef("%s belongs to cluster %x, and %s to cluster %x", other.Dir, other.Cluster, m.Dir, m.Cluster)
+		case m.Member == other.Member:
+			return fail.WithHint(fail.Usagef("%s and %s are of the same member, %x", other.Dir, m.Dir, m.Member),
+				"name the newer directory, and of the older one only the file member/snap/db")
+		}
+	}
+	return nil
+}
+
+func (p *Plan) readDBs(ctx context.Context, o Options) error {
+	for _, f := range p.files() {
+		if err := f.read(ctx, p.history); err != nil {
+			return err
+		}
+	}
+	p.distrustLog()
+	if err := p.choose(ctx); err != nil || o.Snapshots == nil {
 		return err
 	}
-	slices.SortStableFunc(p.Members, func(a, b *Member) int { return b.Last.Compare(a.Last) })
-	best := slices.IndexFunc(p.Members, func(m *Member) bool {
-		return !slices.ContainsFunc(p.Members, func(other *Member) bool { return other.DBErr == nil && !m.log.has(other.Applied) })
-	})
-	contradicting := best < 0 // no log has every entry that is in a db
-	best = max(best, 0)
-	m := p.Members[best]
-	p.Members = slices.Insert(slices.Delete(p.Members, best, best+1), 0, m)
-	if p.db = base(p.Members); p.db == nil {
-		return noBase(p.Members)
+	isWhole := func() bool { return p.base.reaches(p.history.last.Index) }
+	if isWhole() && p.base.check == nil { // all of it has checksums
+		return nil
 	}
-	for _, m := range p.Members {
-		m.Name = p.db.members.names[m.Member]
-	}
-	p.count()
-	p.Complete = p.Complete && !contradicting
-	return nil
-}
-
-func (p *Plan) checkOwners() error {
-	first := p.Members[0]
-	for i, m := range p.Members {
-		if m.Cluster != first.Cluster {
-			return fail.Usagef("%s belongs to cluster %x, and %s to cluster %x", first.Dir, first.Cluster, m.Dir, m.Cluster)
-		}
-		if k := slices.IndexFunc(p.Members[:i], func(other *Member) bool { return other.Member == m.Member }); k >= 0 {
-			return fail.WithHint(fail.Usagef("%s and %s are of the same member, %x", p.Members[k].Dir, m.Dir, m.Member), "name only the newer one")
+	for s := range o.Snapshots(p.Members[0].Cluster) {
+		if err := p.addSnapshot(ctx, s); err != nil || isWhole() {
+			return err
 		}
 	}
 	return nil
 }
 
-// base returns the member whose db the log of the first member continues: its own if that is sound, or else the newest
-// sound one. What is in a db was committed, so that it is the same for every member.
-func base(members []*Member) *Member {
-	var found *Member
-	for i, m := range members {
-		if m.DBErr != nil || m.Applied.Index+1 < members[0].log.first {
-			continue
-		}
-		if i == 0 {
-			return m
-		}
-		if found == nil || m.Applied.Index > found.Applied.Index {
-			found = m
-		}
+func (p *Plan) addSnapshot(ctx context.Context, s Snapshot) error {
+	f := &dbFile{name: s.Name, SectionReader: io.NewSectionReader(s.Data, 0, s.Size), isSnapshot: true}
+	if err := f.read(ctx, p.history); err != nil {
+		return err
 	}
-	return found
-}
-
-func noBase(members []*Member) error {
-	const hint = "name the data directories of more members, or restore a backup"
-	for _, m := range members {
-		if m.DBErr != nil {
-			return fail.WithHint(fail.As(fail.ErrVerification, fmt.Errorf("no db can be used: %s: %w", m.Dir, m.DBErr)), hint)
-		}
+	fitsLog := slices.ContainsFunc(f.trees, func(t *tree) bool { return t.alone.err == nil && t.alone.fitsLog() })
+	if !fitsLog && !slices.ContainsFunc(p.files(), func(db *dbFile) bool { return p.isOwn(db) && db.isRelated(f) }) {
+		p.Ignored = append(p.Ignored, s.Name)
+		return nil
 	}
-	return fail.WithHint(fail.Verificationf("the log in %s begins behind every db", members[0].Dir), hint)
-}
-
-// count compares the members with the voters. While the set of voters changes, a majority of each set is needed.
-func (p *Plan) count() {
-	p.Complete = true
-	var now members
-	for _, now = range p.Members[0].log.changed(p.db.members, p.db.Applied.Index) {
-		p.Voters, p.Survivors = len(now.voters), 0
-		for _, m := range p.Members {
-			if now.voters[m.Member] && m.LogErr == nil {
-				p.Survivors++
-			}
-		}
-		p.Complete = p.Complete && p.Survivors > p.Voters/2
-	}
-	for _, m := range p.Members {
-		if !now.voters[m.Member] && !now.learners[m.Member] {
-			p.Strangers = append(p.Strangers, m)
-			p.Complete = false
-		}
-	}
+	p.snapshots = append(p.snapshots, f)
+	return p.choose(ctx)
 }

@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -9,8 +10,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+
 	"github.com/etcdha/etcdha/internal/atomicfile"
-	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -21,7 +24,7 @@ import (
 type Result struct {
 	Report *dbfile.Report
 	// Certain is the revision up to which every acknowledged write is in the snapshot. If the plan is not complete, later
-	// ones may be missing.
+	// ones may be missing. It is 0 for a partial result.
 	Certain int64
 	// Applied is the number of entries that were applied to the db, and Unconfirmed how many of them the member did not
 	// know to be committed: they may never have been acknowledged to a client.
@@ -35,17 +38,13 @@ type Result struct {
 }
 
 // Write writes the snapshot to a file, which is replaced only when the snapshot is complete and was checked. It needs
-// room for the db twice, and memory for the index of all keys, as a member does.
+// room for the db twice. It refuses with [Plan.Err].
 func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	dir := filepath.Dir(file)
-	if err := p.checkOutside(dir); err != nil {
+	if err := cmp.Or(p.Err(), p.checkOutside(dir)); err != nil {
 		return nil, err
 	}
-	fi, err := os.Stat(p.db.db)
-	if err != nil {
-		return nil, err
-	}
-	if err := diskspace.Check(dir, 2*fi.Size()+fi.Size()/4, "choose a disk with more room, by --out or --spool-dir"); err != nil {
+	if err := diskspace.Check(dir, 2*p.size()+p.size()/4, "choose a disk with more room, by --out or --spool-dir"); err != nil {
 		return nil, err
 	}
 	out, err := atomicfile.Create(file)
@@ -60,14 +59,18 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	}
 	defer work.Close()
 	db := filepath.Join(work.Path, "db")
-	if err := dbcopy.Duplicate(ctx, db, p.db.db); err != nil {
+	if err := p.build(ctx, db); err != nil {
 		return nil, fmt.Errorf("copy db: %w", err)
 	}
 	result, err := p.replay(ctx, db, out)
 	if err != nil {
 		return nil, fmt.Errorf("salvage %s: %w", p.Members[0].Dir, err)
 	}
-	if _, result.Report, err = inspect(ctx, out.File); errors.Is(err, dbfile.ErrCorrupt) {
+	info, err := out.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if _, result.Report, err = inspect(ctx, out.File, info.Size()); errors.Is(err, dbfile.ErrCorrupt) {
 		err = p.torn(err)
 	}
 	if err != nil {
@@ -76,9 +79,20 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	return result, out.Commit()
 }
 
+// size returns about how many bytes the result has.
+func (p *Plan) size() (size int64) {
+	for _, f := range p.files() {
+		size = max(size, f.Size())
+	}
+	for _, e := range p.history.after(p.Last.Index - uint64(p.Entries)) {
+		size += int64(e.size)
+	}
+	return size
+}
+
 // torn explains an error of a db that has passed all checks before the log was applied to it.
 func (p *Plan) torn(err error) error {
-	return fail.WithHint(fail.Verificationf("the db in %s contradicts itself: %w", p.db.Dir, err),
+	return fail.WithHint(fail.Verificationf("the db in %s contradicts itself: %w", p.Members[0].Dir, err),
 		"if etcd ran while the directory was copied, stop it, and copy the whole directory again")
 }
 
@@ -108,54 +122,68 @@ func realPath(dir string) (string, error) {
 	return filepath.EvalSymlinks(dir)
 }
 
-// replay applies the best log to db, and writes the snapshot of that to w.
+// replay applies the log to db, and writes the snapshot of that to w.
 func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, err error) {
 	defer func() {
 		if v := recover(); v != nil { // etcd's code panics if it cannot continue, and then cannot be closed
 			err = p.torn(fmt.Errorf("%v", v))
 		}
 	}()
-	m, err := openMachine(db)
+	r, be := new(Result), openBackend(db)
+	if p.partial == nil {
+		r, err = p.update(ctx, db, be)
+	}
+	if err == nil {
+		err = writeSnapshot(w, be)
+	}
+	return r, errors.Join(err, be.Close())
+}
+
+// update applies the entries to a subset of db, and gives the changes to be, which has db open.
+func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Result, error) {
+	small := db + ".subset"
+	keys, err := subsetOf(ctx, p.base.entries)
+	if err == nil {
+		err = withDB(db, func(all *dbfile.File) error { return keys.extract(ctx, all, small) })
+	}
 	if err != nil {
 		return nil, err
 	}
-	r, err = p.applyLog(ctx, m)
-	if err == nil {
-		err = m.write(w)
+	m, err := openMachine(small)
+	if err != nil {
+		return nil, err
 	}
-	return r, errors.Join(err, m.close())
+	before := m.kv.Rev()
+	r, err := p.applyLog(ctx, m)
+	if err := errors.Join(err, m.close()); err != nil {
+		return nil, err
+	}
+	err = withDB(small, func(changed *dbfile.File) error { return copyChanges(ctx, be.BatchTx(), changed, before) })
+	finish(be.BatchTx(), p.Last, m.compaction)
+	return r, errors.Join(err, os.Remove(small))
 }
 
 // applyLog applies the entries that the db does not have.
 func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
-	best := p.Members[0]
-	log := best.log
-	if p.db != best { // it did not keep all of the entries
-		log = readLog(filesIn(best.Dir).WAL, p.db.Applied.Index)
-	}
-	r := &Result{Certain: m.kv.Rev()}
-	for _, entry := range log.entries {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		if err := m.apply(entry); err != nil {
-			return nil, err
-		}
-		r.Applied++
-		if entry.GetIndex() <= best.Committed {
+	r := &Result{Certain: m.kv.Rev(), Applied: p.Entries}
+	err := p.base.entries.forEachRequest(ctx, func(e entry, request *etcdserverpb.InternalRaftRequest) {
+		m.apply(request)
+		if e.Index <= p.history.commit {
 			r.Certain = m.kv.Rev()
 		} else {
 			r.Unconfirmed++
 		}
+	})
+	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
+		err = p.torn(fmt.Errorf("it has revision %d, and the log leads to %d", c.newestPut, m.kv.Rev()))
 	}
-	m.finish(best.Last)
 	r.Refused, r.OverQuota = m.refused, m.overQuota
-	return r, nil
+	return r, err
 }
 
-// write writes the db in the form in which a member streams it.
-func (m *machine) write(w io.Writer) error {
-	snapshot := m.be.Snapshot()
+// writeSnapshot writes a db in the form in which a member streams it.
+func writeSnapshot(w io.Writer, be backend.Backend) error {
+	snapshot := be.Snapshot()
 	defer snapshot.Close()
 	digest := sha256.New()
 	if _, err := snapshot.WriteTo(io.MultiWriter(w, digest)); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -18,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, or one that is taken
+// DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, a data directory, or one that is taken
 // now.
 type DB struct {
 	Prefix   string // of kube-apiserver's keys
@@ -81,7 +82,8 @@ func SplitArguments(args []string) (from, what string, err error) {
 
 func isSource(arg string) bool {
 	fi, err := os.Stat(arg)
-	return err == nil && fi.Mode().IsRegular() || arg == snapshot.Latest || arg == snapshot.LatestRehearsed || arg == source.Now ||
+	isDataDir := IsDir(filepath.Join(arg, "member")) || IsDir(filepath.Join(arg, "snap"))
+	return err == nil && fi.Mode().IsRegular() || isDataDir || arg == snapshot.Latest || arg == snapshot.LatestRehearsed || arg == source.Now ||
 		strings.HasSuffix(arg, ".db") || arg == "" || strings.ContainsRune("@./~0123456789", rune(arg[0]))
 }
 
@@ -101,6 +103,9 @@ func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *Stat
 			return nil, fail.Usagef("--now takes a new snapshot: omit %s", from)
 		}
 		return o.Take(ctx, c)
+	}
+	if IsDir(from) {
+		return o.openDir(ctx, c, from)
 	}
 	src, err := o.Find(ctx, c, from, state)
 	if err != nil {

@@ -37,6 +37,9 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "EMERGENCY  this is what one survivor had; others may have had more"))
 	}
+	if src.Backup != nil && src.Backup.Missing != "" {
+		console.Printf(w, "  %s    objects can be old, missing, or back from deletion; lost revisions: %s\n", console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
+	}
 	if src.Backup != nil && !src.Backup.Trusted() {
 		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
 	}

@@ -1,17 +1,13 @@
 package restorecmd
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -26,86 +22,49 @@ type comparedBackup struct {
 	// their db files count, and there can be more.
 	Behind int64 `json:"behind"`
 
-	apart   time.Duration // between the backup and the last write to the log
+	apart   string // the time between the backup and the last write to the log
 	atLeast bool
-}
-
-// compareTimeout limits the search for a backup to compare with in one store. The comparison is only information.
-const compareTimeout = 5 * time.Second
-
-// newestBackup returns the newest trusted backup in the stores, or nil. A store that is lost must not prevent a salvage.
-func newestBackup(ctx context.Context, c *cmdline.Call, o *option.Store) *snapshot.Backup {
-	urls := o.URLs.Value()
-	if len(urls) == 0 {
-		return nil
-	}
-	keys, err := o.NewCatalog(ctx) // without a limit, because it may ask for a passphrase
-	if err != nil {
-		c.Log.Info("no backup to compare with", "error", err)
-		return nil
-	}
-	var newest *snapshot.Backup
-	for _, rawURL := range urls {
-		limited, cancel := context.WithTimeout(ctx, compareTimeout)
-		b, err := timer.Within(limited, c.Log, 0, func() (*snapshot.Backup, error) {
-			catalog := *keys
-			var err error
-			if catalog.Store, err = o.Open(limited, c, rawURL, false); err != nil {
-				return nil, err
-			}
-			since, err := catalog.SinceTrusted(limited)
-			if len(since) == 0 {
-				return nil, err
-			}
-			return since[0], nil
-		})
-		cancel()
-		if err != nil {
-			c.Log.Info("no backup to compare with", "store", rawURL, "error", err)
-			continue
-		}
-		if b != nil && (newest == nil || b.Started.After(newest.Started)) {
-			newest = b
-		}
-	}
-	return newest
+	partial bool
 }
 
 // compareWithBackup compares what the directories have with a backup, which may be nil. Within one cluster the raft log
 // decides which is newer, and else the revision.
-func compareWithBackup(plan *salvage.Plan, result *salvage.Result, b *snapshot.Backup) *comparedBackup {
+func compareWithBackup(s salvaged, b *snapshot.Backup) *comparedBackup {
 	if b == nil {
 		return nil
 	}
-	best, revision := plan.Members[0], int64(0)
-	for _, m := range plan.Members {
-		revision = max(revision, m.Revision)
-	}
-	if result != nil {
-		revision = result.Report.CurrentRevision()
+	best, revision := s.Members[0], s.Revision
+	if s.result != nil {
+		revision = s.result.Report.CurrentRevision()
 	}
 	newer := b.Revision > revision
-	if b.Cluster.ID == fmt.Sprintf("%x", best.Cluster) {
-		newer = salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}.Compare(best.Last) > 0
+	if b.Cluster.ID == fmt.Sprintf("%x", best.Cluster) && s.Last.Index > 0 {
+		newer = salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}.Compare(s.Last) > 0
 	}
 	behind := revision - b.Revision
 	if newer {
 		behind = -behind
 	}
-	return &comparedBackup{
+	compared := &comparedBackup{
 		ID: b.ID, Started: b.Started, Revision: b.Revision, Newer: newer, Behind: max(0, behind),
-		apart: best.Written.Sub(b.Started).Abs().Round(time.Second), atLeast: result == nil,
+		atLeast: s.result == nil, partial: !s.Verdict.IsExact(),
 	}
+	if !best.Written.IsZero() && !s.LaterData {
+		compared.apart = " and " + best.Written.Sub(b.Started).Abs().Round(time.Second).String()
+	}
+	return compared
 }
 
 func (b *comparedBackup) print(w io.Writer) {
 	if b == nil {
 		return
 	}
-	by := fmt.Sprintf("%s and %s", english.Plural(int(b.Behind), "revision", ""), b.apart)
+	by := english.Plural(int(b.Behind), "revision", "") + b.apart
 	switch {
 	case b.Newer:
 		console.Printf(w, "\n%s: it is ahead by %s. Restore it instead\n", console.Paint(w, console.Red, "Backup "+b.ID+" is newer"), by)
+	case b.partial:
+		console.Printf(w, "\nThe nearest backup to compare with is %s\n", b.ID)
 	case b.atLeast:
 		console.Printf(w, "\nNewer than the newest backup, %s, by %s; the log may have more revisions\n", b.ID, by)
 	default:

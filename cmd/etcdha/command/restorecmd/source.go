@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -23,7 +21,7 @@ const fileIDOrDirs = option.FileOrID + "|DIR..."
 
 // openSource opens what is restored. The caller calls done, which removes temporary files.
 func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
-	if len(c.Args) == 0 || !isDir(c.Args[0]) {
+	if len(c.Args) == 0 || !option.IsDir(c.Args[0]) {
 		src, err = o.openBesideStandby(ctx, c)
 		return src, func() {}, err
 	}
@@ -45,15 +43,10 @@ func withoutKey(err error) error {
 		"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
 }
 
-func isDir(name string) bool {
-	fi, err := os.Stat(name)
-	return err == nil && fi.IsDir()
-}
-
 // checkDirs refuses data directories from which this restore cannot be made.
 func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	for _, dir := range c.Args {
-		if !isDir(dir) {
+		if !option.IsDir(dir) {
 			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.Name)
 		}
 		if !option.SameFile(dir, dataDirOf(o.member)) {
@@ -73,22 +66,16 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 
 // salvage makes a temporary snapshot from data directories, logs included.
 func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
-	plan, err := salvage.Open(ctx, c.Args...)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer plan.Close()
-	dir, err := option.NewSpoolDir(o.spoolDir)
+	plan, err := o.source.Store.OpenSalvage(ctx, c, c.Args, o.spoolDir, false)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, dir.Close())
+			err = errors.Join(err, plan.Close())
 		}
 	}()
-	file := filepath.Join(dir.Path, "snapshot.db")
-	result, err := plan.Write(ctx, file)
+	file, result, err := plan.WriteTemporary(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -96,11 +83,11 @@ func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *sou
 	if o.render != "" { // stdout is a file for this host
 		w = c.Stderr
 	}
-	printSalvage(w, plan, result)
+	newSalvaged(ctx, plan.Plan, result, file).print(w)
 	fmt.Fprintln(w)
 	if src, err = o.source.Open(ctx, c, file); err != nil {
 		return nil, nil, err
 	}
 	src.Name = strings.Join(c.Args, ", ")
-	return src, func() { _ = dir.Close() }, nil
+	return src, func() { _ = plan.Close() }, nil
 }

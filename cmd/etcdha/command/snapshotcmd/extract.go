@@ -37,7 +37,7 @@ func extractCommand() *cli.Command {
 		Usage: "print Kubernetes objects of a snapshot as manifests for kubectl apply",
 		UsageText: `etcdha snapshot extract backup.db configmaps/kubeadm-config -n kube-system
 etcdha snapshot extract backup.db --missing -n shop | kubectl apply --server-side -f -`,
-		ArgsUsage: "[FILE|ID] [TYPE[/NAME]]",
+		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
 		Description: `Each object is printed as it was before its deletion began, without what the server sets and
 without the objects that a controller makes anew. TYPE/NAME prints that object in any case.
 Without FILE|ID, the objects come from the newest backup, or from the one that has the

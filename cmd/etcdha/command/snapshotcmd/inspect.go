@@ -29,7 +29,7 @@ func inspectCommand() *cli.Command {
 		Usage: "print what the space of a db is used for: types, namespaces, the largest objects, history",
 		UsageText: `etcdha snapshot inspect --now
 etcdha snapshot inspect backup.db -w svg > space.svg`,
-		ArgsUsage: "[FILE|ID]",
+		ArgsUsage: "[FILE|ID|DIR]",
 		Flags: slices.Concat([]cli.Flag{
 			o.format.FlagOf("`FORM` of the output: simple, json, yaml, or svg, a drawing of the types and namespaces", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
 		}, o.look.Flags()),

@@ -39,7 +39,7 @@ func logCommand() *cli.Command {
 		Usage: "print which Kubernetes objects were created, changed and deleted before a snapshot",
 		UsageText: `etcdha snapshot log --now -n shop
 etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
-		ArgsUsage: "[FILE|ID] [TYPE[/NAME]]",
+		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
 		Description: `A snapshot has the changes since the last compaction: those of the last 5 to 10 minutes. To get
 an object back as it was, give the revision of its change to snapshot extract --before.
 With --since and without FILE or ID, the changes come from all backups since that time,
@@ -83,7 +83,7 @@ func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l 
 	if o.moment.IsGiven(c) && o.look.Now {
 		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
 	}
-	if o.look.Now {
+	if o.look.Now || option.IsDir(from) && !o.moment.IsGiven(c) {
 		in, err := o.look.Open(ctx, c, from, new(option.State))
 		if err != nil {
 			return err

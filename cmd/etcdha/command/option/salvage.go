@@ -1,0 +1,212 @@
+package option
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// Salvage is a plan for some data directories, with the snapshots that it has opened. Close it after use.
+type Salvage struct {
+	*salvage.Plan
+	// Newest is the newest trusted backup in the stores, or nil.
+	Newest *snapshot.Backup
+
+	call     *cmdline.Call
+	spoolDir string
+	files    []salvage.Snapshot
+	backups  []*source.Source // the newest first
+	opened   []io.Closer
+}
+
+// IsDir reports whether an argument names a directory.
+func IsDir(arg string) bool {
+	info, err := os.Stat(arg)
+	return err == nil && info.IsDir()
+}
+
+// OpenSalvage plans the salvage of the directories among args. The files among them and the backups in the stores are more sources.
+func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string, spoolDir string, acceptPartial bool) (_ *Salvage, err error) {
+	s := &Salvage{call: c, spoolDir: spoolDir}
+	defer func() {
+		if err != nil {
+			_ = s.Close() // err says more
+		}
+	}()
+	options := salvage.Options{AcceptPartial: acceptPartial, Snapshots: func(cluster uint64) iter.Seq[salvage.Snapshot] { return s.snapshots(ctx, cluster) }}
+	for _, arg := range args {
+		if info, err := os.Stat(arg); err != nil || !info.Mode().IsRegular() || !slices.ContainsFunc(args, IsDir) {
+			options.Dirs = append(options.Dirs, arg) // the plan says what is wrong with it
+		} else if err := s.addFile(ctx, o, arg); err != nil {
+			return nil, err
+		}
+	}
+	if s.backups = o.listBackups(ctx, c); len(s.backups) > 0 {
+		s.Newest = s.backups[0].Backup
+	}
+	c.Log.Info("checking the logs and the dbs")
+	if s.Plan, err = salvage.OpenWith(ctx, options); err != nil {
+		return nil, err
+	}
+	s.opened = append(s.opened, s.Plan)
+	return s, nil
+}
+
+// Close releases the directories, and removes temporary files.
+func (s *Salvage) Close() (err error) {
+	for _, f := range s.opened {
+		err = errors.Join(err, f.Close())
+	}
+	return err
+}
+
+// WriteTemporary writes the snapshot to a file that lasts until Close.
+func (s *Salvage) WriteTemporary(ctx context.Context) (file string, result *salvage.Result, err error) {
+	dir, err := NewSpoolDir(s.spoolDir)
+	if err != nil {
+		return "", nil, err
+	}
+	s.opened = append(s.opened, dir)
+	file = filepath.Join(dir.Path, "snapshot.db")
+	result, err = s.Write(ctx, file)
+	return file, result, err
+}
+
+func (s *Salvage) addFile(ctx context.Context, o *Store, name string) error {
+	src, err := source.FromFile(name, func() (*seal.Identities, error) { return o.readIdentities(ctx) }, cmdline.Now)
+	if err != nil {
+		return err
+	}
+	file, err := s.open(ctx, src)
+	s.files = append(s.files, file)
+	return err
+}
+
+func (s *Salvage) open(ctx context.Context, src *source.Source) (salvage.Snapshot, error) {
+	in, err := src.Verify(ctx, s.spoolDir)
+	if err != nil {
+		return salvage.Snapshot{}, err
+	}
+	s.opened = append(s.opened, in)
+	if in.DB == nil || src.Backup != nil { // the pages of a damaged file can help, but a store may have been tampered with
+		err = cmp.Or(in.Readable(), in.Checks.ContentErr())
+	}
+	if err != nil {
+		return salvage.Snapshot{}, fmt.Errorf("%s: %w", src.Name, err)
+	}
+	return salvage.Snapshot{Name: src.Name, Data: in.Plain, Size: in.Size}, nil
+}
+
+// maxBackups limits the downloads. An older backup helps only if the newer ones are damaged, or of another history.
+const maxBackups = 3
+
+func (s *Salvage) snapshots(ctx context.Context, cluster uint64) iter.Seq[salvage.Snapshot] {
+	backups := slices.DeleteFunc(slices.Clone(s.backups), func(b *source.Source) bool {
+		return cluster != 0 && b.Backup.Cluster.ID != fmt.Sprintf("%x", cluster)
+	})
+	return func(yield func(salvage.Snapshot) bool) {
+		for _, file := range s.files {
+			if !yield(file) {
+				return
+			}
+		}
+		for _, b := range backups[:min(len(backups), maxBackups)] {
+			b.Catalog.Progress = s.call.Progress("fetch")
+			opened, err := s.open(ctx, b)
+			opened.Name = "backup " + b.Name
+			if err != nil {
+				s.call.Log.Warn("a backup cannot be used", "error", err, "hint", cmp.Or(fail.Hint(err), "if it is encrypted: --identity FILE"))
+			} else if !yield(opened) {
+				return
+			}
+		}
+	}
+}
+
+// listTimeout limits the search for backups in one store. A store that is lost must not prevent a salvage.
+const listTimeout = 10 * time.Second
+
+// listBackups returns the newest trusted backups of each store.
+func (o *Store) listBackups(ctx context.Context, c *cmdline.Call) (all []*source.Source) {
+	if len(o.URLs.Value()) == 0 {
+		return nil
+	}
+	keys, err := o.NewCatalog(ctx) // without a limit, because it may ask for a passphrase
+	if err != nil {
+		c.Log.Warn("no backup to compare with", "error", err)
+		return nil
+	}
+	for _, rawURL := range o.URLs.Value() {
+		limited, cancel := context.WithTimeout(ctx, listTimeout)
+		found, err := timer.Within(limited, c.Log, 0, func() (_ []*source.Source, err error) {
+			catalog := *keys
+			if catalog.Store, err = o.Open(limited, c, rawURL, false); err != nil {
+				return nil, err
+			}
+			return newestTrusted(limited, &catalog)
+		})
+		cancel()
+		if err != nil {
+			c.Log.Warn("no backup to compare with", "store", rawURL, "error", err)
+		}
+		all = append(all, found...)
+	}
+	slices.SortStableFunc(all, func(a, b *source.Source) int { return b.Backup.Started.Compare(a.Backup.Started) })
+	return all
+}
+
+// newestTrusted reads only the manifests of the newest backups of each lineage.
+func newestTrusted(ctx context.Context, catalog *snapshot.Catalog) (found []*source.Source, err error) {
+	listed, err := catalog.Index(ctx)
+	taken := make(map[string]int)
+	for _, l := range slices.Backward(listed) {
+		if taken[l.Lineage] == maxBackups {
+			continue
+		}
+		if b, err := catalog.Read(ctx, l); err == nil && b.Trusted() && b.Kind == snapshot.KindOrdinary { // an older one replaces a damaged one
+			taken[l.Lineage]++
+			found = append(found, source.FromBackup(catalog, b, cmdline.Now))
+		}
+	}
+	return found, err
+}
+
+// openDir opens all that is left in a data directory, and warns unless that is everything.
+func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB, error) {
+	s, err := o.Source.Store.OpenSalvage(ctx, c, []string{dir}, o.spoolDir, true)
+	if err != nil {
+		return nil, err
+	}
+	hint := "etcdha restore salvage --accept-missing " + text.Quote(dir)
+	if s.Verdict == salvage.Partial {
+		c.Log.Warn("revisions are missing: objects can be old, missing, or back from deletion, and have no history", "hint", hint)
+	}
+	if s.Verdict == salvage.Prefix {
+		c.Log.Warn("the directory can lack the newest writes", "hint", hint)
+	}
+	var in *OpenDB
+	file, _, err := s.WriteTemporary(ctx)
+	if err == nil {
+		in, err = o.Open(ctx, c, file, new(State))
+	}
+	if err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return &OpenDB{Verification: in.Verification, Name: dir, Close: func() error { return errors.Join(in.Close(), s.Close()) }}, nil
+}

@@ -1,0 +1,179 @@
+package restorecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/snapshot/objects"
+)
+
+// salvaged is a plan, and its snapshot if one was made.
+type salvaged struct {
+	*salvage.Plan
+	result *salvage.Result // may be nil
+	at     time.Time       // of the certain revision; zero: not known
+}
+
+// newSalvaged reads from the leases of Kubernetes in a snapshot file up to which time it has everything.
+func newSalvaged(ctx context.Context, plan *salvage.Plan, result *salvage.Result, file string) salvaged {
+	s := salvaged{Plan: plan, result: result}
+	if result == nil || plan.Verdict != salvage.Prefix {
+		return s
+	}
+	_ = host.WithDB(file, func(db *dbfile.File) error { // without leases, the time is not known
+		timeline, err := objects.ReadTimeline(ctx, db, nil)
+		if err == nil {
+			s.at, _ = timeline.Time(result.Certain)
+		}
+		return err
+	})
+	return s
+}
+
+// print prints what is damaged, what was used, and the verdict.
+func (s salvaged) print(w io.Writer) {
+	s.printDamage(w)
+	tab := console.NewColumns(w)
+	console.PrintRow(tab, "MEMBER", "LAST ENTRY", "TERM", "WRITTEN", "DIRECTORY")
+	for _, m := range s.Members {
+		written := "-"
+		if !m.Written.IsZero() {
+			written = m.Written.UTC().Format(time.DateTime)
+		}
+		console.PrintRow(tab, nameOf(m), m.Last.Index, m.Last.Term, written, m.Dir)
+	}
+	_ = tab.Flush()
+	printList(w, "Used", s.Sources)
+	printList(w, "Not used, because nothing shows that it has the same history", s.Ignored)
+	s.printVerdict(w)
+	for _, m := range s.Strangers {
+		console.Printf(w, "%s does not fit the log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
+	}
+	if s.result != nil {
+		printSalvageResult(w, s.result)
+	}
+	if s.Unverified > 0 {
+		fmt.Fprintf(w, "  %s could not be compared with a second copy; changed bytes there can go unnoticed\n", english.Plural(s.Unverified, "value", ""))
+	}
+	printList(w, "These values are included, and look damaged", s.Doubtful)
+	printList(w, "Known to be affected; compare these keys with a backup or with your manifests", s.Guessed)
+}
+
+func (s salvaged) printDamage(w io.Writer) {
+	var all []salvage.Damage
+	for _, m := range s.Members {
+		all = append(all, m.Damage...)
+	}
+	if len(all) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "Damaged:")
+	for _, d := range all {
+		console.Printf(w, "  %s: %s\n", d.File, d.Err.Error())
+		if d.Etcd != "" {
+			console.Printf(w, "    etcd typically says %s\n", d.Etcd)
+		}
+	}
+	fmt.Fprintln(w)
+}
+
+func (s salvaged) printVerdict(w io.Writer) {
+	voters := fmt.Sprintf("%d of %d voters are here with the end of their log", s.Survivors, s.Voters)
+	switch s.Verdict {
+	case salvage.Complete:
+		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", console.Paint(w, console.Green, "Every acknowledged write can be recovered"), voters)
+	case salvage.Prefix:
+		if s.Survivors > s.Voters/2 {
+			voters = "the logs have a gap, or do not fit the db"
+		}
+		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"), voters)
+		if s.LaterData {
+			fmt.Fprintln(w, "Later writes are left behind a gap. restore salvage --accept-missing takes them too, and is not exact")
+		}
+	case salvage.Partial:
+		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion\n", console.Paint(w, console.Red, "Revisions are missing"))
+		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
+		if s.SettingsLost {
+			fmt.Fprintln(w, "  users, roles and alarms of etcd are lost, and its authentication is off")
+		}
+	case salvage.Lost: // the error says so
+	}
+}
+
+// end returns up to where an exact result has everything.
+func (s salvaged) end() string {
+	switch {
+	case s.result == nil && s.Entries > 0:
+		return fmt.Sprintf("entry %d of the log", s.Last.Index)
+	case s.result == nil:
+		return fmt.Sprintf("revision %d", s.Revision)
+	case s.at.IsZero():
+		return fmt.Sprintf("revision %d", s.result.Certain)
+	}
+	return fmt.Sprintf("revision %d, at %s,", s.result.Certain, s.at.UTC().Format(time.RFC3339))
+}
+
+// maxListed is how many items of a list are printed. JSON has all.
+const maxListed = 20
+
+// missingRevisions describes what a partial result lacks. It is "" for others.
+func missingRevisions(plan *salvage.Plan) string {
+	if plan.Verdict != salvage.Partial {
+		return ""
+	}
+	var parts []string
+	for i, r := range plan.Missing {
+		if i == maxListed {
+			parts = append(parts, fmt.Sprintf("more up to %d", plan.Missing[len(plan.Missing)-1].Last))
+			break
+		}
+		parts = append(parts, fmt.Sprintf("%d to %d", r.First, r.Last))
+	}
+	return strings.Join(append(parts, fmt.Sprintf("possibly some after %d", plan.Revision)), ", ")
+}
+
+func printList(w io.Writer, title string, items []string) {
+	if len(items) > 0 {
+		fmt.Fprintf(w, "\n%s:\n", title)
+	}
+	for i, item := range items {
+		if i == maxListed {
+			fmt.Fprintf(w, "  and %d more; restore salvage -w json lists them\n", len(items)-i)
+			break
+		}
+		console.Printf(w, "  %s\n", item)
+	}
+}
+
+func printSalvageResult(w io.Writer, result *salvage.Result) {
+	fmt.Fprintf(w, "  %s: revision %d, %d keys\n", console.Size(result.Report.TotalSize), result.Report.Revision, result.Report.TotalKeys)
+	if result.Unconfirmed > 0 {
+		fmt.Fprintf(w, "  includes %s that may never have been acknowledged to a client\n", english.Plural(result.Unconfirmed, "entry", "entries"))
+	}
+	if result.Refused > 0 {
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused, "request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such"))
+	}
+	if result.OverQuota > 0 {
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction", "")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such"))
+	}
+}
+
+// nameOf returns the name of a member, or its id if no db has the name.
+func nameOf(m *salvage.Member) string {
+	if m.Member == 0 {
+		return "unknown"
+	}
+	if m.Name == "" {
+		return fmt.Sprintf("%x", m.Member)
+	}
+	return m.Name
+}

@@ -1,0 +1,101 @@
+package salvage
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Damage is a fault of one file of a member.
+type Damage struct {
+	File string
+	Err  error
+	// Etcd is what etcd typically prints for it, or "": etcd does not notice all damage.
+	Etcd string
+	// Fatal means that etcd must not be started with the file: it fails, or lacks data.
+	Fatal bool
+}
+
+// Parts of the messages of etcd and bbolt.
+const (
+	saysBadPages   = `"freepages: failed to get all reachable pages", or "Page expected to be"`
+	saysInvalidDB  = `"invalid database", or "file size too small"`
+	saysNoSnapshot = `"failed to find database snapshot file"`
+	saysNoSequence = `"wal: file not found", or "walpb: crc mismatch"`
+	saysNoID       = `"cannot use none as id"`
+	saysBadSnap    = `"failed to read a snap file"`
+)
+
+func firstFatal(all []Damage) error {
+	for _, d := range all {
+		if d.Fatal {
+			return fail.As(fail.ErrVerification, fmt.Errorf("%s: %w", filepath.Base(d.File), d.Err))
+		}
+	}
+	return nil
+}
+
+// walDamage describes a WAL file whose first bad record is at an offset. etcd itself cuts off a torn record at the end of the log.
+func walDamage(file *os.File, offset int64, atEnd bool) Damage {
+	d := Damage{File: file.Name(), Err: fmt.Errorf("bad record at byte %d", offset), Fatal: true}
+	err := decoderError(file)
+	if err != nil {
+		d.Etcd = `"` + err.Error() + `"`
+	}
+	if offset == 0 {
+		d.Etcd = cmp.Or(d.Etcd, saysNoID)
+	}
+	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
+		d.Err, d.Fatal = errors.New("the last record is torn; it was acknowledged only if the disk has lost synced data"), false
+	}
+	return d
+}
+
+// maxSnapFile limits the *.snap files that are checked. They have a few KiB, unless the cluster uses the store of etcd 2.
+const maxSnapFile = 16 << 20
+
+// checkSnapFile returns an error if etcd cannot read a snapshot of raft. A salvage needs none of them.
+func checkSnapFile(name string) error {
+	info, err := os.Stat(name)
+	if err == nil && info.Mode().IsRegular() && info.Size() <= maxSnapFile {
+		_, err = snap.Read(etcdLog, name)
+	}
+	return err
+}
+
+// looksDamaged reports whether a value of Kubernetes is malformed, or has as many zeros as a lost sector.
+func looksDamaged(r dbfile.Record) bool {
+	if !bytes.HasPrefix(r.Key, []byte("/")) {
+		return false
+	}
+	if bytes.HasPrefix(r.Value, []byte(`{"apiVersion":`)) || bytes.HasPrefix(r.Value, []byte(`{"kind":`)) {
+		return !json.Valid(r.Value)
+	}
+	if !bytes.HasPrefix(r.Value, []byte("k8s")) {
+		return false
+	}
+	envelope, isProtobuf := bytes.CutPrefix(r.Value, []byte("k8s\x00"))
+	return bytes.Contains(r.Value, zeroSector) || isProtobuf && !isMessage(envelope)
+}
+
+func isMessage(data []byte) bool {
+	for len(data) > 0 {
+		_, _, n := protowire.ConsumeField(data)
+		if n < 0 {
+			return false
+		}
+		data = data[n:]
+	}
+	return true
+}

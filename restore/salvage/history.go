@@ -1,0 +1,141 @@
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/lease"
+
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// history is the raft log of the cluster, joined from those of its members.
+type history struct {
+	entries
+	last         Position // of the newest log, even if that entry is lost
+	commit       uint64
+	diverged     uint64 // see [check]
+	bootstrapped bool   // it begins with an empty cluster
+
+	puts        map[uint64]loggedPut // by putDigest
+	expected    map[uint64]bool      // putDigest of each key and revision that a write expects
+	partialPuts map[string]bool      // keys whose records need not equal a put
+	leases      map[int64]leaseLife
+	compactions entries
+	ruleChanges entries // see changesRules
+	empty       entries // without a request, such as changes of the members
+}
+
+type loggedPut struct {
+	index   uint64 // 0 if several entries have the same put
+	expects int64  // see [write]
+}
+
+// leaseLife has the indexes of the last grant of a lease and of the revocation after it, or 0.
+type leaseLife struct {
+	granted, revoked uint64
+	ttl              int64 // seconds
+}
+
+func (l leaseLife) endedBefore(index uint64) bool { return l.revoked != 0 && l.revoked <= index }
+
+// compareLogs reports whether two logs have an entry in common, and whether they have entries that one cluster cannot have written.
+func compareLogs(a, b *log) (overlap, fork bool) {
+	for _, e := range a.entries {
+		others := b.entries.after(e.Index - 1)
+		if len(others) == 0 || others[0].Index != e.Index {
+			continue
+		}
+		other := others[0]
+		if e.Term == other.Term && e.sum == other.sum {
+			overlap = true
+		} else if e.Term == other.Term && e.Term > 1 || e.Term != other.Term && e.committed && other.committed { // members write term 1 themselves
+			return true, true
+		}
+	}
+	return overlap, false
+}
+
+// joinLogs fills the holes of the first log from the others. An entry before a hole may have been replaced by a lost record. It is taken if it was
+// committed, or if a later entry implies it by raft's Log Matching Property.
+func joinLogs(logs ...*log) *history {
+	h := &history{last: logs[0].last}
+	var all entries
+	for _, l := range logs {
+		all = append(all, l.entries.upTo(h.last.Index)...)
+		h.bootstrapped = h.bootstrapped || l.bootstrapped
+	}
+	slices.SortFunc(all, func(a, b entry) int {
+		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.previous, a.previous))
+	})
+	h.entries = all[:0]
+	next := entry{Position: Position{h.last.Term, h.last.Index + 1}}
+	for _, e := range all {
+		implied := e.Term == next.Term || e.Position == Position{next.previous, next.Index - 1}
+		if e.Index < next.Index && (implied || e.committed) {
+			h.entries, next = append(h.entries, e), e
+		}
+		if e.committed && e.Position == next.Position {
+			h.commit = max(h.commit, e.Index)
+		}
+	}
+	slices.Reverse(h.entries)
+	return h
+}
+
+// index reads all requests once, for the comparison with a db.
+func (h *history) index(ctx context.Context) error {
+	h.puts, h.partialPuts, h.leases = make(map[uint64]loggedPut), make(map[string]bool), make(map[int64]leaseLife)
+	h.expected = make(map[uint64]bool)
+	return h.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
+		for _, w := range writesOf(r) {
+			h.addWrite(e.Index, w)
+		}
+		switch {
+		case r.LeaseGrant != nil && r.LeaseGrant.TTL <= lease.MaxLeaseTTL:
+			h.leases[r.LeaseGrant.ID] = leaseLife{granted: e.Index, ttl: r.LeaseGrant.TTL}
+		case r.LeaseRevoke != nil:
+			life := h.leases[r.LeaseRevoke.ID]
+			life.revoked = cmp.Or(life.revoked, e.Index)
+			h.leases[r.LeaseRevoke.ID] = life
+		case r.Compaction != nil:
+			h.compactions = append(h.compactions, e)
+		case changesRules(r):
+			h.ruleChanges = append(h.ruleChanges, e)
+		case r.Header == nil:
+			h.empty = append(h.empty, e)
+		}
+	})
+}
+
+func (h *history) addWrite(index uint64, w write) {
+	if w.expects > int64(index) { // an entry adds at most one revision, so the log was begun beside an old db
+		h.bootstrapped = false
+	}
+	if w.expects > 0 {
+		h.expected[putDigest(w.key, nil, w.expects)] = true
+	}
+	if isPartial(w.put) {
+		h.partialPuts[string(w.key)] = true
+	} else if w.put != nil {
+		digest := putDigest(w.key, w.put.Value, w.put.Lease)
+		if _, repeated := h.puts[digest]; repeated {
+			index = 0
+		}
+		h.puts[digest] = loggedPut{index, w.expects}
+	}
+}
+
+// find reports whether the log has the put of a record.
+func (h *history) find(r dbfile.Record) (put loggedPut, found bool) {
+	put, found = h.puts[putDigest(r.Key, r.Value, r.Lease)]
+	return put, found && !r.Tombstone
+}
+
+// contradicts reports whether the log has an entry of another term at the index.
+func (h *history) contradicts(p Position) bool {
+	at := h.following(p.Index - 1)
+	return len(at) > 0 && p.Term != 0 && at[0].Term != p.Term // etcd before 3.5 keeps no term in its db
+}

@@ -1,0 +1,198 @@
+package salvage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// A merge reads the records of a tree with the help of others. A record has the same bytes in every db of a cluster, so the others replace lost
+// pages, and outvote changed bytes.
+type merge struct {
+	*tree
+	others []*tree
+	helped bool // one of them has a lost or a different record; otherwise their pages are not read
+}
+
+// newMerge chooses the trees that have the same history as t.
+func newMerge(t *tree, all []*tree) *merge {
+	m := &merge{tree: t}
+	for _, other := range all {
+		if other != t && t.file.isRelated(other.file) {
+			_, differs := t.digests.compare(other.digests)
+			m.others, m.helped = append(m.others, other), m.helped || differs
+		}
+	}
+	m.helped = m.helped || !slices.Equal(m.missing(), m.lost)
+	return m
+}
+
+// confirms reports whether another file has a record.
+func (m *merge) confirms(r dbfile.Record) bool {
+	return slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file && other.digests.has(r) })
+}
+
+// addsNothing reports whether a check gives the same as without the other trees.
+func (m *merge) addsNothing() bool {
+	canConfirm := m.alone.unverified > 0 && slices.ContainsFunc(m.others, func(other *tree) bool { return other.file != m.file })
+	return !m.helped && !canConfirm && !m.lacksBeginning()
+}
+
+// blindSpots returns the revisions for which another tree does not have exactly the records that this one should have.
+func (m *merge) blindSpots(other *tree) ranges {
+	blind := slices.Clone(other.alone.missing)
+	blind.add(other.last+1, noEnd)
+	if compacted := max(m.CompactRevision, other.CompactRevision); min(m.FinishedCompact, other.FinishedCompact) < compacted {
+		blind.add(1, compacted)
+	}
+	if other.RaftIndex > m.RaftIndex {
+		blind.add(m.last+1, noEnd)
+	}
+	return blind
+}
+
+// missing returns the revisions that are lost in all trees.
+func (m *merge) missing() ranges {
+	missing := slices.Clone(m.lost)
+	for _, other := range m.others {
+		missing = missing.intersect(m.blindSpots(other))
+	}
+	return missing
+}
+
+// lacksBeginning reports whether another tree has an older record that no compaction of this one can have removed. The root page then is one of
+// a subtree.
+func (m *merge) lacksBeginning() bool {
+	return slices.ContainsFunc(m.others, func(other *tree) bool {
+		isOlder := other.first != 0 && other.first < m.first && !m.lost.has(other.first)
+		return isOlder && other.FinishedCompact >= m.CompactRevision && !other.alone.missing.has(other.first)
+	})
+}
+
+// A mergedRecord is the best copy of a record.
+type mergedRecord struct {
+	dbfile.RawRecord
+	from      *tree
+	confirmed bool // by a checksum or by a second file
+	disputed  bool // another copy is as good, and differs
+}
+
+// records iterates over the records in order of revision. A record is valid until the next one.
+func (m *merge) records(ctx context.Context, h *history) iter.Seq[mergedRecord] {
+	if m.helped {
+		return m.votedRecords(ctx, h)
+	}
+	return func(yield func(mergedRecord) bool) {
+		for r, lost := range m.db.ReadableRecords(ctx) {
+			if lost == nil && !yield(mergedRecord{RawRecord: r, from: m.tree, confirmed: m.file.hasDigest || m.confirms(r.Record)}) {
+				return
+			}
+		}
+	}
+}
+
+func (m *merge) votedRecords(ctx context.Context, h *history) iter.Seq[mergedRecord] {
+	return func(yield func(mergedRecord) bool) {
+		var all, copies []*cursor
+		for _, t := range append([]*tree{m.tree}, m.others...) {
+			c := newCursor(ctx, t)
+			defer c.stop()
+			if t != m.tree {
+				c.blind = m.blindSpots(t)
+			}
+			all = append(all, c)
+		}
+		belongs := func(c *cursor) bool { return c.tree == m.tree || m.lost.has(c.Main) && !c.blind.has(c.Main) }
+		for {
+			if copies = atLowest(copies[:0], all); len(copies) == 0 {
+				return
+			}
+			if slices.ContainsFunc(copies, belongs) && !yield(vote(copies, h)) {
+				return
+			}
+			for _, c := range copies {
+				c.advance()
+			}
+		}
+	}
+}
+
+// atLowest appends the cursors that are at the lowest revision.
+func atLowest(lowest, all []*cursor) []*cursor {
+	for _, c := range all {
+		switch {
+		case !c.valid:
+		case len(lowest) == 0 || c.compare(lowest[0]) < 0:
+			lowest = append(lowest[:0], c)
+		case c.compare(lowest[0]) == 0:
+			lowest = append(lowest, c)
+		}
+	}
+	return lowest
+}
+
+// vote chooses among the copies of a record. Each file has one vote, and a checksum outweighs all of them.
+func vote(copies []*cursor, h *history) (best mergedRecord) {
+	checksum, most := len(copies), 0
+	for _, c := range copies {
+		if most > 0 && bytes.Equal(c.RawValue, best.RawValue) {
+			continue
+		}
+		votes := 0
+		if _, found := h.find(c.Record); found {
+			votes += checksum
+		}
+		for i, other := range copies {
+			hasVoted := slices.ContainsFunc(copies[:i], func(before *cursor) bool {
+				return before.tree.file == other.tree.file && bytes.Equal(before.RawValue, c.RawValue)
+			})
+			if hasVoted || !bytes.Equal(other.RawValue, c.RawValue) {
+				continue
+			}
+			votes++
+			if other.tree.file.hasDigest {
+				votes += checksum
+			}
+		}
+		if votes > most {
+			most, best = votes, mergedRecord{RawRecord: c.RawRecord, from: c.tree, confirmed: votes > 1}
+		} else if votes == most {
+			best.disputed = true
+		}
+	}
+	return best
+}
+
+// A cursor is at one of the readable records of a tree, or at their end.
+type cursor struct {
+	dbfile.RawRecord
+	valid bool
+	tree  *tree
+	blind ranges
+	next  func() (dbfile.RawRecord, error, bool)
+	stop  func()
+}
+
+func newCursor(ctx context.Context, t *tree) *cursor {
+	c := &cursor{tree: t}
+	c.next, c.stop = iter.Pull2(t.db.ReadableRecords(ctx))
+	c.advance()
+	return c
+}
+
+func (c *cursor) advance() {
+	for {
+		var lost error
+		if c.RawRecord, lost, c.valid = c.next(); lost == nil {
+			return
+		}
+	}
+}
+
+func (c *cursor) compare(other *cursor) int {
+	return cmp.Or(cmp.Compare(c.Main, other.Main), cmp.Compare(c.Sub, other.Sub))
+}

@@ -1,0 +1,147 @@
+package salvage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"hash/maphash"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+// request returns the request in an entry. It is empty for entries of raft itself, and for those of the store of etcd 2.
+func (e entry) request() (*etcdserverpb.InternalRaftRequest, error) {
+	request := new(etcdserverpb.InternalRaftRequest)
+	loaded, err := e.load()
+	if err != nil || loaded.GetType() != raftpb.EntryNormal || isOldStore(loaded.Data) {
+		return request, err
+	}
+	if err := proto.Unmarshal(loaded.Data, request); err != nil {
+		return nil, fmt.Errorf("read entry %d: %w", e.Index, err)
+	}
+	return request, nil
+}
+
+// forEachRequest calls fn for the request of each entry.
+func (s entries) forEachRequest(ctx context.Context, fn func(entry, *etcdserverpb.InternalRaftRequest)) error {
+	for _, e := range s {
+		request, err := e.request()
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		fn(e, request)
+	}
+	return nil
+}
+
+// A write is a put or a deletion that a request asks for. A log does not say whether it was carried out.
+type write struct {
+	key, end []byte                   // end is that of a deleted range
+	put      *etcdserverpb.PutRequest // nil for a deletion
+
+	// expects is the modification revision that the key must have, which is how Kubernetes writes; 0 if it must not exist.
+	expects int64
+}
+
+// Other values of write.expects.
+const (
+	unconditional  = -1
+	otherCondition = -2
+)
+
+func writesOf(r *etcdserverpb.InternalRaftRequest) []write {
+	return appendWrites(nil, r.Put, r.DeleteRange, r.Txn)
+}
+
+func appendWrites(all []write, put *etcdserverpb.PutRequest, deletion *etcdserverpb.DeleteRangeRequest, txn *etcdserverpb.TxnRequest) []write {
+	if put != nil {
+		all = append(all, write{key: put.Key, put: put, expects: unconditional})
+	}
+	if deletion != nil {
+		all = append(all, write{key: deletion.Key, end: deletion.RangeEnd, expects: unconditional})
+	}
+	ops := slices.Concat(txn.GetSuccess(), txn.GetFailure())
+	for i, op := range ops {
+		for _, w := range appendWrites(nil, op.GetRequestPut(), op.GetRequestDeleteRange(), op.GetRequestTxn()) {
+			w.expects = otherCondition
+			if i < len(txn.Success) && !slices.ContainsFunc(txn.Success, canFail(op)) {
+				w.expects = expectation(txn.Compare, w.key)
+			}
+			all = append(all, w)
+		}
+	}
+	return all
+}
+
+// canFail returns a function that reports whether an operation can fail the transaction of own, for a reason that own does not show.
+func canFail(own *etcdserverpb.RequestOp) func(*etcdserverpb.RequestOp) bool {
+	return func(op *etcdserverpb.RequestOp) bool {
+		put := op.GetRequestPut()
+		needsOthers := put.GetLease() != 0 || isPartial(put) || op.GetRequestRange().GetRevision() != 0
+		return op.GetRequestTxn() != nil || op != own && needsOthers
+	}
+}
+
+func expectation(compares []*etcdserverpb.Compare, key []byte) int64 {
+	if len(compares) == 0 {
+		return unconditional
+	}
+	c := compares[0]
+	onlyOwnKey := len(compares) == 1 && bytes.Equal(c.GetKey(), key) && len(c.GetRangeEnd()) == 0
+	if onlyOwnKey && c.GetTarget() == etcdserverpb.Compare_MOD && c.GetResult() == etcdserverpb.Compare_EQUAL && c.GetModRevision() >= 0 {
+		return c.GetModRevision()
+	}
+	return otherCondition
+}
+
+// isPartial reports whether a put keeps the value or the lease of its key.
+func isPartial(put *etcdserverpb.PutRequest) bool {
+	return put.GetIgnoreValue() || put.GetIgnoreLease()
+}
+
+// deletes reports whether a key is in the range of a deletion.
+func (w write) deletes(key string) bool { return inRange(key, string(w.key), string(w.end)) }
+
+// inRange reports whether a key is in a range of etcd's API, where a zero byte means that it has no end.
+func inRange(key, first, end string) bool { return key >= first && (key < end || end == "\x00") }
+
+// changesRules reports whether a request can change which later ones are refused: it changes users, roles or alarms.
+func changesRules(r *etcdserverpb.InternalRaftRequest) bool {
+	return slices.Contains([]bool{
+		r.Alarm.GetAction() != etcdserverpb.AlarmRequest_GET, r.AuthEnable != nil, r.AuthDisable != nil,
+		r.AuthUserAdd != nil, r.AuthUserDelete != nil, r.AuthUserChangePassword != nil, r.AuthUserGrantRole != nil, r.AuthUserRevokeRole != nil,
+		r.AuthRoleAdd != nil, r.AuthRoleDelete != nil, r.AuthRoleGrantPermission != nil, r.AuthRoleRevokePermission != nil,
+	}, true)
+}
+
+var digestSeed = maphash.MakeSeed()
+
+// putDigest is equal for a put and its record.
+func putDigest(key, value []byte, lease int64) uint64 {
+	return maphash.Comparable(digestSeed, [...]uint64{maphash.Bytes(digestSeed, key), maphash.Bytes(digestSeed, value), uint64(lease)})
+}
+
+// isOldStore reports whether a request is for the store of etcd 2, in which members before 3.6 also keep their
+// attributes. Such a request has field 2: by itself it is the method, and inside of a newer request it is the old one.
+func isOldStore(data []byte) bool {
+	for len(data) > 0 {
+		number, kind, n := protowire.ConsumeTag(data)
+		if n < 0 {
+			return false
+		}
+		if number == 2 {
+			return true
+		}
+		value := protowire.ConsumeFieldValue(number, kind, data[n:])
+		if value < 0 {
+			return false
+		}
+		data = data[n+value:]
+	}
+	return false
+}

@@ -1,0 +1,114 @@
+package salvage
+
+import (
+	"cmp"
+	"hash/crc32"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Revisions is a range of main revisions, including both ends.
+type Revisions struct{ First, Last int64 }
+
+// noEnd is the last revision of a range whose end is not known.
+const noEnd = math.MaxInt64
+
+// ranges is a set of revisions. Its ranges are in order, and do not touch.
+type ranges []Revisions
+
+// from returns the ranges that end at a revision or later.
+func (s ranges) from(revision int64) ranges {
+	return s[sort.Search(len(s), func(i int) bool { return s[i].Last >= revision }):]
+}
+
+func (s ranges) has(revision int64) bool {
+	rest := s.from(revision)
+	return len(rest) > 0 && rest[0].First <= revision
+}
+
+func (s *ranges) add(first, last int64) {
+	if first > last {
+		return
+	}
+	all := *s
+	begin := len(all) - len(all.from(first-1))
+	end := begin
+	for ; end < len(all) && all[end].First-1 <= last; end++ {
+		first, last = min(first, all[end].First), max(last, all[end].Last)
+	}
+	*s = slices.Replace(all, begin, end, Revisions{first, last})
+}
+
+func (s ranges) intersect(other ranges) (both ranges) {
+	for _, a := range s {
+		for _, b := range other.from(a.First) {
+			if b.First > a.Last {
+				break
+			}
+			both.add(max(a.First, b.First), min(a.Last, b.Last))
+		}
+	}
+	return both
+}
+
+// newestRecords has the revision of the newest record of each key, and whether that is a deletion.
+type newestRecords struct{ keys *dbfile.KeyMap }
+
+func (n newestRecords) set(r dbfile.Record) {
+	packed := uint64(r.Main) << 1
+	if !r.Tombstone {
+		packed |= 1
+	}
+	n.keys.Set(r.Key, packed)
+}
+
+// get returns revision 0 for a key without a record.
+func (n newestRecords) get(key []byte) (revision int64, exists bool) {
+	packed, _ := n.keys.Get(key)
+	return int64(packed >> 1), packed&1 != 0
+}
+
+// digests has a digest of each record, in order.
+type digests []recordDigest
+
+type recordDigest struct {
+	revision int64
+	sub, sum uint32
+}
+
+func digestOf(r dbfile.RawRecord) recordDigest {
+	return recordDigest{r.Main, uint32(r.Sub), crc32.Checksum(r.RawValue, castagnoli)}
+}
+
+// compare orders by revision.
+func (a recordDigest) compare(b recordDigest) int {
+	return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.sub, b.sub))
+}
+
+func (d digests) has(r dbfile.Record) bool {
+	_, found := slices.BinarySearchFunc(d, recordDigest{revision: r.Main, sub: uint32(r.Sub)}, recordDigest.compare)
+	return found
+}
+
+// compare reports whether two dbs agree on most of the newest records that both have, and whether they differ in any. Ids prove nothing: a
+// restored cluster can have the old ones.
+func (d digests) compare(other digests) (related, differs bool) {
+	const memory = 2 // outweighs one damaged record
+	score := 0
+	for _, own := range d {
+		for len(other) > 0 && other[0].compare(own) < 0 {
+			other = other[1:]
+		}
+		switch {
+		case len(other) == 0 || other[0].compare(own) > 0:
+		case other[0] == own:
+			score = min(score+1, memory)
+		default:
+			score, differs = max(score-1, -memory), true
+		}
+	}
+	return score > 0, differs
+}

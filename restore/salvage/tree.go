@@ -1,0 +1,226 @@
+package salvage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+
+	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// A dbFile is the db of a member, a db that a leader has sent to it, or a snapshot.
+type dbFile struct {
+	name string
+	*io.SectionReader
+	file       *os.File // nil for a snapshot
+	isSnapshot bool
+	hasDigest  bool  // and it is right
+	err        error // why bbolt must not open it
+	trees      []*tree
+}
+
+// A tree is the state of a db after one commit. bbolt keeps the last two.
+type tree struct {
+	*dbfile.Content
+	file    *dbFile
+	db      *dbfile.File
+	members members
+	leases  map[int64]int64  // TTL in seconds, by id
+	damaged map[string]error // by the name of a bucket, except for the key bucket
+
+	first, last int64 // revisions of the readable records; 0: none
+	digests     digests
+	lost        ranges // the revisions that unreadable pages can have had
+	lostErr     error  // of the first such page
+	alone       *check // without the help of other trees
+}
+
+// openRegular refuses a pipe or a device, which could block for ever.
+func openRegular(name string) (*os.File, fs.FileInfo, error) {
+	info, err := os.Stat(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, nil, errors.New("not a regular file")
+	}
+	f, err := os.Open(name)
+	return f, info, err
+}
+
+func openDBFile(name string) *dbFile {
+	f, info, err := openRegular(name)
+	if err != nil {
+		return &dbFile{name: name, err: err, SectionReader: io.NewSectionReader(bytes.NewReader(nil), 0, 0)}
+	}
+	return &dbFile{name: name, file: f, SectionReader: io.NewSectionReader(f, 0, info.Size())}
+}
+
+// read finds the trees of the file, and compares each with the log.
+func (f *dbFile) read(ctx context.Context, h *history) error {
+	if f.err != nil {
+		return nil
+	}
+	db, report, err := inspect(ctx, f, f.Size())
+	f.err, f.hasDigest = err, err == nil && db.Digest(ctx) == nil
+	for _, state := range dbfile.OpenDamaged(ctx, f, f.Size()) {
+		if len(f.trees) > 0 && f.err == nil && f.trees[0].err() == nil && f.trees[0].beginsLike(ctx, state) {
+			break
+		}
+		t := &tree{file: f, db: state}
+		t.readBuckets(ctx)
+		t.findLostPages(ctx)
+		if t.alone, err = checkRecords(ctx, &merge{tree: t}, h); err != nil {
+			return err
+		}
+		f.trees = append(f.trees, t)
+	}
+	if f.err == nil && report.RaftIndex == 0 && (report.Records > 0 || len(f.trees) > 0) {
+		f.err = errors.New("it does not say which entry it has applied")
+	}
+	return context.Cause(ctx)
+}
+
+// isRelated reports whether two files are known to have the same history.
+func (f *dbFile) isRelated(other *dbFile) bool {
+	for _, a := range f.trees {
+		for _, b := range other.trees {
+			if related, _ := a.digests.compare(b.digests); related {
+				return true
+			}
+		}
+	}
+	return f == other
+}
+
+// inspect checks every page and record of a db.
+func inspect(ctx context.Context, r io.ReaderAt, size int64) (*dbfile.File, *dbfile.Report, error) {
+	db, err := dbfile.Open(r, size)
+	if err != nil {
+		return nil, nil, err
+	}
+	report, err := db.Inspect(ctx)
+	return db, report, err
+}
+
+// etcdVersion matches the versions in a db. etcd does not start with a malformed one.
+var etcdVersion = regexp.MustCompile(`^(3\.\d+\.0)?$`)
+
+func (t *tree) readBuckets(ctx context.Context) {
+	t.Content, t.damaged = t.db.ReadableContent(ctx)
+	note := func(bucket backend.Bucket, err error) {
+		if err != nil {
+			t.damaged[bucket.String()] = err
+		}
+	}
+	for _, bucket := range []backend.Bucket{schema.AuthUsers, schema.AuthRoles} {
+		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(_, _ []byte) error { return nil }))
+	}
+	t.leases = make(map[int64]int64)
+	note(schema.Lease, t.db.ForEachLease(ctx, func(l dbfile.Lease) error {
+		t.leases[l.ID] = l.TTL
+		return nil
+	}))
+	var err error
+	t.members, err = readMembers(ctx, t.db, t.Content)
+	note(schema.Meta, err)
+	if !etcdVersion.MatchString(t.StorageVersion) || !etcdVersion.MatchString(t.ClusterVersion) {
+		note(schema.Meta, errors.New("malformed version"))
+	}
+}
+
+// findLostPages notes the revisions between the readable neighbours of each lost page. The keys of its parent would give a smaller range, but can
+// be the very damage.
+func (t *tree) findLostPages(ctx context.Context) {
+	losing := false
+	for r, err := range t.db.ReadableRecords(ctx) {
+		if err != nil {
+			losing, t.lostErr = true, cmp.Or(t.lostErr, err)
+			continue
+		}
+		if losing { // a revision can continue on the next page
+			t.lost.add(max(t.last, 1), r.Main-1+min(r.Sub, 1))
+		}
+		t.digests = append(t.digests, digestOf(r))
+		losing, t.first, t.last = false, cmp.Or(t.first, r.Main), r.Main
+	}
+	if losing {
+		t.lost.add(max(t.last, 1), noEnd)
+	}
+}
+
+// checkWith checks the tree again with the help of others, and notes the damage that only they reveal.
+func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, error) {
+	m := newMerge(t, all)
+	if m.addsNothing() {
+		same := *t.alone
+		same.merge = m
+		return &same, nil
+	}
+	c, err := checkRecords(ctx, m, h)
+	if t.lostErr == nil && len(c.donors) > 0 {
+		c.note("it differs from other copies of its records")
+	}
+	t.alone.err = cmp.Or(t.alone.err, c.err)
+	return c, err
+}
+
+// beginsLike reports whether another state has the same first record. See [merge.lacksBeginning].
+func (t *tree) beginsLike(ctx context.Context, other *dbfile.File) bool {
+	for r, lost := range other.ReadableRecords(ctx) {
+		return lost == nil && r.Main == t.first
+	}
+	return false
+}
+
+func (t *tree) applied() Position { return Position{t.RaftTerm, t.RaftIndex} }
+
+// hasSettings reports whether all buckets that cannot be rebuilt are readable. Keys name their leases, and a restore replaces the members.
+func (t *tree) hasSettings() bool {
+	for name := range t.damaged {
+		if name != schema.Lease.String() && name != schema.Members.String() && name != schema.MembersRemoved.String() {
+			return false
+		}
+	}
+	return true
+}
+
+// err returns the first damage of the tree.
+func (t *tree) err() error {
+	if names := slices.Sorted(maps.Keys(t.damaged)); len(names) > 0 {
+		return fmt.Errorf("bucket %q: %w", names[0], t.damaged[names[0]])
+	}
+	return cmp.Or(t.lostErr, t.alone.err)
+}
+
+func (t *tree) String() string {
+	if t != t.file.trees[0] {
+		return t.file.name + " at its older meta page"
+	}
+	return t.file.name
+}
+
+// isWhatBoltOpens reports whether bbolt can open the file, and then has this tree.
+func (t *tree) isWhatBoltOpens() bool { return t.file.err == nil && t == t.file.trees[0] }
+
+// copyTo copies the pages to a new file.
+func (t *tree) copyTo(ctx context.Context, name string) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	from, _, _ := t.file.Outer() // the kernel copies between files
+	return errors.Join(dbcopy.Copy(ctx, f, from, 0, t.db.Extent(), nil), f.Close())
+}

@@ -1,0 +1,124 @@
+package salvage
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"os"
+
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// A WAL file is a sequence of frames (server/storage/wal/encoder.go of etcd): a word with the length in its lower 56 bits, a record, and padding
+// up to the next word. The checksum of a record continues that of the one before it. etcd's decoder cannot continue after damage.
+const (
+	wordSize   = 8
+	sectorSize = 512
+	maxRecord  = 128 << 20 // etcd recommends requests of at most 10 MiB
+)
+
+var (
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+	zeroSector = make([]byte, sectorSize)
+)
+
+// A frame is the place of a record in a WAL file.
+type frame struct {
+	file   *os.File
+	offset int64
+	size   uint32 // of the record
+}
+
+func (f frame) end() int64 { return f.offset + wordSize + (int64(f.size)+wordSize-1)/wordSize*wordSize }
+
+func (f frame) read() (*walpb.Record, error) {
+	data := make([]byte, f.size)
+	if _, err := f.file.ReadAt(data, f.offset+wordSize); err != nil {
+		return nil, err
+	}
+	record := new(walpb.Record)
+	return record, unmarshalStrictly(data, record)
+}
+
+var errMalformed = errors.New("malformed record")
+
+// unmarshalStrictly refuses unknown fields. No checksum covers the length and the type of a record.
+func unmarshalStrictly(data []byte, m proto.Message) error {
+	if proto.Unmarshal(data, m) != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
+		return errMalformed
+	}
+	return nil
+}
+
+// scanWAL calls found for each record of a file whose checksum is right. After damage, it searches word by word for the next frame, whose
+// checksum then proves the record after it. It returns the offset from which the file has only zeros.
+func scanWAL(file *os.File, size int64, found func(frame, *walpb.Record)) (used int64, err error) {
+	r := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), 64<<10)
+	var sum uint32
+	budget := 4 * size // for a file in which many words look like the start of a long frame
+	for offset := int64(0); offset < size && budget > 0; {
+		head, err := r.Peek(int(min(sectorSize, size-offset)))
+		if err != nil {
+			return size, err
+		}
+		step := int64(min(wordSize, len(head)))
+		if bytes.Equal(head, zeroSector) {
+			step = sectorSize
+		} else if !bytes.HasPrefix(zeroSector, head[:step]) {
+			used = offset + step
+		}
+		if f := (frame{file, offset, recordSize(head)}); f.size > 0 && f.end() <= size {
+			budget -= int64(f.size)
+			if record, err := f.read(); err == nil {
+				if offset == 0 || crc32.Update(sum, castagnoli, record.Data) == record.GetCrc() {
+					found(f, record)
+				}
+				sum, used, step = record.GetCrc(), f.end(), f.end()-offset
+			}
+		}
+		if _, err := r.Discard(int(step)); err != nil {
+			return size, err
+		}
+		offset += step
+	}
+	return used, nil
+}
+
+// recordSize returns the length in the frame that begins with head, or 0 if no frame begins so.
+func recordSize(head []byte) uint32 {
+	const typeTag, crcTag, padded = 0x08, 0x10, 0x80
+	if len(head) < 2*wordSize || head[wordSize] != typeTag || head[wordSize+2] != crcTag {
+		return 0
+	}
+	size := binary.LittleEndian.Uint64(head) << 8 >> 8
+	padding := byte(-size % wordSize)
+	if padding > 0 {
+		padding |= padded
+	}
+	if size > maxRecord || head[wordSize-1] != padding {
+		return 0
+	}
+	return uint32(size)
+}
+
+// decoderError returns the error of etcd's own decoder for a WAL file, or nil.
+func decoderError(file *os.File) error {
+	decoder := wal.NewDecoder(fileutil.NewFileReader(file))
+	for {
+		var record walpb.Record
+		switch err := decoder.Decode(&record); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case record.GetType() == wal.CrcType:
+			decoder.UpdateCRC(record.GetCrc())
+		}
+	}
+}
