@@ -3,6 +3,7 @@
 package nodes
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -50,6 +51,18 @@ func (c *cluster) cutPower(off []*node, lost ...*node) {
 	}
 }
 
+// cutPowerInACommit boots a node whose db has lost both meta pages, and waits until etcd has refused it.
+func (n *node) cutPowerInACommit() {
+	n.t.Helper()
+	n.powerOff()
+	db, err := os.OpenFile(n.disk("/var/lib/etcd/member/snap/db"), os.O_WRONLY, 0)
+	check(n.t, err)
+	_, err = db.Write(make([]byte, 2*os.Getpagesize()))
+	check(n.t, errors.Join(err, db.Close()))
+	n.powerOn()
+	n.etcdHasEnded("invalid database")
+}
+
 // isWhole waits until exactly these nodes have healthy voters, and the apiserver of each has the ConfigMaps. All manifests have to be in place.
 func (c *cluster) isWhole(all []*node, configMaps ...string) {
 	c.t.Helper()
@@ -78,7 +91,7 @@ func (n *node) isGuardedHost() {
 func (n *node) etcdHasEnded(reason string) {
 	n.t.Helper()
 	n.cluster.until("etcd has refused to start on "+n.name, func() error {
-		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && etcdha host log etcd | grep -q '" + reason + "'").err()
+		return n.run("journalctl -b -u kubelet | grep -q 'back-off.*container=etcd' && etcdha host log etcd --lines=50 | grep -q '" + reason + "'").err()
 	})
 }
 

@@ -29,6 +29,13 @@ func TestHostsJoinByOneLine(t *testing.T) {
 		c.keepTheKey(all)
 	}
 
+	c.logf("the db of a member is damaged")
+	w2.must("etcdha host stop etcd; truncate --size=10000 /var/lib/etcd/member/snap/db")
+	w1.eventually("etcdctl endpoint health" + asMember)
+	w2.prints(memberJoin, 11, "are damaged: db: ", "--set-aside")
+	w2.must(memberJoin + " --set-aside")
+	c.keepTheKey(all)
+
 	c.logf("all hosts start together")
 	for _, n := range all {
 		n.must("etcdha host stop etcd; sed -i s/initial-cluster-state=new/initial-cluster-state=existing/ /etc/kubernetes/etcd.yaml")

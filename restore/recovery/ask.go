@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/salvage"
 )
 
 var errNoData = fail.WithHint(errors.New("no host has data of etcd, and no backup is known"),
@@ -89,6 +90,9 @@ func (v *View) loss(s *source) time.Time {
 		_, complete := v.end()
 		return complete
 	}
+	if s.last == nil {
+		return time.Time{}
+	}
 	left := 0
 	for _, h := range v.Hosts {
 		for _, d := range []*Data{h.Etcd.Data, h.Etcd.Kept} {
@@ -97,7 +101,8 @@ func (v *View) loss(s *source) time.Time {
 			}
 		}
 	}
-	if s.last == nil || 2*left > len(s.at.voters()) && !slices.Contains(v.NotAgain, s.at.Cluster) {
+	isMajority := 2*left > len(s.at.voters()) && !slices.Contains(v.NotAgain, s.at.Cluster)
+	if s.last.Verdict == salvage.Complete || isMajority && s.last.Damage == "" {
 		return time.Time{}
 	}
 	return s.last.Written

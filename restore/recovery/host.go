@@ -124,7 +124,8 @@ type Data struct {
 	Written time.Time        `json:"written"` // about when the last entry was written
 	Pending int64            `json:"pending"` // entries that the db does not have yet; each adds at most one revision
 	Damage  string           `json:"damage,omitempty"`
-	Busy    bool             `json:"busy,omitempty"` // etcd changes them, so that they could not be read just now
+	Verdict salvage.Verdict  `json:"verdict,omitempty"` // of a salvage of these data alone; "": they are in use
+	Busy    bool             `json:"busy,omitempty"`    // etcd changes them, so that they could not be read just now
 }
 
 // voters returns the ids of the voters.
@@ -174,7 +175,8 @@ func (d *Data) lacks(b *Backup) bool {
 	case d.Cluster == b.Cluster:
 		return b.Last.Compare(d.Last) > 0
 	}
-	return !d.Born.IsZero() && d.Revision < b.Revision // a restore for Kubernetes raises it
+	mayBeKubernetes := !d.Born.IsZero() || d.Damage != ""
+	return mayBeKubernetes && d.Revision < b.Revision // a restore for Kubernetes raises it
 }
 
 // is reports whether the host has an address or a name.

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
@@ -20,39 +22,67 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// readData returns what the files of a member have, or nil if there are none.
-func readData(ctx context.Context, files datadir.Files, used bool) *Data {
-	owner, err := files.Owner()
-	if errors.Is(err, fs.ErrNotExist) {
+// readData returns what the data directory of a member has, or nil if there is nothing. walDir is etcd's --wal-dir, or "".
+func readData(ctx context.Context, dir, walDir string) *Data {
+	files := datadir.In(dir)
+	files.WAL = cmp.Or(walDir, files.WAL)
+	plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir})
+	switch {
+	case errors.Is(err, fail.ErrUnsafe):
+		return readUsedData(ctx, files)
+	case errors.Is(err, fail.ErrUsage):
+		return nil
+	case err != nil:
+		return &Data{Damage: err.Error()}
+	}
+	defer plan.Close()
+	m := plan.Members[0]
+	if plan.Verdict == salvage.Lost && errors.Is(m.LogErr, fs.ErrNotExist) { // etcd has ended before it found a cluster
+		return nil
+	}
+	d := &Data{State: State{Cluster: m.Cluster, Member: m.Member}, Last: m.Last, Pending: int64(plan.Entries), Verdict: plan.Verdict}
+	if m.LogErr == nil {
+		d.Written = m.Written
+	}
+	_, _ = d.readDB(ctx, files.DB) // the plan has its damage
+	if m.Err() != nil {
+		d.Damage, d.Members, d.Last = m.Err().Error(), plan.Cluster, plan.Last
+		d.Revision, d.Pending = plan.Revision+d.Pending, 0 // the log can be all that is left
+		if plan.LaterData {
+			d.Written = time.Time{}
+		}
+	}
+	return d
+}
+
+// readUsedData reads only the ends of the files of an etcd that runs.
+func readUsedData(ctx context.Context, files datadir.Files) *Data {
+	owner, ownerErr := files.Owner()
+	if errors.Is(ownerErr, fs.ErrNotExist) {
 		return nil
 	}
 	d := &Data{State: State{Cluster: owner.Cluster, Member: owner.Member}}
-	lived := time.Time{}
-	if err == nil {
-		err = host.WithDB(files.DB, func(db *dbfile.File) error {
-			content, err := db.Content(ctx)
-			if err != nil {
-				return err
-			}
-			last, err := db.LastRevision(ctx)
-			if err != nil {
-				return err
-			}
-			d.Members, d.Revision = content.Members, max(last, content.CompactRevision)
-			d.Born, lived = installTime(ctx, db), lastLeaseRenewal(ctx, db, last)
-			d.Last, d.Written, err = salvage.LastEntry(files.WAL, content.RaftIndex)
-			d.Pending = int64(max(d.Last.Index, content.RaftIndex) - content.RaftIndex)
-			return err
-		})
-	}
-	d.Busy = err != nil && used
-	if err != nil && !used {
-		d.Damage = err.Error()
-	}
-	if !lived.IsZero() { // without a quorum, a member still writes to its log that it wants to lead
-		d.Written = lived
-	}
+	applied, dbErr := d.readDB(ctx, files.DB)
+	last, written, logErr := salvage.LastEntry(files.WAL, applied)
+	d.Last, d.Written, d.Pending = last, cmp.Or(d.Written, written), int64(max(last.Index, applied)-applied)
+	d.Busy = cmp.Or(ownerErr, dbErr, logErr) != nil
 	return d
+}
+
+// readDB adds what a db has, and returns the index of its last entry.
+func (d *Data) readDB(ctx context.Context, name string) (applied uint64, err error) {
+	err = host.WithDB(name, func(db *dbfile.File) error {
+		content, err := db.Content(ctx)
+		if err != nil {
+			return err
+		}
+		last, err := db.LastRevision(ctx)
+		applied, d.Members, d.Revision, d.Born = content.RaftIndex, content.Members, max(last, content.CompactRevision), installTime(ctx, db)
+		// Without a quorum, a member still writes to its log that it wants to lead.
+		d.Written = cmp.Or(lastLeaseRenewal(ctx, db, last), d.Written)
+		return err
+	})
+	return applied, err
 }
 
 // systemNamespace is as old as Kubernetes in its cluster.

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/runbook"
+	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -38,15 +39,18 @@ func observeEtcd(ctx context.Context, setup *etcdflags.Setup) Etcd {
 	default:
 		e.Service, e.Enabled = membership.RenderSystemd, !host.IsStopped(ctx, "etcd") || host.IsEnabled(ctx, "etcd")
 	}
-	files := datadir.In(e.DataDir)
+	walDir := ""
 	if _, err := os.Stat(e.WALDir); err == nil {
-		files.WAL = e.WALDir
+		walDir = e.WALDir
 	}
-	used := datadir.InUse(files.DB)
+	used := datadir.InUse(datadir.In(e.DataDir).DB)
 	e.Aside = used && setup.Image != "" && !e.Enabled
 	e.Enabled = e.Enabled || used
-	e.Data = readData(ctx, files, used)
-	e.Kept = readData(ctx, datadir.In(filepath.Join(e.DataDir, runbook.Aside)), false)
+	e.Data = readData(ctx, e.DataDir, walDir)
+	e.Kept = readData(ctx, filepath.Join(e.DataDir, runbook.Aside), "")
+	if e.Kept != nil && e.Kept.Verdict == salvage.Complete { // a cluster may have been restored from them, and have gone on
+		e.Kept.Verdict = salvage.Prefix
+	}
 	if e.Enabled {
 		observeServing(ctx, setup.Flags, &e)
 	}

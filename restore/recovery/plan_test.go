@@ -292,3 +292,42 @@ func TestSalvageNeedsNoKey(t *testing.T) {
 		t.Errorf("%+v, %v", plan, err)
 	}
 }
+
+func TestDamagedDataAreSalvaged(t *testing.T) {
+	for _, c := range []struct {
+		hosts   string
+		verdict salvage.Verdict // of the first host
+		want    string
+		loses   bool
+	}{
+		{"whole off", salvage.Complete, "etcdha restore /var/lib/etcd/member.lost ", false},
+		{"whole off", salvage.Prefix, "etcdha restore /var/lib/etcd/member.lost ", true},
+		{"whole off", salvage.Partial, "etcdha restore backup ", true},
+		{"whole off, whole off, whole off", salvage.Prefix, "2 of 3 members have their data", false},
+	} {
+		v := world(strings.Split(c.hosts, ", ")...)
+		d := v.Hosts[0].Etcd.Data
+		d.Damage, d.Verdict = "page 7", c.verdict
+		plan, err := v.Plan()
+		if got := fmt.Sprint(v.Happened(), plan); err != nil || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: %s, %v", c, got, err)
+		}
+		v.LoseAfter = time.Time{}
+		_, err = v.Plan()
+		if _, asks := errors.AsType[*LossError](err); asks != c.loses {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+// The damaged data of an earlier recovery do not say when Kubernetes was installed.
+func TestALaterBackupReplacesDamagedData(t *testing.T) {
+	v := world("whole off")
+	e := &v.Hosts[0].Etcd
+	e.Data, e.Kept = nil, e.Data
+	e.Kept.Damage, e.Kept.Verdict, e.Kept.Born = "no meta page", salvage.Prefix, time.Time{}
+	v.Backup.Cluster, v.Backup.Revision = 8, 1_000_000_700
+	if got := v.Happened(); !strings.HasPrefix(got, "No host has the data") {
+		t.Error(got)
+	}
+}

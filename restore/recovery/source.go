@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/restore/salvage"
 )
 
 // View is what all hosts show, and what only people know.
@@ -61,31 +62,41 @@ func (v *View) source() source {
 	if busy := v.where((*Host).isBusy); s.way != serves && len(busy) > 0 {
 		return source{way: unclear, with: busy}
 	}
-	for _, h := range v.Hosts {
-		for i, d := range []*Data{h.Etcd.Data, h.Etcd.Kept} {
-			if d == nil || d.Damage != "" || d.Revision == 0 || d.lacks(v.Backup) || s.at != nil && !d.newerThan(&s) {
-				continue
-			}
-			s = source{way: salvages, from: h, at: &d.State, last: d, kept: i == 1}
-		}
-	}
-	switch {
-	case s.way == salvages && !s.kept && !slices.Contains(v.NotAgain, s.at.Cluster):
-		for _, h := range v.Hosts {
-			if h.Etcd.has(s.at) && h.Etcd.Data.Damage == "" {
-				s.with = append(s.with, h)
-			}
-		}
+	s = v.newest(s, func(d *Data) bool { return d.Damage == "" })
+	if s.way == salvages && !s.kept && !slices.Contains(v.NotAgain, s.at.Cluster) {
+		s.with = v.where(func(h *Host) bool { return h.Etcd.has(s.at) && h.Etcd.Data.Damage == "" })
 		if 2*len(s.with) > len(s.at.voters()) {
 			s.way = starts
 		}
-	case s.way == lost && v.Backup != nil:
+	}
+	if s.way == lost || s.way == salvages {
+		s = v.newest(s, (*Data).isSalvageable)
+	}
+	if s.way == lost && v.Backup != nil {
 		s.way = restores
 	}
 	if s.way == salvages && v.logIsAhead(s.last) { // a majority has every acknowledged write, and a minority may not
 		return source{way: restores, from: s.from}
 	}
 	return s
+}
+
+// newest returns the newest usable data as a source, or s if that is newer.
+func (v *View) newest(s source, usable func(*Data) bool) source {
+	for _, h := range v.Hosts {
+		for i, d := range []*Data{h.Etcd.Data, h.Etcd.Kept} {
+			counts := d != nil && usable(d) && d.Revision > 0 && !d.lacks(v.Backup)
+			if counts && (s.at == nil || d.newerThan(&s)) {
+				s = source{way: salvages, from: h, at: &d.State, last: d, kept: i == 1}
+			}
+		}
+	}
+	return s
+}
+
+// isSalvageable reports whether damaged data give an exact state, and the time of any loss is known.
+func (d *Data) isSalvageable() bool {
+	return d.Damage != "" && (d.Verdict == salvage.Complete || d.Verdict == salvage.Prefix && !d.Written.IsZero())
 }
 
 // newer reports whether one cluster is to be kept rather than another one.

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/etcdha/etcdha/restore/salvage"
 )
 
 // Happened says what has happened.
@@ -32,6 +34,9 @@ func (v *View) Happened() string {
 	case starts:
 		return fmt.Sprintf("No quorum: %d of %d members have their data, and nothing is lost when they run again.", len(s.with), len(s.at.voters())) + store
 	case salvages:
+		if s.last.Damage != "" && s.last.Verdict == salvage.Complete {
+			return fmt.Sprintf("The data of %s are damaged, and a salvage recovers every acknowledged write.", s.from.Name)
+		}
 		return fmt.Sprintf("Most members have lost their data. The newest are those of %s, up to %s.", s.from.Name, clock(s.last.Written)) + store
 	case unclear:
 		return "etcd has just started, and works on its data."

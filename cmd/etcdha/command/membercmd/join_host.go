@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/salvage"
 )
 
 // newJoiner finds out how this host runs etcd, unless flags say it.
@@ -91,4 +92,18 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 		j.name, err = os.Hostname()
 	}
 	return err
+}
+
+// damage returns what a salvage finds wrong with the data before etcd is started, or nil. Data that are in use are not judged.
+func (j *joiner) damage(ctx context.Context) error {
+	if j.started {
+		return nil
+	}
+	plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{j.service.DataDir}, WALDir: j.service.WALDir})
+	if err != nil {
+		j.Log.Debug("the data were not checked", "error", err)
+		return nil
+	}
+	defer plan.Close()
+	return plan.Members[0].Err()
 }
