@@ -22,7 +22,7 @@ import (
 
 // log is the raft log of a member, as far as its WAL can be read.
 type log struct {
-	entries  entries // without those that a later leader has replaced
+	entries  entries // excludes entries replaced by a later leader
 	last     Position
 	commit   uint64
 	snapshot uint64 // index of the newest snapshot of raft

@@ -38,7 +38,7 @@ type Member struct {
 
 	lock   *os.File
 	log    *log
-	dbs    []*dbFile // its own, and then those that a leader has sent
+	dbs    []*dbFile // snap/db first, then the *.snap.db files
 	forked bool      // its log contradicts the newest one
 }
 

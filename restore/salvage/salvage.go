@@ -1,5 +1,5 @@
 // Package salvage recovers the data of an etcd cluster from the data directories of its members, after a power cut or when the quorum is lost
-// for good. It writes an ordinary snapshot, and says in a [Verdict] what that has.
+// for good. It writes an ordinary snapshot, and a [Verdict] says how complete it is.
 //
 // The logs of all members are joined into one. Each state of each db is checked against it, and repaired from the other dbs. The state from which
 // the log leads furthest is the base, and etcd's own code applies the entries after it. That includes entries which no member knew to be committed:
@@ -30,7 +30,7 @@ type Options struct {
 	// is ignored. It gets the id of the cluster, or 0 if that is lost. It may be nil.
 	Snapshots func(cluster uint64) iter.Seq[Snapshot]
 
-	// AcceptPartial lets [Plan.Write] make a [Partial] result, and prefers that to an exact one that ends earlier.
+	// AcceptPartial lets [Plan.Write] make a [Partial] result, and prefers it to an older exact result.
 	AcceptPartial bool
 }
 
@@ -44,7 +44,7 @@ type Snapshot struct {
 // Plan is the best that can be recovered from some members. Close it after use.
 type Plan struct {
 	Members []*Member       // the latest logs first
-	Cluster []dbfile.Member // all members at the end of the log, also those that are not here
+	Cluster []dbfile.Member // all members at the end of the log, with or without a directory here
 	// Voters is the number of voters of the cluster, and Survivors how many of them have a log here whose end is intact.
 	Voters, Survivors int
 	// Strangers are members that the log does not know. They were removed, or the log is of a member that was started
@@ -75,7 +75,7 @@ type Plan struct {
 	acceptsPartial bool
 	history        *history
 	snapshots      []*dbFile
-	base           *base  // nil if there is no exact state
+	base           *base  // nil without an exact state
 	fullest        *check // see [Plan.choose]
 	partial        *partial
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
-// DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, a data directory, or one that is taken
-// now.
+// DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, a data directory, or a new
+// snapshot of the running cluster.
 type DB struct {
 	Prefix   string // of kube-apiserver's keys
 	Now      bool
