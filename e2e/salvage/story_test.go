@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"filippo.io/age"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
@@ -28,6 +29,7 @@ func TestPowerCut(t *testing.T) {
 	t.Run("pages that are left", c.takesWhatIsLeft)
 	t.Run("old pages", c.noticesOldPages)
 	t.Run("other commands", c.looksIntoADirectory)
+	t.Run("encrypted store", c.keepsAStoreEncrypted)
 }
 
 const everyWrite = "Every acknowledged write can be recovered"
@@ -165,6 +167,31 @@ func (c *crash) looksIntoADirectory(t *testing.T) {
 	prints(t, 0, "snapshot extract "+dir+" configmaps/"+name+" -n shop", string(c.oldest().Value[70:120]))
 	prints(t, 0, "snapshot log "+dir, fmt.Sprintf(` %d\d +\w+ +configmaps/`, c.revision()/10-1))
 	prints(t, 0, "snapshot inspect "+c.with(t, disk{dbFile: c.withoutOldest()}), "configmaps", "revisions are missing")
+}
+
+func (c *crash) keepsAStoreEncrypted(t *testing.T) {
+	key, err := age.GenerateX25519Identity()
+	check(t, err)
+	line := "restore salvage " + c.with(t, nil) + " --store=" + t.TempDir()
+	prints(t, 0, line+" --encrypt-to="+key.Recipient().String(), "Backup ")
+	prints(t, 2, line, "the backups in the store are encrypted", "--encrypt-to")
+}
+
+// A restore has raised the revision, and the db is lost afterwards. The indexes of the restored snapshot also occur in the new WAL, but it is
+// not a state of the new cluster.
+func TestSnapshotFromBeforeARestore(t *testing.T) {
+	t.Parallel()
+	old, file, dir := e2etest.StartCluster(t, "37", 1), filepath.Join(t.TempDir(), "old.db"), t.TempDir()
+	old.FillPlain(t, 100)
+	e2etest.MustEtcdha(t, e2etest.With(old.Flags(), "snapshot", "save", file)...)
+	client, _ := e2etest.RestoreAndServe(t, dir, "restore", file, "--bump-revision=1000", "--mark-compacted")
+	for i := range 50 {
+		_, err := client.Put(t.Context(), fmt.Sprint("/after/", i), "yes")
+		check(t, err)
+	}
+	withoutDB := t.TempDir()
+	e2etest.MustRun(t, "cp", "-r", dir+"/member/wal", withoutDB)
+	prints(t, 10, "restore salvage --dry-run "+withoutDB+" "+file, "no exact state")
 }
 
 // The WAL has lost entries that the db has, and etcd has run again. Its new entries have the same indexes, and were skipped.
