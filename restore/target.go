@@ -135,24 +135,11 @@ func (t *target) aside() string {
 }
 
 // revisionOf returns the revision of a db, or 0 if it cannot be read. The log of the member may have later ones.
-func revisionOf(db string) int64 {
-	f, err := os.Open(db)
-	if err != nil {
-		return 0
-	}
-	defer f.Close()
-	fi, err := f.Stat()
-	if err != nil {
-		return 0
-	}
-	file, err := dbfile.Open(f, fi.Size())
-	if err != nil {
-		return 0
-	}
-	revision, err := file.LastRevision(context.Background())
-	if err != nil {
-		return 0
-	}
+func revisionOf(db string) (revision int64) {
+	_ = dbfile.View(db, func(f *dbfile.File) (err error) {
+		revision, err = f.LastRevision(context.Background())
+		return err
+	})
 	return revision
 }
 

@@ -21,7 +21,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/wait"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -137,7 +136,7 @@ func (c *trial) salvage(o salvage.Options, dir string) (outcome string, hasMore 
 		return outcome, plan.Verdict == salvage.Partial, wait.That(errors.Is(err, fail.ErrVerification), "it was not refused: %v", err)
 	}
 	if err == nil {
-		err = host.WithDB(file, func(db *dbfile.File) error {
+		err = dbfile.View(file, func(db *dbfile.File) error {
 			exception, err := c.judge(plan, result, db)
 			outcome = cmp.Or(exception, outcome)
 			return err

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"log/slog"
-	"os"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/timer"
@@ -24,7 +23,7 @@ func ReadDB(ctx context.Context, log *slog.Logger, name string) DB {
 	ctx, cancel := context.WithTimeout(ctx, diskTimeout)
 	defer cancel()
 	read, err := timer.Within(ctx, log, 0, func() (found DB, err error) {
-		err = WithDB(name, func(db *dbfile.File) error {
+		err = dbfile.View(name, func(db *dbfile.File) error {
 			content, err := db.Content(ctx)
 			if err != nil {
 				return err
@@ -40,22 +39,4 @@ func ReadDB(ctx context.Context, log *slog.Logger, name string) DB {
 		return DB{}
 	}
 	return read
-}
-
-// WithDB calls fn with an open db.
-func WithDB(name string, fn func(*dbfile.File) error) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	db, err := dbfile.Open(f, info.Size())
-	if err != nil {
-		return err
-	}
-	return fn(db)
 }

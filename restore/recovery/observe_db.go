@@ -17,7 +17,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/membership/apiserver"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -71,7 +70,7 @@ func readUsedData(ctx context.Context, files datadir.Files) *Data {
 
 // readDB adds what a db has, and returns the index of its last entry.
 func (d *Data) readDB(ctx context.Context, name string) (applied uint64, err error) {
-	err = host.WithDB(name, func(db *dbfile.File) error {
+	err = dbfile.View(name, func(db *dbfile.File) error {
 		content, err := db.Content(ctx)
 		if err != nil {
 			return err

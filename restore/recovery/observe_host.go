@@ -43,7 +43,7 @@ func (h *Host) Observe(ctx context.Context) (err error) {
 	}
 	h.Expired = expiredCertificates(setup)
 	for _, dir := range []string{h.Etcd.DataDir, filepath.Join(h.Etcd.DataDir, runbook.Aside)} {
-		_ = host.WithDB(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
+		_ = dbfile.View(datadir.In(dir).DB, func(db *dbfile.File) error { // without a db, something else may name them
 			h.Others = append(h.Others, NeighboursIn(ctx, db)...)
 			return nil
 		})

@@ -116,17 +116,3 @@ func copyChanges(ctx context.Context, to backend.BatchTx, from *dbfile.File, aft
 	}
 	return copyBucket(schema.Key, revisionKey(after+1))
 }
-
-// withDB calls fn with an open db.
-func withDB(name string, fn func(*dbfile.File) error) error {
-	f, info, err := openRegular(name)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	db, err := dbfile.Open(f, info.Size())
-	if err != nil {
-		return err
-	}
-	return fn(db)
-}

@@ -144,7 +144,7 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	small := db + ".subset"
 	keys, err := subsetOf(ctx, p.base.entries)
 	if err == nil {
-		err = withDB(db, func(all *dbfile.File) error { return keys.extract(ctx, all, small) })
+		err = dbfile.View(db, func(all *dbfile.File) error { return keys.extract(ctx, all, small) })
 	}
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	if err := errors.Join(err, m.close()); err != nil {
 		return nil, err
 	}
-	err = withDB(small, func(changed *dbfile.File) error { return copyChanges(ctx, be.BatchTx(), changed, before) })
+	err = dbfile.View(small, func(changed *dbfile.File) error { return copyChanges(ctx, be.BatchTx(), changed, before) })
 	finish(be.BatchTx(), p.Last, m.compaction)
 	return r, errors.Join(err, os.Remove(small))
 }

@@ -23,6 +23,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"os"
 )
 
 const (
@@ -299,4 +300,22 @@ func (f *File) readAt(b []byte, off int64) error {
 		return corruptFile("file ends at byte %d, expected %d", off+int64(n), off+int64(len(b)))
 	}
 	return fmt.Errorf("read db file: %w", err)
+}
+
+// View opens the named file as [Open] does, calls fn with it, and closes it.
+func View(name string, fn func(*File) error) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	db, err := Open(f, info.Size())
+	if err != nil {
+		return err
+	}
+	return fn(db)
 }

@@ -127,7 +127,7 @@ func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call
 		return nil, fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir), "read the running cluster with --now")
 	}
 	owner, _ := files.Owner() // zero if the WAL is elsewhere
-	err = host.WithDB(files.DB, func(db *dbfile.File) error {
+	err = dbfile.View(files.DB, func(db *dbfile.File) error {
 		content, err := db.Content(ctx)
 		if err != nil {
 			return err

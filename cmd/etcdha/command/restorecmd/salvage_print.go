@@ -10,7 +10,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -29,7 +28,7 @@ func newSalvaged(ctx context.Context, plan *salvage.Plan, result *salvage.Result
 	if result == nil || plan.Verdict != salvage.Prefix {
 		return s
 	}
-	_ = host.WithDB(file, func(db *dbfile.File) error { // without leases, the time is not known
+	_ = dbfile.View(file, func(db *dbfile.File) error { // without leases, the time is not known
 		timeline, err := objects.ReadTimeline(ctx, db, nil)
 		if err == nil {
 			s.at, _ = timeline.Time(result.Certain)
