@@ -170,6 +170,8 @@ func (c *trial) judge(plan *salvage.Plan, result *salvage.Result, db *dbfile.Fil
 		return "", fmt.Errorf("at revision %d, these keys are wrong: %q", revision, wrong)
 	case !plan.Complete:
 		return "", nil
+	case result.Report.CompactRevision > max(c.hash.CompactRevision, 0) && slices.Contains(c.damages, damage{"db", "flipped"}): // it has less history
+		return changedBytes, nil
 	case revision < c.revision():
 		return lostEnd, wait.That(c.rolledBack, "it ends at revision %d, and %d was acknowledged", revision, c.revision())
 	}

@@ -29,6 +29,7 @@ func TestPowerCut(t *testing.T) {
 	t.Run("pages that are left", c.takesWhatIsLeft)
 	t.Run("old pages", c.noticesOldPages)
 	t.Run("other commands", c.looksIntoADirectory)
+	t.Run("member list", c.survivesADamagedID)
 	t.Run("encrypted store", c.keepsAStoreEncrypted)
 }
 
@@ -167,6 +168,14 @@ func (c *crash) looksIntoADirectory(t *testing.T) {
 	prints(t, 0, "snapshot extract "+dir+" configmaps/"+name+" -n shop", string(c.oldest().Value[70:120]))
 	prints(t, 0, "snapshot log "+dir, fmt.Sprintf(` %d\d +\w+ +configmaps/`, c.revision()/10-1))
 	prints(t, 0, "snapshot inspect "+c.with(t, disk{dbFile: c.withoutOldest()}), "configmaps", "revisions are missing")
+}
+
+func (c *crash) survivesADamagedID(t *testing.T) {
+	db := bytes.Clone(c.disks[0][dbFile])
+	for _, at := range regexp.MustCompile(`[0-9a-f]\{"id":`).FindAllIndex(db, -1) {
+		db[at[0]] = 'x'
+	}
+	prints(t, 0, "restore "+c.with(t, disk{dbFile: db})+" --data-dir="+t.TempDir(), `bucket "members"`, "Restored ")
 }
 
 func (c *crash) keepsAStoreEncrypted(t *testing.T) {

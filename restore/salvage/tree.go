@@ -12,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -127,6 +128,12 @@ func (t *tree) readBuckets(ctx context.Context) {
 	}
 	for _, bucket := range []backend.Bucket{schema.AuthUsers, schema.AuthRoles} {
 		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(_, _ []byte) error { return nil }))
+	}
+	for _, bucket := range []backend.Bucket{schema.Members, schema.MembersRemoved} { // etcd panics at a key that is not an id
+		note(bucket, t.db.ForEach(ctx, bucket.String(), nil, func(key, _ []byte) error {
+			_, err := strconv.ParseUint(string(key), 16, 64)
+			return err
+		}))
 	}
 	t.leases = make(map[int64]int64)
 	note(schema.Lease, t.db.ForEachLease(ctx, func(l dbfile.Lease) error {
