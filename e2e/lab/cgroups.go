@@ -191,6 +191,8 @@ func (c cgroups) remove() error {
 }
 
 func removeDirectories(dir string) error {
+	// runc freezes a container for a moment, and in version 1 not even SIGKILL ends a frozen process. Other hierarchies lack the file.
+	_ = os.WriteFile(filepath.Join(dir, "freezer.state"), []byte("THAWED"), 0)
 	entries, _ := os.ReadDir(dir) // if it fails, so does Remove
 	for _, e := range entries {
 		if e.IsDir() {

@@ -39,7 +39,8 @@ func runKeeper(dir string) error {
 	line := part(dir, "switch")
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	runtime.LockOSThread() // the kernel sends Pdeathsig when this thread ends
+	cmd.Cancel = func() error { return errors.Join(cmd.Process.Kill(), removeCgroups(dir)) } // that thaws frozen processes
+	runtime.LockOSThread()                                                                   // the kernel sends Pdeathsig when this thread ends
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Run(); ctx.Err() == nil {
 		return errors.Join(err, remove(dir))
@@ -49,14 +50,18 @@ func runKeeper(dir string) error {
 
 // remove removes the cgroups and the files of a lab whose processes have been killed.
 func remove(dir string) error {
+	if err := removeCgroups(dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(dir)
+}
+
+func removeCgroups(dir string) error {
 	groups, err := loadCgroups(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := groups.remove(); err != nil {
-		return err
-	}
-	return os.RemoveAll(dir)
+	return groups.remove()
 }
 
 // removeAbandoned removes what labs have left whose keeper was killed too. A later lab tries again what fails now.

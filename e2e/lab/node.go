@@ -86,13 +86,17 @@ func (n *Node) IsOn() bool { return n.systemd.Load() != nil }
 
 // PowerOff kills every process of the node at once. Its files are kept, including unsynced writes.
 func (n *Node) PowerOff() error {
-	if p := n.systemd.Swap(nil); p != nil {
+	p := n.systemd.Swap(nil)
+	if p != nil {
 		if err := p.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) { // the kernel kills the rest of its PID namespace
 			return err
 		}
+	}
+	err := n.lab.cgroups.child(n.Name).remove()
+	if p != nil && err == nil {
 		<-p.ended
 	}
-	return n.lab.cgroups.child(n.Name).remove()
+	return err
 }
 
 // Destroy powers the node off, and removes its files.

@@ -86,3 +86,17 @@ func TestLab(t *testing.T) {
 		t.Errorf("the new host is called %q", got)
 	}
 }
+
+// runc freezes a container while it starts. A power cut at that moment ends the node all the same, and so does the end of the lab.
+func TestFrozenProcessesEnd(t *testing.T) {
+	t.Parallel()
+	c := newLab(t)
+	freeze := "systemctl freeze ssh"
+	if c.lab.Cgroups() == "hybrid" {
+		freeze = "mkdir /sys/fs/cgroup/freezer/ice; cd $_; systemctl show --value -p MainPID ssh >cgroup.procs; echo FROZEN >freezer.state"
+	}
+	w1 := c.boot("w1")
+	w1.must(freeze)
+	c.cutPower([]*node{w1})
+	w1.must(freeze)
+}
