@@ -75,6 +75,10 @@ type Options struct {
 	// Without chooses keys that the cluster comes back without. Their values are kept in the directory [LeftOut]. Nil is none.
 	Without Selection
 
+	// SetAside lets DataDir have a stopped member, and other files. When the new member is complete, the old one and its WALDir get a dot and this
+	// text appended to their names. With "", such a directory is refused.
+	SetAside string
+
 	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
 	BumpRevision  uint64
 	MarkCompacted bool

@@ -9,12 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"golang.org/x/sys/unix"
 
-	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -33,6 +31,7 @@ type target struct {
 	walDir  string // "" is within member
 	owner   *Owner
 	noSync  bool
+	suffix  string // see [Options.SetAside]
 
 	stage    string      // temporary directory inside dataDir
 	walStage string      // temporary directory beside walDir; "" without walDir
@@ -43,7 +42,7 @@ type target struct {
 
 // openTarget checks that the directories are empty and creates the temporary ones.
 func openTarget(o Options, in Input) (*target, error) {
-	t := &target{dataDir: o.DataDir, walDir: o.WALDir, owner: o.Owner, noSync: o.NoSync}
+	t := &target{dataDir: o.DataDir, walDir: o.WALDir, owner: o.Owner, noSync: o.NoSync, suffix: o.SetAside}
 	if err := t.check(in.Revision); err != nil {
 		return nil, err
 	}
@@ -79,6 +78,7 @@ func (t *target) check(revision int64) error {
 		switch {
 		case e.Name() == "lost+found", e.Name() == datadir.Standby, strings.HasPrefix(e.Name(), stagePrefix):
 		case strings.HasPrefix(e.Name(), "member."): // moved aside; see holdsMember
+		case t.suffix != "" && (e.Name() != "member" || !datadir.InUse(datadir.In(t.dataDir).DB)):
 		case e.Name() == "member":
 			return t.holdsMember(revision)
 		default:
@@ -89,7 +89,8 @@ func (t *target) check(revision int64) error {
 	if t.walDir == "" {
 		return nil
 	}
-	if entries, err := os.ReadDir(t.walDir); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
+	entries, err = os.ReadDir(t.walDir)
+	if inTheWay := len(entries) > 0 && t.suffix == ""; inTheWay || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fail.WithHint(fail.Unsafef("WAL directory %s is not empty", t.walDir), "name a new --wal-dir")
 	}
 	t.emptyWAL, _ = os.Stat(t.walDir)
@@ -219,113 +220,6 @@ func (t *target) walPath() string {
 		return filepath.Join(t.walStage, "wal")
 	}
 	return filepath.Join(t.stage, "member", "wal")
-}
-
-// commit syncs everything and moves it into place: first the WAL, if it has a directory of
-// its own, then the member.
-func (t *target) commit() error {
-	for _, root := range []string{filepath.Join(t.stage, "member"), t.walStage} {
-		if err := t.finish(root); err != nil {
-			return fmt.Errorf("finish data directory: %w", err)
-		}
-	}
-	if t.walDir != "" {
-		// Unlike os.Rename, this can replace an empty directory, but no other one.
-		if err := unix.Rename(t.walPath(), t.walDir); err != nil {
-			return fmt.Errorf("place WAL in %s: %w", t.walDir, err)
-		}
-	}
-	if err := t.placeMember(); err != nil {
-		t.takeBackWAL()
-		return fmt.Errorf("place member: %w", err)
-	}
-	created := t.created
-	t.created = nil
-	t.abort()
-	if t.walDir != "" {
-		created = append(created, t.walDir)
-	}
-	for _, dir := range append(created, filepath.Join(t.dataDir, "member")) {
-		if err := t.sync(filepath.Dir(dir)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// placeMember moves the member into the data directory. The directory gets the owner of the member, because etcd writes a
-// file into it when it starts. Only root can give it away; others restore for themselves.
-func (t *target) placeMember() error {
-	dir, err := filepath.EvalSymlinks(t.dataDir)
-	if err != nil {
-		return err
-	}
-	before := ownerOf(dir)
-	if os.Getuid() == 0 {
-		if err := t.owner.take(dir); err != nil {
-			return err
-		}
-	}
-	err = os.Rename(filepath.Join(t.stage, "member"), filepath.Join(dir, "member"))
-	if err != nil {
-		_ = before.take(dir)
-	}
-	return err
-}
-
-// takeBackWAL moves the WAL back, because the member could not be moved into place.
-func (t *target) takeBackWAL() {
-	if t.walDir == "" {
-		return
-	}
-	_ = os.Rename(t.walDir, t.walPath()) // removed with the stage
-	if t.emptyWAL != nil && os.Mkdir(t.walDir, dirMode) == nil {
-		st := t.emptyWAL.Sys().(*syscall.Stat_t)
-		_ = os.Chown(t.walDir, int(st.Uid), int(st.Gid))
-		_ = os.Chmod(t.walDir, t.emptyWAL.Mode())
-	}
-}
-
-// finish sets the owner and the mode of every file below root, and syncs it.
-func (t *target) finish(root string) error {
-	if root == "" {
-		return nil
-	}
-	for _, dir := range t.created {
-		if err := t.owner.take(dir); err != nil {
-			return err
-		}
-	}
-	return filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if err := t.owner.take(path); err != nil {
-			return err
-		}
-		// Some modes that etcd's own code sets depend on the umask.
-		mode := atomicfile.Mode
-		if d.IsDir() {
-			mode = dirMode
-		}
-		if err := os.Chmod(path, mode); err != nil {
-			return err
-		}
-		return t.sync(path)
-	})
-}
-
-// sync syncs a file or a directory.
-func (t *target) sync(path string) error {
-	if t.noSync {
-		return nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return atomicfile.Sync(f)
 }
 
 // abort removes everything that was not committed, and releases the locks.

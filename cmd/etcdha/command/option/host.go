@@ -12,3 +12,6 @@ func HostControl(c *cmdline.Call, wait time.Duration) *host.Control {
 	report := c.NewStages()
 	return &host.Control{Wait: wait, Did: report.Done, Waiting: report.Waiting, Now: cmdline.Now}
 }
+
+// AsideSuffix returns what is appended to the names of data that are set aside now.
+func AsideSuffix() string { return cmdline.Now().UTC().Format("20060102T150405.000Z") }

@@ -42,14 +42,14 @@ func IsDir(arg string) bool {
 }
 
 // OpenSalvage plans the salvage of the directories among args. The files among them and the backups in the stores are more sources.
-func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string, spoolDir string, acceptPartial bool) (_ *Salvage, err error) {
+func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string, spoolDir string, options salvage.Options) (_ *Salvage, err error) {
 	s := &Salvage{call: c, spoolDir: spoolDir}
 	defer func() {
 		if err != nil {
 			_ = s.Close() // err says more
 		}
 	}()
-	options := salvage.Options{AcceptPartial: acceptPartial, Snapshots: func(cluster uint64) iter.Seq[salvage.Snapshot] { return s.snapshots(ctx, cluster) }}
+	options.Snapshots = func(cluster uint64) iter.Seq[salvage.Snapshot] { return s.snapshots(ctx, cluster) }
 	for _, arg := range args {
 		if info, err := os.Stat(arg); err != nil || !info.Mode().IsRegular() || !slices.ContainsFunc(args, IsDir) {
 			options.Dirs = append(options.Dirs, arg) // the plan says what is wrong with it
@@ -189,7 +189,7 @@ func newestTrusted(ctx context.Context, catalog *snapshot.Catalog) (found []*sou
 
 // openDir opens all that is left in a data directory, and warns unless that is everything.
 func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB, error) {
-	s, err := o.Source.Store.OpenSalvage(ctx, c, []string{dir}, o.spoolDir, true)
+	s, err := o.Source.Store.OpenSalvage(ctx, c, []string{dir}, o.spoolDir, salvage.Options{AcceptPartial: true})
 	if err != nil {
 		return nil, err
 	}

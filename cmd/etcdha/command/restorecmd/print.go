@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -42,6 +43,9 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
 		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
+	}
+	if old := filepath.Join(dataDirOf(o), "member."+o.SetAside); option.IsDir(old) {
+		console.Printf(w, "  old data   %s\n", old)
 	}
 	if src.Replayed != nil {
 		fmt.Fprintf(w, "  changes    %s\n", src.DescribeChanges())

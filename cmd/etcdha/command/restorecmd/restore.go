@@ -22,6 +22,7 @@ import (
 type restoreOptions struct {
 	member           restore.Options
 	peerURLs, owner  string
+	setAside         bool
 	kubernetes       bool
 	apiserver        string // a URL
 	apiserverStopped bool
@@ -42,6 +43,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Name: "data-dir", Destination: &m.DataDir, Usage: "`DIR` of the new member: new, empty, or holding only lost+found (default: NAME.etcd)"},
 		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of its WAL (default: in --data-dir)"},
+		&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside, Usage: "accept other files in --data-dir, and rename its stopped member when the new one is complete"},
 		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
 		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
 		&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; --name is needed only if no address is of this host"},
@@ -173,6 +175,9 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 	}
 	if m.Token != "" && c.IsSet("restore-id") {
 		return fail.Usagef("--initial-cluster-token and --restore-id are two ways to choose the token: give one")
+	}
+	if o.setAside {
+		m.SetAside = option.AsideSuffix()
 	}
 	if o.owner != "" {
 		if m.Owner, err = restore.ParseOwner(o.owner); err != nil {

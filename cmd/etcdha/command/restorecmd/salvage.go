@@ -56,7 +56,7 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	if option.IsDir(o.out) || slices.ContainsFunc(c.Args, func(arg string) bool { return o.out != "" && option.SameFile(arg, o.out) }) {
 		return fail.WithHint(fail.Usagef("--out %s is a directory, or one of the sources", o.out), "name a new file")
 	}
-	plan, err := o.store.OpenSalvage(ctx, c, c.Args, o.spoolDir, o.acceptMissing)
+	plan, err := o.store.OpenSalvage(ctx, c, c.Args, o.spoolDir, salvage.Options{AcceptPartial: o.acceptMissing})
 	if err != nil {
 		return err
 	}

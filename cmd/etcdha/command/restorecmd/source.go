@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -49,7 +50,7 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 		if !option.IsDir(dir) {
 			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.Name)
 		}
-		if !option.SameFile(dir, dataDirOf(o.member)) {
+		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue
 		}
 		member := filepath.Join(dir, "member")
@@ -66,7 +67,11 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 
 // salvage makes a temporary snapshot from data directories, logs included.
 func (o *restoreOptions) salvage(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
-	plan, err := o.source.Store.OpenSalvage(ctx, c, c.Args, o.spoolDir, false)
+	var options salvage.Options
+	if len(c.Args) == 1 && option.SameFile(c.Args[0], dataDirOf(o.member)) {
+		options.WALDir = o.member.WALDir
+	}
+	plan, err := o.source.Store.OpenSalvage(ctx, c, c.Args, o.spoolDir, options)
 	if err != nil {
 		return nil, nil, err
 	}
