@@ -139,6 +139,24 @@ func (r *Runtime) Details(ctx context.Context, c Container) (Details, error) {
 	return d, nil
 }
 
+// pullTimeout allows for 100 MB on a slow link.
+const pullTimeout = 2 * time.Minute
+
+// EnsureImage pulls an image unless the runtime has it. It does not have the credentials of kubelet.
+func (r *Runtime) EnsureImage(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	defer cancel()
+	images, image := api.NewImageServiceClient(r.conn), &api.ImageSpec{Image: name}
+	found, err := images.ImageStatus(ctx, &api.ImageStatusRequest{Image: image})
+	if err == nil && found.GetImage() == nil {
+		_, err = images.PullImage(ctx, &api.PullImageRequest{Image: image})
+	}
+	if err != nil {
+		return r.failed("get the image "+name, err)
+	}
+	return nil
+}
+
 func (r *Runtime) failed(what string, err error) error {
 	s := status.Convert(err)
 	return fmt.Errorf("%s at %s: %s", what, r.socket, cmp.Or(s.Message(), s.Code().String()))

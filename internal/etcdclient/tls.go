@@ -18,7 +18,7 @@ func (c Config) TLS() (*tls.Config, error) {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: c.ServerName, InsecureSkipVerify: c.InsecureSkipVerify}
 	if c.CACert != "" {
-		cas, err := certificatesIn(c.CACert)
+		cas, err := CertificatesIn(c.CACert)
 		if err != nil {
 			return nil, err
 		}
@@ -53,8 +53,8 @@ func (c Config) keyPair() (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// certificatesIn reads all certificates of a file.
-func certificatesIn(name string) ([]*x509.Certificate, error) {
+// CertificatesIn reads all certificates of a file.
+func CertificatesIn(name string) ([]*x509.Certificate, error) {
 	data, err := textfile.PEM(name, textfile.Certificate)
 	if err != nil {
 		return nil, err

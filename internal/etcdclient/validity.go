@@ -56,7 +56,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 		if file.name == "" {
 			continue
 		}
-		certs, _ := certificatesIn(file.name) // it was read before
+		certs, _ := CertificatesIn(file.name) // it was read before
 		if file.name == c.Cert && len(certs) > 1 {
 			certs = certs[:1] // CAs follow
 		}
@@ -81,7 +81,7 @@ func (c Config) outOfDate(endpoint string, err error) error {
 
 // clocksDiffer returns the error of a server that refuses the client certificate as expired, although it is valid here.
 func (c Config) clocksDiffer(endpoint string, err error) error {
-	certs, readErr := certificatesIn(c.Cert)
+	certs, readErr := CertificatesIn(c.Cert)
 	if readErr != nil {
 		return Explain(endpoint, err)
 	}

@@ -19,6 +19,7 @@ type Setup struct {
 	Flags []string // all settings
 	Image string   // of the manifest; "" for a unit
 
+	name  string // of the unit and the manifest, without their extensions
 	host  fs.FS
 	texts map[string]string // the files with the settings, by path
 }
@@ -31,20 +32,27 @@ var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system", "/usr/loca
 
 // OfHost returns the setup of the host with this root directory. A manifest that was moved aside counts if kubelet has no other one, and systemd
 // does not start etcd at boot. An empty one does not count: a shell has opened it for the output of a command.
-func OfHost(root string) *Setup { return setupOf(os.DirFS(root), nil) }
+func OfHost(root string) *Setup { return setupOf(os.DirFS(root), "etcd", nil) }
+
+// Events is the name of a second etcd for the events of Kubernetes, as Kubespray has it.
+const Events = "etcd-events"
+
+// OfEvents is [OfHost] for [Events].
+func OfEvents(root string) *Setup { return setupOf(os.DirFS(root), Events, nil) }
 
 // setupOf returns the setup of a host on which some files have other texts.
-func setupOf(host fs.FS, texts map[string]string) *Setup {
+func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 	var units []string
 	for _, dir := range unitDirs {
-		units = append(units, path.Join(dir, "etcd.service"))
+		units = append(units, path.Join(dir, program+".service"))
 	}
-	names := []string{Manifest, "/etc/kubernetes/etcd.yaml", "/etc/kubernetes/etcd.yaml.old"}
-	if enabled, _ := fs.Glob(host, "etc/systemd/system/*.wants/etcd.service"); len(enabled) > 0 {
+	aside := "/etc/kubernetes/" + program + ".yaml"
+	names := []string{path.Join(path.Dir(Manifest), program+".yaml"), aside, aside + ".old"}
+	if enabled, _ := fs.Glob(host, "etc/systemd/system/*.wants/"+program+".service"); len(enabled) > 0 {
 		names = slices.Insert(names, 1, units...)
 	}
 	for _, name := range append(names, units...) {
-		s := &Setup{Path: name, host: host, texts: maps.Clone(texts)}
+		s := &Setup{Path: name, name: program, host: host, texts: maps.Clone(texts)}
 		if path.Ext(name) == ".service" {
 			s.readUnit()
 		} else {
@@ -104,7 +112,7 @@ func (s *Setup) readUnit() {
 		text += "\n" + s.read(name)
 	}
 	host, _ := os.Hostname()
-	specifiers := strings.NewReplacer("%%", "%", "%H", host, "%n", "etcd.service", "%N", "etcd", "%p", "etcd", "%i", "")
+	specifiers := strings.NewReplacer("%%", "%", "%H", host, "%n", s.name+".service", "%N", s.name, "%p", s.name, "%i", "")
 	set := make(map[string][]string) // the values of each setting
 	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
@@ -129,7 +137,7 @@ func (s *Setup) readUnit() {
 // dropIns returns the drop-ins of the unit in the order in which systemd reads them.
 func (s *Setup) dropIns() (names []string) {
 	for _, dir := range slices.Backward(unitDirs) {
-		found, _ := fs.Glob(s.host, filepath.Join(dir, "etcd.service.d", "*.conf")[1:])
+		found, _ := fs.Glob(s.host, filepath.Join(dir, s.name+".service.d", "*.conf")[1:])
 		for _, name := range found {
 			names = append(slices.DeleteFunc(names, func(n string) bool { return path.Base(n) == path.Base(name) }), "/"+name)
 		}
@@ -182,4 +190,10 @@ func expand(command []string, known map[string]string) (all []string) {
 		}))
 	}
 	return all
+}
+
+// Value returns the value of a setting, or "".
+func (s *Setup) Value(name string) string {
+	value, _ := Value(s.Flags, name)
+	return value
 }

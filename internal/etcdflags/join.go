@@ -57,7 +57,7 @@ func (s *Setup) with(file, name, value string) *Setup {
 		for text := range candidates(s.texts[file], beside, old, name, value) {
 			texts := maps.Clone(s.texts)
 			texts[file] = text
-			if after := setupOf(s.host, texts); after.differsIn(name, value, s) {
+			if after := setupOf(s.host, s.name, texts); after.differsIn(name, value, s) {
 				return after
 			}
 		}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"slices"
 	"strings"
@@ -57,8 +58,7 @@ func FindEtcd(f *etcdservers.File, flags []string, pki string) (found etcdclient
 	} else if urls, ok := etcdflags.Value(flags, "listen-client-urls"); ok {
 		found.Endpoints, source = []string{ownURL(strings.Split(urls, ","))}, "the flags of etcd"
 		found.CACert, _ = etcdflags.Value(flags, "trusted-ca-file")
-		found.Cert, _ = etcdflags.Value(flags, "cert-file")
-		found.Key, _ = etcdflags.Value(flags, "key-file")
+		found.Cert, found.Key = clientCertificate(flags)
 	} else if isKubeadm {
 		return kubeadm, pki
 	}
@@ -66,6 +66,17 @@ func FindEtcd(f *etcdservers.File, flags []string, pki string) (found etcdclient
 		found.CACert, found.Cert, found.Key = kubeadm.CACert, kubeadm.Cert, kubeadm.Key // made for clients with all permissions
 	}
 	return found, source
+}
+
+// clientCertificate returns the certificate of etcd's server or, if that is only for servers, the one with which it connects to its peers.
+func clientCertificate(flags []string) (cert, key string) {
+	value := func(name string) string { value, _ := etcdflags.Value(flags, name); return value }
+	chain, err := etcdclient.CertificatesIn(value("cert-file"))
+	onlyServer := err == nil && slices.Equal(chain[0].ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth})
+	if onlyServer && value("peer-cert-file") != "" {
+		return value("peer-cert-file"), value("peer-key-file")
+	}
+	return value("cert-file"), value("key-file")
 }
 
 // ownURL returns the URL at which a client on the same host reaches an etcd, among those at which that listens.

@@ -15,6 +15,7 @@ import (
 // manifest is what identifies the container of a static pod's program, which is its first one.
 type manifest struct {
 	namespace, name, container string
+	image                      string
 	args                       []string // command and args
 }
 
@@ -34,7 +35,7 @@ func readManifest(path string) (manifest, error) {
 		Metadata struct{ Name, Namespace string }
 		Spec     struct {
 			Containers []struct {
-				Name          string
+				Name, Image   string
 				Command, Args []string
 			}
 		}
@@ -50,7 +51,7 @@ func readManifest(path string) (manifest, error) {
 		return manifest{}, fmt.Errorf("%s is not a valid manifest: it has no container", path)
 	}
 	c := pod.Spec.Containers[0]
-	return manifest{namespace: cmp.Or(pod.Metadata.Namespace, "default"), name: pod.Metadata.Name, container: c.Name, args: slices.Concat(c.Command, c.Args)}, nil
+	return manifest{namespace: cmp.Or(pod.Metadata.Namespace, "default"), name: pod.Metadata.Name, container: c.Name, image: c.Image, args: slices.Concat(c.Command, c.Args)}, nil
 }
 
 // isPod reports whether a static pod is that of the manifest. kubelet appends the name of the node, which can be any, so the pod of another

@@ -61,11 +61,18 @@ const (
 func Etcd() *Program {
 	setup := etcdflags.OfHost("/")
 	dir, _ := etcdflags.Value(setup.Flags, "data-dir")
-	return etcdOf(setup, setup.Path != "" && setup.Image == "", cmp.Or(PathOnHost(setup, dir), datadir.Default))
+	return etcdOf("etcd", setup, setup.Path != "" && setup.Image == "", cmp.Or(PathOnHost(setup, dir), datadir.Default))
 }
 
-func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
-	p := &Program{Name: "etcd", grace: etcdGrace, exact: true, sign: func() string {
+// Events returns the second etcd of this host, in which kube-apiserver keeps events.
+func Events() *Program {
+	setup := etcdflags.OfEvents("/")
+	dir, _ := etcdflags.Value(setup.Flags, "data-dir")
+	return etcdOf(etcdflags.Events, setup, setup.Path != "" && setup.Image == "", PathOnHost(setup, dir))
+}
+
+func etcdOf(name string, setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
+	p := &Program{Name: name, grace: etcdGrace, exact: true, sign: func() string {
 		if datadir.InUse(datadir.In(dataDir).DB) {
 			return "data directory " + dataDir + " is in use by a running etcd"
 		}
@@ -111,6 +118,31 @@ func APIServer(ctx context.Context) []*Program {
 func (p *Program) Runs(ctx context.Context) bool {
 	s, unknown := p.manager.state(ctx)
 	return s.active || unknown != nil && p.sign != nil && p.sign() != ""
+}
+
+// HasProcess reports whether the program runs now. Unlike [Program.Runs], it is false between two starts.
+func (p *Program) HasProcess(ctx context.Context) bool {
+	s, unknown := p.manager.state(ctx)
+	return s.run != "" || unknown != nil && p.sign != nil && p.sign() != ""
+}
+
+// Prepare returns an error if the program could not be stopped and started as it is set up. It pulls the image of a static pod if that is missing.
+func (p *Program) Prepare(ctx context.Context) error {
+	if err := p.manager.check(true); err != nil {
+		return err
+	}
+	if pod, ok := p.manager.(*staticPod); ok {
+		return pod.pull(ctx)
+	}
+	return nil
+}
+
+// User returns the user as which systemd runs the program, or "" if it is not a unit.
+func (p *Program) User(ctx context.Context) string {
+	if u, ok := p.manager.(unit); ok {
+		return cmp.Or(properties(ctx, string(u))["User"], "root")
+	}
+	return ""
 }
 
 // Exists reports whether the host has a manifest or a unit of the program.

@@ -47,7 +47,7 @@ func (s *Service) reread() {
 
 func (s *Service) program() *Program {
 	s.reread()
-	p := etcdOf(s.Setup, s.IsUnit, s.DataDir)
+	p := etcdOf("etcd", s.Setup, s.IsUnit, s.DataDir)
 	if s.IsForeign {
 		p.manager = nil
 	}

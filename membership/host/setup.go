@@ -11,6 +11,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -80,4 +81,17 @@ func ImageVersion(image string) string {
 		return found[1]
 	}
 	return ""
+}
+
+// Directories returns the data directory of an etcd on this host, and its WAL directory if that is set. Without a manifest or a unit, the data
+// directory is the usual one. If these do not give whole paths, the error is a [fail.ErrUsage].
+func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
+	if setup.Path == "" {
+		return datadir.Default, "", nil
+	}
+	data, wal = PathOnHost(setup, setup.Value("data-dir")), PathOnHost(setup, setup.Value("wal-dir"))
+	if data == "" || CheckDir("data-dir", data) != nil || CheckDir("wal-dir", wal) != nil {
+		return "", "", fail.WithHint(fail.Usagef("%s does not say where etcd has its data on this host", setup.Path), "write the whole path there, as --data-dir")
+	}
+	return data, wal, nil
 }

@@ -117,6 +117,16 @@ func (p *staticPod) state(ctx context.Context) (state, error) {
 	return s, err
 }
 
+func (p *staticPod) pull(ctx context.Context) error {
+	if p.manifest().image == "" {
+		return nil
+	}
+	err := p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, _ []cri.Sandbox) error {
+		return fail.WithHint(r.EnsureImage(ctx, m.image), "pull or import that image on this host")
+	})
+	return fail.WithHint(err, "start the container runtime")
+}
+
 // log returns the end of the log of the newest container. If that should run and does not, what kubelet says about it follows.
 func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 	_ = p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error { // without the runtime, kubelet's log says why

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -22,7 +23,7 @@ func Command() *cli.Command {
 		Name:        "host",
 		Usage:       "stop and start the etcd and the kube-apiserver of this host",
 		Action:      cmdline.Group,
-		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand()},
+		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand()},
 	}
 }
 
@@ -30,10 +31,11 @@ func Command() *cli.Command {
 const (
 	etcd      = "etcd"
 	apiServer = "apiserver"
+	events    = "events"
 )
 
 // arguments has them by the names of their programs.
-var arguments = map[string]string{"etcd": etcd, "kube-apiserver": apiServer}
+var arguments = map[string]string{"etcd": etcd, "kube-apiserver": apiServer, etcdflags.Events: events}
 
 // controlOptions are the flags of host stop, start and restart.
 type controlOptions struct{ wait time.Duration }
@@ -41,7 +43,7 @@ type controlOptions struct{ wait time.Duration }
 // controlCommand completes a command that runs an action on the programs in its arguments.
 func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	o := new(controlOptions)
-	c.ArgsUsage = "etcd|apiserver..."
+	c.ArgsUsage = "etcd|apiserver|events..."
 	c.Flags = []cli.Flag{&cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
 	c.Action = cmdline.Action(action, o)
 	return c
@@ -133,7 +135,7 @@ func started(c *cmdline.Call, err error) error {
 // programs returns the programs named by the arguments, in stop order: the apiserver before etcd.
 func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
-		if arg != etcd && arg != apiServer {
+		if arg != etcd && arg != apiServer && arg != events {
 			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
 		}
 	}
@@ -145,6 +147,9 @@ func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err er
 	}
 	if slices.Contains(c.Args, etcd) {
 		all = append(all, host.Etcd())
+	}
+	if slices.Contains(c.Args, events) {
+		all = append(all, host.Events())
 	}
 	return all, nil
 }

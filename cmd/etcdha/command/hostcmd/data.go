@@ -1,0 +1,115 @@
+package hostcmd
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+
+	"github.com/urfave/cli/v2"
+	"go.etcd.io/etcd/server/v3/storage/backend"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"go.uber.org/zap"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore"
+)
+
+func setAsideCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "set-aside",
+		Usage:     "stop etcd, and rename its data, so that it can join anew",
+		UsageText: "etcdha host set-aside",
+		Description: `The data stay in the data directory, as member.TIME. The command does not ask the cluster:
+first see etcdha member what-if --lose NAME.`,
+		Action: cmdline.Action(setAside, struct{}{}),
+	}
+}
+
+func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
+	setup, suffix := etcdflags.OfHost("/"), option.AsideSuffix()
+	dir, walDir, err := host.Directories(setup)
+	if err := cmp.Or(c.NoArgs(), err); err != nil {
+		return err
+	}
+	if err := option.HostControl(c, host.DefaultWait).Stop(ctx, host.Etcd()); err != nil {
+		return err
+	}
+	err = membership.MoveAside(dir, suffix)
+	if err == nil && walDir != "" {
+		err = membership.MoveWALAside(walDir, suffix)
+	}
+	if err == nil && setup.Image != "" { // kubelet would create it for all to read
+		err = os.MkdirAll(dir, 0o700)
+	}
+	if err != nil {
+		return err
+	}
+	if old := filepath.Join(dir, "member."+suffix); option.IsDir(old) {
+		console.Printf(c.Stdout, "the old data are in %s\n", old)
+	}
+	console.PrintNext(c.Stderr, "etcdha member join")
+	return nil
+}
+
+func clearEventsCommand() *cli.Command {
+	o := new(restore.Options)
+	return &cli.Command{
+		Name:      "clear-events",
+		Usage:     "start the second etcd, " + etcdflags.Events + ", without data",
+		UsageText: "etcdha host clear-events --restore-id monday",
+		Description: `kube-apiserver does not start without the etcd of its --etcd-servers-overrides. If most
+members of that have lost their data, type this on each of its hosts. Old data are renamed.`,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "restore-id", Destination: &o.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes the new cluster from earlier ones"},
+			&cli.StringFlag{Name: "initial-cluster", Destination: &o.InitialCluster, Usage: "all members, `NAME=PEER-URL,...` (default: as in its manifest or unit)"},
+		},
+		Action: cmdline.Action(clearEvents, o),
+	}
+}
+
+// clearEvents restores an empty db, because with --initial-cluster-state=existing etcd bootstraps no cluster.
+func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err error) {
+	setup, program, control := etcdflags.OfEvents("/"), host.Events(), option.HostControl(c, host.DefaultWait)
+	if setup.Path == "" {
+		return fail.Usagef("this host has no manifest and no unit of %s", program.Name)
+	}
+	o.DataDir, o.WALDir, err = host.Directories(setup)
+	if user := program.User(ctx); user != "" && err == nil {
+		o.Owner, err = restore.ParseOwner(user)
+	}
+	if err := cmp.Or(c.NoArgs(), err); err != nil {
+		return err
+	}
+	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
+	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
+	o.Token, o.RestoreID, o.SetAside = "etcdha-events-"+o.RestoreID, "", option.AsideSuffix()
+	if err := control.Stop(ctx, program); err != nil {
+		return err
+	}
+	if _, err := restore.Restore(ctx, restore.Input{Build: writeEmptyDB}, *o); err != nil {
+		return err
+	}
+	if err := control.Start(ctx, program); err != nil {
+		return err
+	}
+	console.Printf(c.Stdout, "running without its old data: %s\n", program.Name)
+	return nil
+}
+
+func writeEmptyDB(_ context.Context, path string) error {
+	db := backend.NewDefaultBackend(zap.NewNop(), path, backend.WithMmapSize(0))
+	tx := db.BatchTx()
+	tx.LockOutsideApply()
+	for _, bucket := range schema.AllBuckets {
+		tx.UnsafeCreateBucket(bucket)
+	}
+	tx.Unlock()
+	return db.Close()
+}
