@@ -331,12 +331,13 @@ linters:
             - github.com/etcdha/etcdha/membership/apiserver$
             - github.com/etcdha/etcdha/membership/host$
             - github.com/etcdha/etcdha/restore$
+            - github.com/etcdha/etcdha/restore/recovery$
             - github.com/etcdha/etcdha/restore/recovery/remote$
             - github.com/etcdha/etcdha/restore/replay$
-            - github.com/etcdha/etcdha/restore/runbook$
             - github.com/etcdha/etcdha/restore/salvage$
             - github.com/etcdha/etcdha/snapshot$
             - github.com/etcdha/etcdha/snapshot/dbfile$
+            - github.com/etcdha/etcdha/storage$
           deny:
             - pkg: github.com/etcdha/etcdha
               desc: no such arrow from restore/recovery; see docs/architecture.md

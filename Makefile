@@ -32,7 +32,7 @@ LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl
 
 # Programs that run on the nodes of e2e/lab. busybox must be the static one.
 NODES := age buildah containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
-  sshd=openssh-server sudo systemctl=systemd /usr/lib/cni/ptp=containernetworking-plugins /var/lib/dpkg/info/busybox-static.list=busybox-static
+  sshd=openssh-server sudo systemctl=systemd tcsh /usr/lib/cni/ptp=containernetworking-plugins /var/lib/dpkg/info/busybox-static.list=busybox-static
 
 # Programs that run on the hosts of e2e/install.
 INSTALL := systemctl=systemd curl fish ip=iproute2 man=man-db rpm ssh-keygen=openssh-client zsh /usr/share/bash-completion/bash_completion=bash-completion

@@ -101,12 +101,12 @@ func leaderFirst(members []*node) []*node {
 
 // atOnce runs a line on all nodes at the same time. It has to succeed on each.
 func atOnce(line string, nodes ...*node) {
-	nodes[0].t.Helper()
 	var started []*command
 	for _, n := range nodes {
 		started = append(started, n.start(line))
 	}
-	for _, c := range started {
-		check(nodes[0].t, c.wait().err())
+	for i, c := range started {
+		nodes[i].t.Helper()
+		check(nodes[i].t, c.wait().err())
 	}
 }

@@ -91,10 +91,20 @@ etcdha snapshot save --store=` + store)
 	cp1.etcdHasEnded(noCluster)
 	cp1.prints("etcdha host start etcd", 1, "etcd ends after each start", noCluster)
 	cp1.prints("etcdha host log etcd", 0, noCluster)
+	cp1.must("sed -i 's/ image: .*/&-missing/' " + scheduler)
+	cp1.prints(recoverLine+anyLoss, 1, "get the image ", "pull or import that image")
+	cp1.must("sed -i 's/-missing$//' " + scheduler)
 	cp1.recovers("", "No host has the data")
 	c.isWhole(all, "kept", "later")
 	cp1.isGuardedHost()
 	c.serves()
+
+	c.logf("kubeadm has reset the node, and the backup has the keys of the cluster")
+	cp1.must(`age-keygen -o key.txt; etcdha snapshot save --with-files=kubeadm --encrypt-to="$(age-keygen -y key.txt)" --store=` + store)
+	cp1.must("kubeadm reset --force")
+	c.cutPower(all)
+	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken")
+	c.isWhole(all, "kept", "later")
 }
 
 // processOf returns a line that prints the id of the process in a static pod.

@@ -29,6 +29,7 @@ func TestRecoverAnExternalEtcd(t *testing.T) {
 	r.onAGoodDay()
 	r.fromTheLog()
 	r.whileKilled()
+	r.withoutEvents()
 }
 
 // A recovery is a control plane with an external etcd.
@@ -82,7 +83,10 @@ func (r *recovery) fromTheLog() {
 	away := r.members[2-restored/2] // the last one to join
 	away.powerOff()
 	done := recovering.wait()
-	check(r.t, done.err())
+	if done.code != 0 { // its learner has to be removed, which the plan did not have
+		find(r.t, "this plan was not approved", done.stderr)
+		done.stdout += r.cp1.prints(recoverLine, 0)
+	}
 	for _, want := range []string{"No host has the data", "with its changes up to", " --rev " + last + " ", "When " + away.name + " is back:"} {
 		find(r.t, want, done.stdout)
 	}
@@ -94,9 +98,7 @@ func (r *recovery) whileKilled() {
 	w3 := r.members[2]
 	w3.powerOff()
 	loseData(r.members[:2]...)
-	r.cp1.prints(recoverLine, 11, "--gone w3")
-	line := recoverLine + " --gone=w3 "
-	line += find(r.t, `--lose-after \S+Z`, r.cp1.prints(line, 11))
+	line := recoverLine + find(r.t, ` --gone w3 --lose-after \S+Z`, r.cp1.prints(recoverLine, 11))
 	const killed = 128 + 9
 	for seconds := 12; ; seconds += seconds / 2 {
 		ended := r.cp1.run(fmt.Sprintf("timeout --foreground --signal=KILL %d %s; exit", seconds, line))
@@ -107,6 +109,16 @@ func (r *recovery) whileKilled() {
 	}
 	r.cp1.serves(r.members[:2]...)
 	r.comesBack(w3)
+}
+
+// withoutEvents gives the apiserver a second etcd for events that has lost its data. As with Kubespray, that bootstraps no cluster.
+func (r *recovery) withoutEvents() {
+	members := r.members[:2]
+	atOnce("sed 's/:2379/:2383/g; s/:2380/:2382/g; s|lib/etcd|&-events|; s/state=new/state=existing/' "+etcdUnitFile+" >/etc/systemd/system/etcd-events.service", members...)
+	servers := strings.NewReplacer(":2379", ":2383", ",", ";").Replace(clientURLs(members...))
+	r.cp1.must(`etcdha host stop apiserver; sed -i 's|^    - kube-apiserver$|&\n    - --etcd-servers-overrides=/events#` + servers + `|' /etc/kubernetes/kube-apiserver.yaml`)
+	r.cp1.recovers("", "ok    w1, w2: start the etcd for events without its data")
+	members[0].eventually("etcdctl --endpoints=https://127.0.0.1:2383 get --prefix --keys-only /registry/events/" + asMember + " | grep .")
 }
 
 // comesBack boots a host that has missed a recovery, and lets the same line add it.

@@ -57,7 +57,10 @@ func TestPowerCutsOfThreeNodes(t *testing.T) {
 done`, "/etc/kubernetes/pki/etcd"))
 	c.until("a client writes", func() error { return cp1.run("grep -qx 5 /share/acknowledged").err() })
 	cp1.must("kubectl create configmap later")
-	c.cutPower([]*node{cp3, cp1, cp2}, cp1, cp2)
+	cp3.powerOff()
+	c.cutPower(all[:2], cp1, cp2)
+	cp1.eventually("kubectl --server=https://cp1:6443 --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=10s get node cp1")
+	cp3.powerOn() // earlier, it could get the vote of cp1, which has its old id
 	writer.wait()
 	c.boot("w1").recovers("--hosts=cp2", "The newest are those of cp3", "3 of 3 healthy") // from a host that is no part of the cluster
 	cp1.must(`[ "$(etcdctl --cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/peer.crt --key=/etc/kubernetes/pki/etcd/peer.key \

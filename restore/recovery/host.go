@@ -1,15 +1,3 @@
-// Package recovery brings back a control plane whose etcd is lost, on all of its hosts.
-//
-// [View.Next] is a pure function of what every host shows: it returns the next step, whose lines are those of the runbook, or none if the control
-// plane serves. Nothing is remembered, so that the same call continues after a crash, a lost connection or Ctrl-C.
-//
-// These rules always hold:
-//
-//   - The cluster comes back with its newest data. Those of an etcd that has founded a cluster on an empty disk do not count, see [State].
-//   - No etcd starts that could found a cluster, and no kube-apiserver uses two clusters.
-//   - Nothing is deleted. Old data get another name.
-//
-// It is not offered to other programs: see docs/testing.md.
 package recovery
 
 import (
@@ -17,28 +5,94 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Host is what a host of the control plane shows.
+// Host is the report of one host.
 type Host struct {
-	At        string    `json:"-"` // destination of ssh; "": this host
-	Wanted    bool      `json:"-"` // the user has named it
-	Aliases   []string  `json:"-"` // names by which it was reached
+	Destination string   `json:"-"` // by which it was reached first; it identifies the host
+	Aliases     []string `json:"-"` // all names by which it was reached
+	Named       bool     `json:"-"` // by the user
+
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
 	Clock     time.Time `json:"clock"`
-	Free      int64     `json:"free"` // bytes on the disk of etcd
+	Free      int64     `json:"free"`      // bytes on the disk of etcd
+	Workspace string    `json:"workspace"` // a name for a temporary directory on that disk
+
 	Etcd      Etcd      `json:"etcd"`
+	Events    *Events   `json:"events,omitempty"`
 	APIServer APIServer `json:"apiServer"`
-	Invalid   string    `json:"invalid,omitempty"` // why a manifest of the control plane cannot be used; "": all can
-	Expired   []string  `json:"expired,omitempty"` // certificates of both that are not valid now
 	Kubeadm   Kubeadm   `json:"kubeadm"`
 
-	Backup    *Backup     `json:"backup,omitempty"`    // the newest one that it can read and that is not suspicious
-	BackupErr string      `json:"backupErr,omitempty"` // why it can read none
-	Others    []Neighbour `json:"others,omitempty"`    // hosts of the control plane by its data, the backup and its settings
+	EtcdCAs       []string        `json:"etcdCAs,omitempty"` // fingerprints of public keys
+	KubernetesCAs []string        `json:"kubernetesCAs,omitempty"`
+	Certificates  []Certificate   `json:"certificates,omitempty"` // only those with a fault
+	Unprepared    *remote.Failure `json:"unprepared,omitempty"`   // why a program could not be stopped and started
+
+	Hints   []dbfile.Member   `json:"hints,omitempty"`   // members by its settings and old data, which can be out of date
+	Roster  *Roster           `json:"roster,omitempty"`  // of a recovery that has not ended
+	Links   map[string]Link   `json:"links,omitempty"`   // by the peer URLs of the query
+	Serving map[string]*State `json:"serving,omitempty"` // by the client URLs of the query
+
+	Backup    *Backup `json:"backup,omitempty"`    // the newest one that it can read and that is not suspicious
+	BackupErr string  `json:"backupErr,omitempty"` // why it can read none
+}
+
+// A Query says what a host is to observe besides itself.
+type Query struct {
+	Prepare    bool     `json:"prepare,omitempty"` // check manifests and images
+	PeerURLs   []string `json:"peerURLs,omitempty"`
+	ClientURLs []string `json:"clientURLs,omitempty"`
+	Damaged    []string `json:"damaged,omitempty"` // ids of backups to skip
+	Data       *Data    `json:"data,omitempty"`    // of its last report; unchanged files are not judged again
+}
+
+// Etcd is the etcd of a host.
+type Etcd struct {
+	Service    string   `json:"service"` // a form of --render; "" if nothing on the host says how etcd is started
+	Name       string   `json:"name"`
+	PeerURLs   []string `json:"peerURLs"`
+	ClientURLs []string `json:"clientURLs"`
+	DataDir    string   `json:"dataDir"`
+	WALDir     string   `json:"walDir,omitempty"` // if it is not in DataDir
+	User       string   `json:"user,omitempty"`   // of its unit
+
+	Enabled  bool   `json:"enabled"`            // it runs, or would be started again
+	Runs     bool   `json:"runs"`               // it has a process now
+	Aside    bool   `json:"aside,omitempty"`    // it runs without its manifest, until kubelet notices that
+	Serving  *State `json:"serves,omitempty"`   // as a voter with a quorum
+	Alarm    string `json:"alarm,omitempty"`    // of the cluster, such as NOSPACE
+	Unmarked bool   `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
+
+	Data    *Data    `json:"data,omitempty"`
+	OldData []string `json:"oldData,omitempty"` // directories that were set aside
+
+	ClientErr *remote.Failure `json:"clientErr,omitempty"` // it refuses a client, so Serving is not known
+	PathErr   *remote.Failure `json:"pathErr,omitempty"`   // its directories cannot be found, so Data is not known
+}
+
+// Events is the member of a second etcd, in which kube-apiserver keeps events.
+type Events struct {
+	Name     string   `json:"name"`
+	PeerURLs []string `json:"peerURLs"`
+	HasData  bool     `json:"hasData"`
+	Runs     bool     `json:"runs"`
+}
+
+// APIServer is the kube-apiserver of a host.
+type APIServer struct {
+	File    string   `json:"file"` // "" if the host has none
+	Servers []string `json:"servers"`
+	Stacked bool     `json:"stacked"`         // it uses the etcd of its own host
+	Enabled bool     `json:"enabled"`         // it runs, or would be started again
+	Runs    bool     `json:"runs"`            // it has a process now
+	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
+	Ready   bool     `json:"ready"`
+
+	// DownOverrides has the servers of --etcd-servers-overrides by resource, such as "/events", if none of them serves.
+	DownOverrides map[string][]string `json:"downOverrides,omitempty"`
 }
 
 // Kubeadm is what a host has of kubeadm.
@@ -50,137 +104,77 @@ type Kubeadm struct {
 	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
 }
 
-// Neighbour is a host that is named in data or settings.
-type Neighbour struct {
-	Address   string `json:"address"`             // or a DNS name
-	Member    string `json:"member,omitempty"`    // name of its member of etcd; "": it has none
-	APIServer bool   `json:"apiServer,omitempty"` // it runs one
-	Setting   bool   `json:"setting,omitempty"`   // only settings name it, which can be those of long ago
+// A Certificate is a certificate that cannot be used.
+type Certificate struct {
+	File      string `json:"file"`
+	Fault     string `json:"fault"`             // for people
+	Expired   bool   `json:"expired,omitempty"` // otherwise it is not valid yet, or for another host
+	OfKubelet bool   `json:"ofKubelet,omitempty"`
 }
 
-// Etcd is the etcd of a host.
-type Etcd struct {
-	Service    string   `json:"service"` // a form of --render; "" if nothing on the host says how etcd is started
-	Name       string   `json:"name"`
-	PeerURLs   []string `json:"peerURLs"`
-	ClientURLs []string `json:"clientURLs"`
-	DataDir    string   `json:"dataDir"`
-	WALDir     string   `json:"walDir,omitempty"` // if it is not in DataDir
-	Owner      string   `json:"owner,omitempty"`  // UID:GID of DataDir
-
-	Enabled  bool   `json:"enabled"`         // it runs, or would be started again
-	Aside    bool   `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
-	Serves   *State `json:"serves,omitempty"`
-	Learner  bool   `json:"learner,omitempty"`
-	Alarm    string `json:"alarm,omitempty"`    // of the cluster, such as NOSPACE
-	Unmarked bool   `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
-
-	Data *Data `json:"data,omitempty"` // in DataDir
-	Kept *Data `json:"kept,omitempty"` // in [runbook.Aside]: a recovery was interrupted before it had restored them
+// A Link is what a host finds at a peer URL.
+type Link struct {
+	State   LinkState `json:"state"`
+	Err     string    `json:"err,omitempty"`
+	Cluster uint64    `json:"cluster,omitempty"`
+	HasData bool      `json:"hasData,omitempty"` // the member has served before
 }
 
-// APIServer is the kube-apiserver of a host.
-type APIServer struct {
-	File    string   `json:"file"` // "" if the host has none
-	Servers []string `json:"servers"`
-	Stacked bool     `json:"stacked"`         // it uses the etcd of its own host
-	Enabled bool     `json:"enabled"`         // it runs, or would be started again
-	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
-	Ready   bool     `json:"ready"`
+// LinkState is the outcome of a request to a URL.
+type LinkState string
+
+// The outcomes, in the order of how far the request has come.
+const (
+	Blocked  LinkState = "blocked"  // no answer to the connection, no route, or no address
+	Closed   LinkState = "closed"   // the connection is refused
+	Listens  LinkState = "listens"  // no answer after the connection
+	OtherCA  LinkState = "other CA" // the server's certificate has an unknown issuer
+	Rejected LinkState = "rejected" // another error of TLS
+	Answers  LinkState = "answers"
+)
+
+// Is reports whether the host has an address or a name.
+func (h *Host) Is(address string) bool {
+	return address == h.Name || slices.Contains(slices.Concat(h.Aliases, h.Addresses, etcdclient.Hosts(h.Etcd.PeerURLs...)), address)
 }
 
-// Backup is a backup in the store.
-type Backup struct {
-	ID       string           `json:"id"`
-	Name     string           `json:"name"` // of the cluster in the store
-	Cluster  uint64           `json:"cluster"`
-	Started  time.Time        `json:"started"`
-	Revision int64            `json:"revision"`
-	Last     salvage.Position `json:"last"`
-	Members  []string         `json:"members"`        // names
-	Size     int64            `json:"size"`           // bytes of the db
-	Keys     []string         `json:"keys,omitempty"` // that decrypt it; none: it is not encrypted
-	Opens    bool             `json:"opens"`          // with the identities that were given
-	Files    bool             `json:"files"`          // it keeps files of a host
-	Log      Log              `json:"log"`
+// runs reports whether a member is on this host.
+func (h *Host) runs(m dbfile.Member) bool { return slices.ContainsFunc(addressesOf(m), h.Is) }
+
+// in returns the member of this host in a list.
+func (h *Host) in(members []dbfile.Member) (m dbfile.Member, ok bool) {
+	own := filter(members, h.runs)
+	return first(own), len(own) > 0
 }
 
-// State is how far a cluster has come.
-type State struct {
-	Cluster  uint64          `json:"cluster"`
-	Member   uint64          `json:"member"`
-	Members  []dbfile.Member `json:"members"`
-	Revision int64           `json:"revision"`
-
-	// Born is when the namespace kube-system was created. A restore keeps it. A cluster that an etcd has founded on an empty disk has a later
-	// one. Zero: not known.
-	Born time.Time `json:"born,omitzero"`
-}
-
-// Data are the data of a member that does not serve.
-type Data struct {
-	State
-	Last    salvage.Position `json:"last"`    // entry of the raft log
-	Written time.Time        `json:"written"` // about when the last entry was written
-	Pending int64            `json:"pending"` // entries that the db does not have yet; each adds at most one revision
-	Damage  string           `json:"damage,omitempty"`
-	Verdict salvage.Verdict  `json:"verdict,omitempty"` // of a salvage of these data alone; "": they are in use
-	Busy    bool             `json:"busy,omitempty"`    // etcd changes them, so that they could not be read just now
-}
-
-// voters returns the ids of the voters.
-func (s *State) voters() (ids []uint64) {
-	for _, m := range s.Members {
-		if !m.IsLearner {
-			ids = append(ids, m.ID)
-		}
+// state returns what the etcd of the host serves or has on its disk, or nil.
+func (h *Host) state() *State {
+	if h.Etcd.Serving == nil && h.Etcd.Data != nil {
+		return &h.Etcd.Data.State
 	}
-	return ids
+	return h.Etcd.Serving
 }
 
-// sameHistory reports whether two states can be of one cluster. Ids do not show it: a member that founds a cluster on an empty disk can get its old ones.
-func (s *State) sameHistory(other *State) bool {
-	alone := func(a, b *State) bool { return len(a.Members) == 1 && len(b.Members) > 1 }
-	known := !s.Born.IsZero() && !other.Born.IsZero()
-	return s.Cluster == other.Cluster && !s.isYounger(other) && !other.isYounger(s) && (known || !alone(s, other) && !alone(other, s))
+// votes reports whether the host serves as a voter of a cluster.
+func (h *Host) votes(s *State) bool { return h.Etcd.Serving != nil && h.Etcd.Serving.sameHistory(s) }
+
+// hasSoundData reports whether the etcd of the host can start as a member of a cluster.
+func (h *Host) hasSoundData(s *State) bool {
+	d := h.Etcd.Data
+	return d != nil && d.isSound() && d.sameHistory(s) && slices.Contains(s.ids(), d.Member)
 }
 
-// isYounger reports whether this cluster was founded on empty disks after the other one: Kubernetes was installed later, or not yet.
-func (s *State) isYounger(other *State) bool {
-	if s.Born.IsZero() {
-		return !other.Born.IsZero() && s.Revision < other.Revision
+// hasLostData reports whether the etcd of the host is known not to be a member of a cluster with its data.
+func (h *Host) hasLostData(s *State) bool {
+	isKnown := h.Etcd.PathErr == nil && !h.isBusy()
+	return isKnown && !h.votes(s) && !h.hasSoundData(s)
+}
+
+func (h *Host) isBusy() bool { return h.Etcd.Serving == nil && h.Etcd.Data != nil && h.Etcd.Data.Busy }
+
+func addressesOf(m dbfile.Member) []string {
+	if len(m.PeerURLs) == 0 { // it is from the list of a kube-apiserver
+		return etcdclient.Hosts(m.ClientURLs...)
 	}
-	return !other.Born.IsZero() && s.Born.After(other.Born)
-}
-
-// lacks reports whether a backup has data that were lost before this cluster began. Without Kubernetes, nothing shows that of a cluster with other ids:
-// it can have been restored to an earlier revision on purpose.
-func (s *State) lacks(b *Backup) bool {
-	switch {
-	case b == nil:
-		return false
-	case !s.Born.IsZero():
-		return s.Born.After(b.Started)
-	}
-	return s.Cluster == b.Cluster && s.Revision < b.Revision
-}
-
-// lacks reports whether a backup is newer than these data.
-func (d *Data) lacks(b *Backup) bool {
-	switch {
-	case b == nil:
-		return false
-	case d.State.lacks(b):
-		return true
-	case d.Cluster == b.Cluster:
-		return b.Last.Compare(d.Last) > 0
-	}
-	mayBeKubernetes := !d.Born.IsZero() || d.Damage != ""
-	return mayBeKubernetes && d.Revision < b.Revision // a restore for Kubernetes raises it
-}
-
-// is reports whether the host has an address or a name.
-func (h *Host) is(address string) bool {
-	named := address == h.At && h.At != "" || address == h.Name || slices.Contains(h.Aliases, address)
-	return named || slices.Contains(h.Addresses, address) || slices.Contains(etcdclient.Hosts(h.Etcd.PeerURLs...), address)
+	return etcdclient.Hosts(m.PeerURLs...)
 }

@@ -1,256 +1,137 @@
 package recovery
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Kind is what a step does.
-type Kind string
-
-// Kinds of step.
-const (
-	Renew           Kind = "renew the certificates"
-	Certify         Kind = "write the certificates"
-	SetUpEtcd       Kind = "write the manifest of etcd"
-	SetUpAPIServer  Kind = "write the manifests of kube-apiserver"
-	StopAPIServers  Kind = "stop kube-apiserver"
-	StopEtcd        Kind = "stop etcd"
-	Restore         Kind = "restore the data"
-	StartEtcd       Kind = "start etcd"
-	Drop            Kind = "remove the learner of a lost host"
-	Join            Kind = "join the cluster, and get its data"
-	StartAPIServers Kind = "start kube-apiserver"
-	Mark            Kind = "label and taint the node"
-	Rotate          Kind = "let kubelet renew its certificate"
-	Rewire          Kind = "let kube-apiserver use all members"
-	Finish          Kind = "compare with the backup, and take a new one"
-	Wait            Kind = "wait"
-)
-
-// What a step can wait for.
-const (
-	forQuorum    = "a quorum" // of members that have their data
-	forEtcd      = "etcd"     // that works on its data, and has not answered
-	forAPIServer = "kube-apiserver"
-)
-
-// Step is what is done next, on all of its hosts at the same time.
-type Step struct {
-	Kind
-	On    []*Host
-	For   string             // Wait: what for
-	Lines func(*Host) string // for a shell; nil: Wait
-	Store bool               // the lines need the store and its keys
-}
-
-// Next returns the next step, or nil if the control plane serves on all hosts that answer. A [*SilentError] or [*LossError] asks what only people know.
+// Next returns the next step, or nil if no step is left. It does not ask for consent: see [Plan].
 func (v *View) Next() (*Step, error) {
+	if err := v.checkIdentity(); err != nil {
+		return nil, err
+	}
 	s := v.source()
+	switch s.way {
+	case unclear:
+		return newStep(AwaitEtcd, s.hosts, nil), nil
+	case lost:
+		return nil, cmp.Or(v.checkAllSeen(), v.lostError(&s))
+	default:
+	}
+	if err := v.checkRivals(&s); err != nil {
+		return nil, err
+	}
 	switch s.way {
 	case serves:
 		return v.complete(&s)
 	case starts:
 		return v.start(&s)
-	case unclear:
-		return &Step{Kind: Wait, On: s.with, For: forEtcd}, nil
-	case lost:
-		return nil, errNoData
+	default:
+		return v.restore(&s)
 	}
-	return v.restore(&s)
+}
+
+func (v *View) lostError(s *source) error {
+	if len(s.hosts) > 0 {
+		return fail.WithHint(fail.Verificationf("the data of %s give no exact state, and no backup is known", names(s.hosts)),
+			"give the store of the backups: --store URL; or take what is left, as in docs/power-cut.md: etcdha restore salvage %s --accept-missing", s.hosts[0].Etcd.DataDir)
+	}
+	return fail.WithHint(errors.New("no host that was reached has data of the cluster, and no backup is known"),
+		"give the store of the backups: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
+}
+
+// checkAllSeen returns an error if an etcd may have the data, or serve, and cannot be observed. --gone does not change that.
+func (v *View) checkAllSeen() (err error) {
+	for _, h := range v.where(func(h *Host) bool { return h.unknown() != nil }) {
+		err = errors.Join(err, v.obstacle(h, nil))
+	}
+	for _, u := range filter(v.Unreachable, (*Unreachable).runsEtcd) {
+		err = errors.Join(err, u.refusal("runs"))
+	}
+	return err
 }
 
 // start starts the members that have their data. Before that, every other etcd stops: it can have the ids of a member, and vote without its log.
 func (v *View) start(s *source) (*Step, error) {
-	others := v.where(func(h *Host) bool { return h.Etcd.Enabled && !slices.Contains(s.with, h) })
-	if len(others) > 0 {
-		return stop(others), nil
-	}
-	if step, err := mend(s.with); step != nil || err != nil {
-		return step, err
-	}
-	if without := filter(s.with, func(h *Host) bool { return h.Etcd.Service == "" }); len(without) > 0 {
-		return setUpEtcd(without)
-	}
-	if stopped := filter(s.with, func(h *Host) bool { return !h.Etcd.Enabled || h.Etcd.Aside }); len(stopped) > 0 {
-		return &Step{Kind: StartEtcd, On: stopped, Lines: startEtcd}, nil
-	}
-	return &Step{Kind: Wait, On: s.with, For: forQuorum}, nil
-}
-
-// restore makes a cluster of one member from the newest data. The others join it, so that nobody has to copy data between hosts.
-func (v *View) restore(s *source) (*Step, error) {
-	if s.way == restores {
-		if err := v.checkEnd(); err != nil {
-			return nil, err
-		}
-	}
-	if err := v.ask(s); err != nil {
+	group, err := v.connected(s.hosts)
+	if !v.canFormQuorum(s.state, group) {
 		return nil, err
 	}
-	on, err := v.restoring(s)
+	others := v.where(func(h *Host) bool { return h.Etcd.Enabled && h.hasLostData(s.state) })
+	if step := cmp.Or(stop(others), newStep(Renew, filter(group, (*Host).canRenew), renew)); step != nil {
+		return step, nil
+	}
+	if without := filter(group, func(h *Host) bool { return h.Etcd.Service == "" }); len(without) > 0 {
+		return setUpEtcd(without)
+	}
+	stopped := filter(group, func(h *Host) bool { return !h.Etcd.Runs || h.Etcd.Aside })
+	return cmp.Or(newStep(StartEtcd, stopped, startEtcd), newStep(AwaitEtcd, group, nil)), nil
+}
+
+// restore makes a cluster of one member from the newest data. The others join it later.
+func (v *View) restore(s *source) (*Step, error) {
+	if err := v.checkRestore(s); err != nil {
+		return nil, err
+	}
+	on, err := v.restoreHost(s)
 	if err != nil {
 		return nil, err
 	}
-	if step, err := v.certify(); step != nil || err != nil {
-		return step, err
-	}
-	if running := v.where(func(h *Host) bool { return h.APIServer.Enabled || h.Etcd.Enabled }); len(running) > 0 {
-		return stop(running), nil
-	}
-	return &Step{Kind: Restore, On: []*Host{on}, Store: s.way == restores, Lines: func(h *Host) string { return v.restoreLines(s, h) }}, nil
-}
-
-// restoring returns the host on which the data are restored: it has them, or can read the backup.
-func (v *View) restoring(s *source) (*Host, error) {
 	if s.way == salvages {
-		return s.from, nil
-	}
-	reason := ""
-	for _, h := range v.longestLogFirst() {
-		switch {
-		case h.Etcd.Name == "" || len(v.Target) > 0 && v.targets(h) == nil:
-		case h.Backup == nil || h.Backup.ID != v.Backup.ID:
-			reason = h.BackupErr
-		case len(h.Backup.Keys) > 0 && !h.Backup.Opens:
-			return nil, fail.WithHint(fail.Usagef("backup %s is encrypted, and no given key opens it", h.Backup.ID),
-				"--identity FILE with one of these keys: %s", strings.Join(h.Backup.Keys, ", "))
-		default:
-			return h, nil
+		if on = v.salvageHost(); v.Salvage.Err != nil {
+			return nil, fmt.Errorf("salvage on %s: %w", on.Name, v.Salvage.Err)
 		}
 	}
-	return nil, fail.WithHint(fail.Usagef("no host of etcd can read backup %s: %s", v.Backup.ID, reason), "a directory has to be on one of the hosts: copy it there")
+	if step, err := v.certify(s); step != nil || err != nil {
+		return step, err
+	}
+	return cmp.Or(stop(v.Hosts), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkRoom(s.state.Size)
+}
+
+func (v *View) checkRestore(s *source) error {
+	if v.hasDone(Restore) {
+		return fail.WithHint(errors.New("the restored data are lost again"), "see what the hosts have now: etcdha recover --dry-run")
+	}
+	err := v.checkAllSeen()
+	for _, h := range v.where(func(h *Host) bool { return h.Unprepared != nil }) {
+		err = errors.Join(err, v.obstacle(h, nil))
+	}
+	if s.way == restores {
+		err = cmp.Or(err, v.checkBackup())
+	}
+	return err
+}
+
+// restoreHost returns the host of the first member. It reaches the most others, and if possible it has the store and the newest data.
+func (v *View) restoreHost(s *source) (*Host, error) {
+	group, err := v.connected(v.where(func(h *Host) bool { return v.shouldVote(h, s) }))
+	readers := v.Readers()
+	preferred := readers
+	if s.way == salvages {
+		preferred = slices.Concat(filter(s.hosts, func(h *Host) bool { return slices.Contains(readers, h) }), readers, s.hosts, group)
+	}
+	for _, h := range filter(preferred, func(h *Host) bool { return slices.Contains(group, h) }) {
+		full := h.checkRoom(s.state.Size)
+		if full == nil {
+			return h, nil
+		}
+		err = cmp.Or(err, full)
+	}
+	if err == nil && len(group) > 0 {
+		return nil, fail.WithHint(fail.Usagef("no host of etcd can read backup %s: %s", v.Backup.ID, cmp.Or(group[0].BackupErr, "they have older ones")),
+			"a directory has to be on one of the hosts: copy it there")
+	}
+	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host of a voter was reached"), "name them: --hosts cp1,cp2,cp3; or name new hosts: --target FILE"))
 }
 
 // stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.
 func stop(on []*Host) *Step {
-	if serving := filter(on, func(h *Host) bool { return h.APIServer.Enabled }); len(serving) > 0 {
-		return &Step{Kind: StopAPIServers, On: serving, Lines: stopAPIServer}
-	}
-	return &Step{Kind: StopEtcd, On: filter(on, func(h *Host) bool { return h.Etcd.Enabled }), Lines: stopEtcd}
-}
-
-// mend renews certificates that are not valid, which hinder both etcd and kube-apiserver.
-func mend(on []*Host) (*Step, error) {
-	expired := filter(on, func(h *Host) bool { return len(h.Expired) > 0 })
-	for _, h := range expired {
-		which := strings.Join(h.Expired, ", ")
-		if !h.Kubeadm.Authorities || strings.Contains(which, "not valid before") {
-			return nil, fail.WithHint(fail.Unsafef("%s: certificates are not valid now: %s", h.Name, which),
-				"set the clock if it is wrong, or renew them as you made them, and repeat the command")
-		}
-	}
-	if len(expired) == 0 {
-		return nil, nil
-	}
-	return &Step{Kind: Renew, On: expired, Lines: renew}, nil
-}
-
-// complete lets every host join the cluster that serves, and starts the kube-apiservers that can use it.
-func (v *View) complete(s *source) (*Step, error) {
-	if alarm := s.from.Etcd.Alarm; alarm != "" {
-		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm, under which nothing is written", alarm), "etcdha member status says what to do")
-	}
-	if step, err := mend(v.Hosts); step != nil || err != nil {
-		return step, err
-	}
-	if busy := v.where(func(h *Host) bool { return h.isBusy() && h.Etcd.Serves == nil }); len(busy) > 0 { // it may be a sound voter that was slow
-		return &Step{Kind: Wait, On: busy, For: forEtcd}, nil
-	}
-	if aside := v.where(func(h *Host) bool { return h.Etcd.Aside && h.Etcd.votes(s.at) }); len(aside) > 0 {
-		return &Step{Kind: StartEtcd, On: aside, Lines: startEtcd}, nil
-	}
-	wrong := v.where(func(h *Host) bool {
-		return h.APIServer.Stacked && h.APIServer.Enabled && !h.Etcd.votes(s.at) && !h.Etcd.has(s.at)
-	})
-	if len(wrong) > 0 { // they may serve an empty cluster
-		return &Step{Kind: StopAPIServers, On: wrong, Lines: stopAPIServer}, nil
-	}
-	if step, err := v.certify(); step != nil || err != nil {
-		return step, err
-	}
-	if without := v.where(func(h *Host) bool { return v.lacksAPIServer(h, s) }); len(without) > 0 {
-		return keepsManifests(&Step{Kind: SetUpAPIServer, On: without, Lines: setUpAPIServer})
-	}
-	canServe := func(h *Host) bool { return h.APIServer.File != "" && (!h.APIServer.Stacked || h.Etcd.votes(s.at)) }
-	stopped := v.where(func(h *Host) bool { return canServe(h) && (!h.APIServer.Enabled || h.APIServer.Aside) })
-	if len(stopped) > 0 {
-		return &Step{Kind: StartAPIServers, On: stopped, Lines: func(h *Host) string { return v.startAPIServer(s, h) }}, nil
-	}
-	for _, m := range s.at.Members { // etcd allows one learner
-		if m.IsLearner && len(v.where(func(h *Host) bool { return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), h.is) })) == 0 {
-			return &Step{Kind: Drop, On: []*Host{s.from}, Lines: func(*Host) string { return fmt.Sprintf("etcdha member remove %x --yes", m.ID) }}, nil
-		}
-	}
-	for _, h := range v.Hosts {
-		if v.belongs(h, s.at) && !h.Etcd.votes(s.at) {
-			return &Step{Kind: Join, On: []*Host{h}, Lines: func(h *Host) string { return h.join(s.at) }}, nil
-		}
-	}
-	if waiting := v.where(func(h *Host) bool { return canServe(h) && !h.APIServer.Ready }); len(waiting) > 0 {
-		return &Step{Kind: Wait, On: waiting, For: forAPIServer}, nil
-	}
-	if unmarked := v.where(v.isUnmarked); len(unmarked) > 0 {
-		return &Step{Kind: Mark, On: unmarked, Lines: mark}, nil
-	}
-	if embedded := v.where(func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded && h.APIServer.Ready }); len(embedded) > 0 {
-		return &Step{Kind: Rotate, On: embedded, Lines: rotate}, nil
-	}
-	if behind := v.where(func(h *Host) bool { return canServe(h) && s.at.isMoreThan(h.APIServer.Servers) }); len(behind) > 0 { // one restarts at a time
-		return &Step{Kind: Rewire, On: behind[:1], Lines: func(*Host) string { return "etcdha apiserver rewire --from-members --yes" }}, nil
-	}
-	if b := v.Backup; b != nil && b.Cluster != s.at.Cluster {
-		if with := filter(v.longestLogFirst(), func(h *Host) bool { return h.Backup != nil && h.Backup.ID == b.ID }); len(with) > 0 {
-			return &Step{Kind: Finish, On: with[:1], Store: true, Lines: v.finish}, nil
-		}
-	}
-	return nil, nil
-}
-
-// isMoreThan reports whether a list of servers names only members of the cluster, and not all. A list with other names, such as that of a load balancer, is
-// not judged.
-func (s *State) isMoreThan(servers []string) bool {
-	named := 0
-	for _, m := range s.Members {
-		if !m.IsLearner && slices.ContainsFunc(servers, func(server string) bool { return slices.Contains(m.ClientURLs, server) }) {
-			named++
-		}
-	}
-	return named > 0 && named == len(servers) && named < len(s.voters())
-}
-
-// belongs reports whether a host has a member of the cluster, or had one before the disaster. One that was removed does not come back, although it can still
-// have its manifest, and data that name it.
-func (v *View) belongs(h *Host, s *State) bool {
-	e := &h.Etcd
-	switch {
-	case e.Name == "":
-		return false
-	case len(v.Target) > 0:
-		m := v.targets(h)
-		return m != nil && !m.Learner
-	case slices.ContainsFunc(s.Members, func(m dbfile.Member) bool { return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), h.is) }):
-		return true
-	case e.Data != nil && e.Data.Cluster == s.Cluster: // it was removed
-		return false
-	}
-	return e.Enabled || h.Wanted || v.Backup != nil && slices.Contains(v.Backup.Members, e.Name) || slices.ContainsFunc(v.Hosts, func(other *Host) bool {
-		return other != h && slices.ContainsFunc(other.Others, func(n Neighbour) bool { return n.Member != "" && !n.Setting && h.is(n.Address) })
-	})
-}
-
-func (v *View) where(is func(*Host) bool) []*Host { return filter(v.Hosts, is) }
-
-func filter(hosts []*Host, is func(*Host) bool) (some []*Host) {
-	for _, h := range hosts {
-		if is(h) {
-			some = append(some, h)
-		}
-	}
-	return some
+	return cmp.Or(
+		newStep(StopAPIServer, filter(on, func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer),
+		newStep(StopEtcd, filter(on, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
+	)
 }

@@ -1,65 +1,48 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// Unread returns why no host can read a backup, or "".
-func (v *View) Unread() string {
-	if v.Backup != nil || len(v.Hosts) == 0 {
-		return ""
+// clocksApart is how far the clocks of the hosts may differ.
+const clocksApart = 30 * time.Second
+
+// Obstacles returns what would prevent a recovery of a cluster that serves, if all disks were lost now.
+func (v *View) Obstacles() (all []error) {
+	s := v.source()
+	for _, u := range filter(v.missing(&s), func(u *Unreachable) bool { return !v.isDeclaredGone(u) }) {
+		all = append(all, fmt.Errorf("%s does not answer: %w", u.Label(), u.Err))
 	}
-	return v.Hosts[0].BackupErr
+	for _, h := range v.Hosts {
+		if all = append(all, v.obstacle(h, nil)); v.shouldVote(h, &s) {
+			all = append(all, h.checkRoom(s.state.Size))
+		}
+	}
+	byClock := func(a, b *Host) int { return a.Clock.Compare(b.Clock) }
+	behind, ahead := slices.MinFunc(v.Hosts, byClock), slices.MaxFunc(v.Hosts, byClock)
+	if apart := ahead.Clock.Sub(behind.Clock); apart > clocksApart {
+		all = append(all, fmt.Errorf("the clock of %s is %s ahead of that of %s", ahead.Name, apart.Round(time.Second), behind.Name))
+	}
+	if v.Backup == nil {
+		all = append(all, errors.New("no host can read a backup: "+v.Hosts[0].BackupErr))
+	} else if v.lacksBackup(&s) {
+		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, is from before this cluster was restored, or of another restore", v.Backup.ID), "%s", v.saveByHand()))
+	} else if errors.Join(all...) == nil {
+		_, err := v.withoutData().Plan()
+		all = append(all, err)
+	}
+	return filter(all, func(err error) bool { return err != nil })
 }
 
-// Obstacles returns what would prevent a recovery if all disks were lost now.
-func (v *View) Obstacles() (all []string) {
-	for _, s := range v.unseen() {
-		all = append(all, fmt.Sprintf("%s does not answer: %s", s.Label(), s.Why))
+func (v *View) withoutData() *View {
+	lost := v.clone()
+	for _, h := range lost.Hosts {
+		h.Etcd.Serving, h.Etcd.Data, h.APIServer.Ready = nil, nil, false
 	}
-	members := v.where(func(h *Host) bool { return h.Etcd.Name != "" })
-	readers := filter(members, func(h *Host) bool { return h.Backup != nil })
-	switch {
-	case len(readers) == 0 && len(members) > 0:
-		all = append(all, "no host of etcd can read a backup: "+members[0].BackupErr)
-	case len(readers) > 0 && !readers[0].Backup.Opens:
-		all = append(all, "the newest backup is encrypted: give --identity with one of these keys: "+strings.Join(readers[0].Backup.Keys, ", "))
-	}
-	if v.Backup != nil {
-		if err := v.checkEnd(); err != nil {
-			all = append(all, err.Error()+"; "+fail.Hint(err))
-		}
-	}
-	for _, h := range members {
-		if v.Backup != nil && h.Free < v.Backup.Size+roomForLog {
-			all = append(all, fmt.Sprintf("%s has %s free, and the data need %s", h.Name, humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(v.Backup.Size+roomForLog))))
-		}
-	}
-	if len(v.Hosts) > 0 {
-		first := slices.MinFunc(v.Hosts, func(a, b *Host) int { return a.Clock.Compare(b.Clock) })
-		last := slices.MaxFunc(v.Hosts, func(a, b *Host) int { return a.Clock.Compare(b.Clock) })
-		if apart := last.Clock.Sub(first.Clock); apart > clocksApart {
-			all = append(all, fmt.Sprintf("the clock of %s is %s ahead of that of %s", last.Name, apart.Round(time.Second), first.Name))
-		}
-	}
-	return all
-}
-
-const (
-	roomForLog  = 128 << 20 // the first two files of the WAL
-	clocksApart = 30 * time.Second
-)
-
-// Estimate returns how long it takes to bring back the newest backup on all members; docs/performance.md has the measurement.
-func (v *View) Estimate() time.Duration {
-	const start, each, perGiB = 20 * time.Second, 5 * time.Second, 10 * time.Second
-	members := len(v.where(func(h *Host) bool { return h.Etcd.Name != "" }))
-	return start + time.Duration(members)*(each+time.Duration(v.Backup.Size)*perGiB/(1<<30))
+	return lost
 }

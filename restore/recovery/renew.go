@@ -2,38 +2,52 @@ package recovery
 
 import (
 	"slices"
-	"strings"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/restore/runbook"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
-// renew renews the certificates of kubeadm. Not all programs read them again while they run.
-func renew(h *Host) string {
-	commands := []string{"kubeadm certs renew all"}
-	if h.lacksKubelet() {
-		old := host.KubeletKubeconfig // kubeadm keeps a file that exists
-		commands = append(commands, runbook.KubeadmConfig("--node-only"), "[ ! -e "+old+" ] || mv -f "+old+" "+old+".old", phase("kubeconfig kubelet"), "systemctl restart kubelet")
+// canRenew reports whether the host has invalid certificates, and kubeadm can renew them all.
+func (h *Host) canRenew() bool { return len(h.Certificates) > 0 && h.certificateErr() == nil }
+
+// certificateErr names a certificate that only people can mend.
+func (h *Host) certificateErr() error {
+	for _, c := range h.Certificates {
+		if !c.Expired || !h.Kubeadm.Authorities {
+			return fail.WithHint(fail.Unsafef("the certificate %s %s", c.File, c.Fault), "make it again for this host, unless its clock is wrong")
+		}
 	}
-	restart := ""
+	return nil
+}
+
+// renew renews the certificates of kubeadm. Not all programs read them again while they run.
+func renew(h *Host) []remote.Command {
+	commands := []remote.Command{command("kubeadm", "certs", "renew", "all")}
+	if h.kubeletHasExpired() {
+		commands = append(commands, kubeadmConfig("--node-only"))
+		if h.Kubeadm.Kubelet { // kubeadm keeps a file that exists
+			commands = append(commands, command("mv", "-f", host.KubeletKubeconfig, host.KubeletKubeconfig+".old"))
+		}
+		commands = append(commands, phase("kubeconfig", "kubelet"), command("systemctl", "restart", "kubelet"))
+	}
+	var running []string
 	if h.Etcd.Enabled {
-		restart += " etcd"
+		running = append(running, "etcd")
 	}
 	if h.APIServer.Enabled {
-		restart += " apiserver"
+		running = append(running, "apiserver")
 	}
-	if restart != "" {
-		commands = append(commands, "etcdha host restart"+restart)
+	if len(running) > 0 {
+		commands = append(commands, etcdha("host restart", running...))
 	}
-	return typed(commands...)
+	return commands
 }
 
-// rotate returns the commands that replace the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.
-func rotate(*Host) string {
-	return typed(runbook.KubeadmConfig("--node-only"), phase("kubelet-finalize all"))
-}
+// rotate replaces the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.
+var rotate = always(kubeadmConfig("--node-only"), phase("kubelet-finalize", "all"))
 
-// lacksKubelet reports whether kubelet cannot start, because its certificate ended while the host was off.
-func (h *Host) lacksKubelet() bool {
-	return slices.ContainsFunc(h.Expired, func(file string) bool { return strings.Contains(file, "kubelet") })
+// kubeletHasExpired reports whether kubelet cannot start, because its certificate ended while the host was off.
+func (h *Host) kubeletHasExpired() bool {
+	return slices.ContainsFunc(h.Certificates, func(c Certificate) bool { return c.OfKubelet })
 }

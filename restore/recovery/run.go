@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,142 +9,225 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
-// ErrLost means that a host does not answer any more.
-var ErrLost = errors.New("the host is lost")
-
-// Hands look at the hosts and type there.
-type Hands interface {
-	// Look looks at all hosts at the same time. Those that do not answer are silent.
-	Look(context.Context) (*View, error)
-	// Type types the lines of a step on a host, and returns what they print. The error has what they print to stderr, or is an [ErrLost].
-	Type(ctx context.Context, step *Step, on *Host) (string, error)
+// An Executor holds the locks of the hosts, and acts on them.
+type Executor interface {
+	// Observe returns a resolved view, with the salvage and the content of the backup that it needs.
+	Observe(context.Context) (*View, error)
+	// Run runs the commands of a step on one of its hosts, and returns their output. If the host is lost, the error is a [remote.ErrDisconnected].
+	Run(ctx context.Context, step *Step, on *Host, limit time.Duration) (string, error)
+	// SetRoster writes [RosterFile] on all hosts, or removes it if the roster is nil.
+	SetRoster(context.Context, *Roster) error
 }
 
 // Recovery brings a control plane back.
 type Recovery struct {
-	Hands Hands
-	Now   func() time.Time
-	Sleep func(context.Context, time.Duration) error
-	// Waiting is called about every second while a step waits. notStarted is why what it waits for has not started, or nil.
-	Waiting func(step *Step, notStarted error)
-	// Did is called after each step with the time that it took, what its lines have printed, and its error.
+	Executor Executor
+	Now      func() time.Time
+	Sleep    func(context.Context, time.Duration) error
+	// Approve shows the plan of a view, and returns it if the user agrees. It is called first, and again if the hosts need a step or a risk
+	// that the plan does not have.
+	Approve func(v *View, again bool) (*Plan, error)
+	// Waiting is called about every second during a wait.
+	Waiting func(step *Step, limit time.Duration)
+	// Did is called after each step.
 	Did func(step *Step, took time.Duration, printed string, err error)
+
+	progress
+	plan     *Plan
+	attempts map[attempt]int
+}
+
+type attempt struct {
+	Kind
+	destination string
 }
 
 const (
 	pause = time.Second
-
-	// patience is how long an etcd or a kube-apiserver may take after its start. Both read all data, on hosts that may be overloaded.
-	patience = 7 * time.Minute
+	// maxStarts allows for a program that ends because another one is not up yet.
+	maxStarts = 3
 )
 
-// Run takes one step after the other until none is left. It returns an error if a step fails, or if nothing changes for too long. Without a host that is
-// lost meanwhile, it goes on as far as that is safe.
-func (r *Recovery) Run(ctx context.Context) error {
-	var notAgain []uint64
-	for before := ""; ; {
-		v, err := r.Hands.Look(ctx)
+// Observe returns a view that is fit for a plan: no etcd is busy, and a second observation has confirmed any obstacle.
+func (r *Recovery) Observe(ctx context.Context) (*View, error) {
+	for confirmed := false; ; {
+		v, err := r.observe(ctx)
+		if err == nil {
+			v, err = r.settle(ctx, v)
+		}
 		if err != nil {
-			return err
+			return nil, err
 		}
-		v.NotAgain = notAgain
-		step, err := v.Next()
-		if step == nil || err != nil {
-			return err
+		if p, err := v.Plan(); confirmed || err == nil && len(p.LeftOut) == 0 {
+			return v, nil
 		}
-		began, printed := r.Now(), ""
-		if step.Label() == before {
-			return fail.WithHint(fmt.Errorf("%s was done, and nothing has changed", before), "see what these hosts show: etcdha member status, etcdha apiserver show")
-		}
-		if before = step.Label(); step.Kind == Wait { // what it waits for can come and go
-			before = ""
-		}
-		if step.Kind != Wait {
-			printed, err = r.take(ctx, step)
-		} else {
-			err = r.wait(ctx, step, v)
-		}
-		r.Did(step, r.Now().Sub(began), printed, err)
-		switch {
-		case errors.Is(err, ErrLost):
-			continue
-		case err != nil && ctx.Err() == nil && step.Kind == StartEtcd: // the others may be a quorum
-			continue
-		case errors.Is(err, errPatience) && step.AwaitsQuorum():
-			notAgain = append(notAgain, v.source().at.Cluster)
-			continue
-		}
-		if err != nil || step.Kind == Finish {
-			return err
-		}
+		confirmed = true
 	}
 }
 
-// take types the lines of a step on all of its hosts at the same time.
-func (r *Recovery) take(ctx context.Context, step *Step) (string, error) {
-	printed, errs := make([]string, len(step.On)), make([]error, len(step.On))
-	var typing fail.Group
-	for i, h := range step.On {
-		typing.Go(func() {
-			if printed[i], errs[i] = r.Hands.Type(ctx, step, h); errs[i] != nil {
-				errs[i] = fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
+func (r *Recovery) observe(ctx context.Context) (*View, error) {
+	v, err := r.Executor.Observe(ctx)
+	if err == nil {
+		v.progress = r.progress
+	}
+	return v, err
+}
+
+// settle waits until no etcd is busy with its data.
+func (r *Recovery) settle(ctx context.Context, v *View) (*View, error) {
+	return r.wait(ctx, v, func(v *View) *Step {
+		if v.checkIdentity() != nil {
+			return nil
+		}
+		return newStep(AwaitEtcd, v.where((*Host).isBusy), nil)
+	})
+}
+
+// Run takes one step after the other until none is left, and returns the last view. It ends if a step fails.
+func (r *Recovery) Run(ctx context.Context) (*View, error) {
+	r.failed, r.attempts = make(map[string]error), make(map[attempt]int)
+	v, err := r.Observe(ctx)
+	if err == nil {
+		v, err = r.approve(ctx, v)
+	}
+	for confirmed := false; err == nil; {
+		step, refusal := v.Next()
+		switch isDone := refusal == nil && step == nil; {
+		case refusal == nil && step != nil && r.plan.covers(v, step):
+			v, err = r.take(ctx, v, step)
+			confirmed = false
+		case isDone && len(v.LeftOut()) == 0:
+			return v, r.Executor.SetRoster(ctx, nil)
+		case isDone && confirmed: // the next call goes on with the roster
+			return v, nil
+		case !confirmed: // the hosts were not observed at the same instant
+			v, err = r.Observe(ctx)
+			confirmed = true
+		case refusal != nil:
+			err = refusal
+		default:
+			v, err = r.approve(ctx, v)
+			confirmed = false
+		}
+	}
+	return nil, err
+}
+
+// approve has a plan approved, and returns a new view, because the user may have thought for long.
+func (r *Recovery) approve(ctx context.Context, v *View) (_ *View, err error) {
+	if r.plan, err = r.Approve(v, r.plan != nil); err != nil || len(r.plan.Steps) == 0 {
+		return v, err
+	}
+	roster := v.approvedRoster()
+	roster.Loss = cmp.Or(r.plan.Loss, roster.Loss)
+	if err := r.Executor.SetRoster(ctx, roster); err != nil {
+		return nil, err
+	}
+	return r.observe(ctx)
+}
+
+// take takes a step, and returns the view after it.
+func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error) {
+	if step.Commands == nil {
+		return r.wait(ctx, v, func(v *View) *Step {
+			if next, _ := v.Next(); next != nil && next.Kind == step.Kind { // Run finds an error again
+				return next
 			}
+			return nil
 		})
 	}
-	typing.Wait()
-	return strings.Join(printed, ""), errors.Join(errs...)
+	began := r.Now()
+	printed, errs := r.runOnAll(ctx, step, step.Limit(v.source().state.Size))
+	var all, fatal error
+	for i, h := range step.On {
+		if errs[i] == nil {
+			continue
+		}
+		err := fmt.Errorf("%s on %s: %w", step.Kind, h.Name, errs[i])
+		if all = errors.Join(all, err); !r.survives(step.Kind, h, errs[i]) {
+			fatal = errors.Join(fatal, err)
+		}
+	}
+	if r.Did(step, r.Now().Sub(began), printed, all); fatal != nil {
+		return nil, errors.Join(r.lostSince(ctx, v), fatal)
+	}
+	if all == nil {
+		r.done = append(r.done, step.Kind)
+	}
+	return r.observe(ctx)
 }
 
-var errPatience = errors.New("nothing has changed for too long")
-
-// wait looks again until another step is due. It first starts what it waits for, since kubelet may be stopped, or in a back-off.
-func (r *Recovery) wait(ctx context.Context, step *Step, v *View) error {
-	program := "etcd"
-	if step.For == forAPIServer {
-		program = "apiserver"
+// lostSince names the hosts that were lost after a view, which is the likely cause of a failure on another host.
+func (r *Recovery) lostSince(ctx context.Context, v *View) error {
+	now, _ := r.observe(ctx) // the failure says more than this error
+	lost := v.where(func(h *Host) bool { return now != nil && now.hostAt(h.Name) == nil })
+	if len(lost) == 0 {
+		return nil
 	}
-	run := func(line string) (string, error) {
-		return r.take(ctx, &Step{Kind: step.Kind, On: step.On, Lines: func(*Host) string { return line }})
-	}
-	r.Waiting(step, nil)
-	var notStarted error
-	if step.For != forEtcd { // that one runs
-		_, notStarted = run("etcdha host start --wait=20s " + program) // it may still start, and other hosts may be a quorum
-	}
-	for began := r.Now(); r.Now().Sub(began) < patience; {
-		r.Waiting(step, notStarted)
-		if err := r.Sleep(ctx, pause); err != nil {
-			return err
-		}
-		now, err := r.Hands.Look(ctx)
-		if err != nil {
-			return err
-		}
-		now.NotAgain = v.NotAgain
-		next, err := now.Next()
-		if next == nil || err != nil || next.Kind != Wait || next.For != step.For {
-			return nil // which Run finds, too
-		}
-	}
-	log, _ := run(`etcdha host log --lines=3 ` + program + ` | sed "s/^/  $(hostname): /"`)
-	return fail.WithHint(fmt.Errorf("%s: %w; the logs end with:\n%s", step.Label(), errPatience, strings.TrimRight(log, "\n")),
-		"for more of a log, type on its host: etcdha host log %s", program)
+	return fail.WithHint(fmt.Errorf("%s: %w", names(lost), remote.ErrDisconnected), "repeat the command, if possible when that host is back")
 }
 
-// AwaitsQuorum reports whether the step waits for members that have their data. If they get no quorum, their data are salvaged.
-func (s *Step) AwaitsQuorum() bool { return s.For == forQuorum }
+// survives reports whether the recovery goes on after a failure on a host.
+func (r *Recovery) survives(k Kind, h *Host, err error) bool {
+	switch {
+	case errors.Is(err, remote.ErrDisconnected):
+		return true
+	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
+		r.failed[h.Destination] = fail.WithHint(err, "its data are sound, so a restore would not help; on its host: etcdha host log etcd")
+		return true
+	}
+	return k == StartAPIServer && r.attempts[attempt{k, h.Destination}] < maxStarts
+}
 
-// Label returns the hosts of a step, and what is done there.
-func (s *Step) Label() string {
-	var names []string
-	for _, h := range s.On {
-		names = append(names, h.Name)
+// runOnAll runs a step on all of its hosts at the same time. A step that comes again and again has failed, whatever its commands report.
+func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration) (string, []error) {
+	printed, errs := make([]string, len(step.On)), make([]error, len(step.On))
+	var running fail.Group
+	for i, h := range step.On {
+		key := attempt{step.Kind, h.Destination}
+		if r.attempts[key]++; r.attempts[key] > maxStarts {
+			errs[i] = r.withLogs(ctx, fmt.Errorf("it was done %d times, and has not lasted", maxStarts), step.Kind, h)
+			continue
+		}
+		running.Go(func() { printed[i], errs[i] = r.Executor.Run(ctx, step, h, limit) })
 	}
-	what := string(s.Kind)
-	if s.Kind == Wait {
-		what = "wait for " + s.For
+	running.Wait()
+	return strings.Join(printed, ""), errs
+}
+
+// wait observes the hosts until due returns no step.
+func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ *View, err error) {
+	for began := r.Now(); err == nil; {
+		step := due(v)
+		if step == nil {
+			return v, nil
+		}
+		limit := step.Limit(cmp.Or(step.On[0].state(), v.source().state).Size)
+		if r.Now().Sub(began) >= limit {
+			return nil, r.withLogs(ctx, fmt.Errorf("%s: it does not serve after %s", step.Label(), limit), step.Kind, step.On...)
+		}
+		r.Waiting(step, limit)
+		if err = r.Sleep(ctx, pause); err == nil {
+			v, err = r.observe(ctx)
+		}
 	}
-	return strings.Join(names, ", ") + ": " + what
+	return nil, err
+}
+
+// withLogs adds the end of the logs of the program that a step is about.
+func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
+	program, hint := "etcd", "the data of an etcd that runs are not checked: type etcdha host stop etcd on its host, and repeat the command"
+	if k == AwaitAPIServer || k == StartAPIServer {
+		program, hint = "apiserver", "for more of a log, type on its host: etcdha host log apiserver"
+	}
+	for _, h := range hosts {
+		log, _ := r.Executor.Run(ctx, &Step{Kind: k, Commands: always(etcdha("host log", "--lines=3", program))}, h, time.Minute) // err says more
+		for line := range strings.Lines(log) {
+			err = fmt.Errorf("%w\n  %s: %s", err, h.Name, strings.TrimSpace(line))
+		}
+	}
+	return fail.WithHint(err, "%s", hint)
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -9,7 +10,7 @@ import (
 
 // New hosts, which the target names by DNS, become nodes. So does one whose setup was interrupted before its kubelet started.
 func TestPlanForNewHosts(t *testing.T) {
-	v := world("empty off", "empty off")
+	v := world("empty off, empty off")
 	v.Backup.Files, v.Gone = true, v.Backup.Members
 	for _, h := range v.Hosts {
 		name := h.Name + ".example"
@@ -17,30 +18,13 @@ func TestPlanForNewHosts(t *testing.T) {
 		h.Etcd, h.APIServer, h.Kubeadm, h.Aliases = Etcd{DataDir: h.Etcd.DataDir}, APIServer{}, Kubeadm{Program: true}, []string{name}
 	}
 	v.Hosts[1].Kubeadm = Kubeadm{Program: true, Authorities: true, Certificates: true}
-	v.nameNew()
-	plan, err := v.Plan()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, p := range plan {
-		got = append(got, string(p.Kind)+" "+strings.Join(p.Hosts, " "))
-	}
+	plan, err := v.plan()
 	want := "write the certificates m1 m2; restore the data m1; start etcd m1; write the manifests of kube-apiserver m1; join the cluster, and get its data m2; " +
-		"write the manifests of kube-apiserver m2; label and taint the node m1 m2; let kubelet renew its certificate m1 m2; compare with the backup, and take a new one m1"
-	if strings.Join(got, "; ") != want {
-		t.Errorf("got  %s\nwant %s", strings.Join(got, "; "), want)
+		"write the manifests of kube-apiserver m2; label and taint the node m1 m2; let kubelet renew its certificate m1 m2; take a backup m1; compare with the old backup m1"
+	if got := steps(plan, err); got != want {
+		t.Fatalf("got  %s\nwant %s", got, want)
 	}
-	if lines := plan[0].Lines[1]; !strings.Contains(lines, "kubeadm-config backup --name=new-m2 --peer-urls=https://m2.example:2380 >") {
+	if lines := fmt.Sprint(plan.Steps[0].Commands(v.Hosts[1])); !strings.Contains(lines, "kubeadm-config backup --name=new-m2 --peer-urls=https://m2.example:2380 >") {
 		t.Error(lines)
-	}
-}
-
-// A manifest with a mistake has settings that kubeadm does not know.
-func TestAnInvalidManifestIsNotOverwritten(t *testing.T) {
-	v := world("whole off")
-	v.Hosts[0].Etcd.Service, v.Hosts[0].Invalid = "", "etcd.yaml is not a valid manifest"
-	if plan, err := v.Plan(); len(plan) > 0 || err == nil || err.Error() != "m1: etcd.yaml is not a valid manifest" {
-		t.Errorf("%+v, %v", plan, err)
 	}
 }

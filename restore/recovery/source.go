@@ -2,128 +2,130 @@ package recovery
 
 import (
 	"slices"
-	"time"
 
-	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
-
-// View is what all hosts show, and what only people know.
-type View struct {
-	Hosts  []*Host
-	Silent []Silent
-	Backup *Backup // the newest one; nil: none is known
-
-	Gone      []string  // hosts that will never start again, by name or address
-	LoseAfter time.Time // writes after it may be lost; zero: none
-	Revision  int64     // up to which the log of the backup is restored; 0: its end
-	Encrypts  bool      // there are keys to encrypt a new backup to
-
-	Target   []membership.TargetMember // the members that the cluster will have; none: those that it had
-	NotAgain []uint64                  // clusters whose members run, and have not found a quorum in time
-}
-
-// Silent is a host that cannot be looked at.
-type Silent struct {
-	Neighbour
-	Why string
-}
 
 // way is how the cluster comes back.
 type way int
 
 const (
-	lost     way = iota // there are neither data nor a backup
-	unclear             // etcd works on data that could not be read just now
+	lost     way = iota // neither data nor a backup are known
+	unclear             // an etcd is busy with its data
 	restores            // from the backup and its log
-	salvages            // from the data of a minority
-	starts              // a majority has its data
-	serves              // it does
+	salvages            // from the data directories
+	starts              // a majority has sound data
+	serves              // it has a quorum
 )
 
 // source is where the cluster comes back from.
 type source struct {
-	way  way
-	from *Host   // salvages, serves: it has the data; restores: it has older ones, or nil
-	at   *State  // of the newest data; nil: restores
-	last *Data   // salvages
-	kept bool    // salvages: the data were set aside already
-	with []*Host // starts: the members that have their data; unclear: those that work
+	way   way
+	state *State  // of the newest data; empty if they are lost or unclear
+	hosts []*Host // that have its data, the newest first; unclear: the busy ones
 }
 
-// source finds the newest data. Those that are older, or of another history, do not count.
+// source finds the newest data.
 func (v *View) source() source {
-	var s source
-	for _, h := range v.Hosts {
-		if is := h.Etcd.Serves; is != nil && !is.lacks(v.Backup) && (s.at == nil || newer(is, s.at)) {
-			s = source{way: serves, from: h, at: is}
+	s := v.sourceOnHosts()
+	if s.way == salvages && v.Salvage.isOf(s.hosts) {
+		s.state = v.Salvage.completed(*s.state)
+		if !v.prefersSalvage() {
+			s.way = lost
 		}
-	}
-	if busy := v.where((*Host).isBusy); s.way != serves && len(busy) > 0 {
-		return source{way: unclear, with: busy}
-	}
-	s = v.newest(s, func(d *Data) bool { return d.Damage == "" })
-	if s.way == salvages && !s.kept && !slices.Contains(v.NotAgain, s.at.Cluster) {
-		s.with = v.where(func(h *Host) bool { return h.Etcd.has(s.at) && h.Etcd.Data.Damage == "" })
-		if 2*len(s.with) > len(s.at.voters()) {
-			s.way = starts
-		}
-	}
-	if s.way == lost || s.way == salvages {
-		s = v.newest(s, (*Data).isSalvageable)
 	}
 	if s.way == lost && v.Backup != nil {
-		s.way = restores
-	}
-	if s.way == salvages && v.logIsAhead(s.last) { // a majority has every acknowledged write, and a minority may not
-		return source{way: restores, from: s.from}
+		s.way, s.state = restores, v.Backup.state()
 	}
 	return s
 }
 
-// newest returns the newest usable data as a source, or s if that is newer.
-func (v *View) newest(s source, usable func(*Data) bool) source {
+// sourceOnHosts finds the cluster that serves, or else the directories of the newest history.
+func (v *View) sourceOnHosts() source {
+	serving, newest := v.bestServing(), v.bestData()
+	if serving != nil && (newest == nil || newest.sameHistory(serving) || !newest.outranks(serving)) {
+		return source{serves, serving, v.where(func(h *Host) bool { return h.votes(serving) })}
+	}
+	if busy := v.where((*Host).isBusy); len(busy) > 0 {
+		return source{unclear, new(State), busy}
+	}
+	if newest == nil {
+		return source{lost, new(State), nil}
+	}
+	s := source{salvages, &newest.State, v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
+	slices.SortStableFunc(s.hosts, func(a, b *Host) int { return b.Etcd.Data.Last.Compare(a.Etcd.Data.Last) })
+	sound := filter(s.hosts, func(h *Host) bool { return h.hasSoundData(s.state) })
+	// The log in the store is ahead of a majority if their disks were rolled back.
+	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending
+	if v.canFormQuorum(s.state, sound) && !rolledBack {
+		s.way, s.hosts = starts, sound
+	}
+	return s
+}
+
+// canFormQuorum reports whether some hosts are a majority, with the members that run on unreachable hosts.
+func (v *View) canFormQuorum(s *State, hosts []*Host) bool {
+	return len(hosts) > 0 && s.isMajority(func(m dbfile.Member) bool {
+		return slices.ContainsFunc(hosts, func(h *Host) bool { return h.Etcd.Data.Member == m.ID }) || v.unreachableOf(m).isUpIn(s)
+	})
+}
+
+// serving returns what each member serves.
+func (v *View) serving() (all []*State) {
 	for _, h := range v.Hosts {
-		for i, d := range []*Data{h.Etcd.Data, h.Etcd.Kept} {
-			counts := d != nil && usable(d) && d.Revision > 0 && !d.lacks(v.Backup)
-			if counts && (s.at == nil || d.newerThan(&s)) {
-				s = source{way: salvages, from: h, at: &d.State, last: d, kept: i == 1}
-			}
+		all = append(all, h.Etcd.Serving)
+	}
+	for _, u := range v.Unreachable {
+		all = append(all, u.serving)
+	}
+	return filter(all, func(s *State) bool { return s != nil })
+}
+
+func (v *View) bestServing() (best *State) {
+	for _, s := range v.serving() {
+		// Members that have bootstrapped on empty disks vote under their old ids.
+		isTrue := s.isMajority(func(m dbfile.Member) bool { h := v.hostOf(m); return h == nil || !h.hasLostData(s) })
+		isCurrent := v.Backup == nil || !s.beganAfter(v.Backup)
+		if isTrue && isCurrent && v.canWin(s) && (best == nil || s.outranks(best)) {
+			best = s
 		}
 	}
-	return s
+	return best
 }
 
-// isSalvageable reports whether damaged data give an exact state, and the time of any loss is known.
-func (d *Data) isSalvageable() bool {
-	return d.Damage != "" && (d.Verdict == salvage.Complete || d.Verdict == salvage.Prefix && !d.Written.IsZero())
-}
-
-// newer reports whether one cluster is to be kept rather than another one.
-func newer(a, b *State) bool {
-	if a.isYounger(b) || b.isYounger(a) {
-		return b.isYounger(a)
+func (v *View) bestData() (best *Data) {
+	for _, h := range v.Hosts {
+		d := h.Etcd.Data
+		if d == nil || d.Busy || !v.canWin(&d.State) {
+			continue
+		}
+		if isCurrent := v.Backup == nil || !d.isOlderThan(v.Backup); isCurrent && (best == nil || d.isBetterThan(best)) {
+			best = d
+		}
 	}
-	return a.Revision > b.Revision
+	return best
 }
 
-// newerThan reports whether the data are newer than the source that was found before. Data of the cluster that serves are not: it has gone on.
-func (d *Data) newerThan(s *source) bool {
+// isBetterThan reports whether data are of a better history, or describe the same one better.
+func (d *Data) isBetterThan(other *Data) bool {
 	switch {
-	case s.way == serves && d.sameHistory(s.at):
-		return false
-	case s.last != nil && d.sameHistory(s.at):
-		return d.Last.Compare(s.last.Last) > 0
+	case !d.sameHistory(&other.State):
+		return d.outranks(&other.State)
+	case d.isSound() != other.isSound():
+		return d.isSound()
+	case (len(d.Members) == 0) != (len(other.Members) == 0):
+		return len(d.Members) > 0
 	}
-	return newer(&d.State, s.at)
+	return d.Last.Compare(other.Last) > 0
 }
 
-func (h *Host) isBusy() bool { return h.Etcd.Data != nil && h.Etcd.Data.Busy }
-
-// has reports whether the data directory has the data of a voter of this cluster.
-func (e *Etcd) has(s *State) bool {
-	return e.Data != nil && e.Data.sameHistory(s) && slices.Contains(s.voters(), e.Data.Member)
+// canWin reports whether a cluster may be the source. An empty one may only if its own backup shows that it never had more. One that the user
+// replaces may not while another one serves.
+func (v *View) canWin(s *State) bool {
+	if s.Empty {
+		return v.Backup != nil && v.Backup.state().sameHistory(s)
+	}
+	return !v.replaces(s) || !slices.ContainsFunc(v.serving(), func(other *State) bool { return !other.Empty && !v.replaces(other) })
 }
 
-// votes reports whether the etcd serves as a voter of this cluster.
-func (e *Etcd) votes(s *State) bool { return e.Serves != nil && !e.Learner && e.Serves.sameHistory(s) }
+func (v *View) replaces(s *State) bool { return slices.Contains(v.Replace, s.Fingerprint()) }

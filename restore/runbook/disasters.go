@@ -53,23 +53,22 @@ func (c *Cluster) memberLost() Disaster {
 // kubelet may have started an empty cluster, and a kube-apiserver of a stacked control plane would serve that: then every Pod seems to be deleted.
 func (c *Cluster) rejoin(on Hosts) []Step {
 	if !c.Stacked {
-		return []Step{{On: on, Commands: []string{Join}}}
+		return []Step{{On: on, Commands: []string{join}}}
 	}
-	return []Step{{On: on, Commands: then(StopAPIServer, Join)}, c.startAPIServers()}
+	return []Step{{On: on, Commands: then(stopAPIServer, join)}, c.startAPIServers()}
 }
 
 func (c *Cluster) startAPIServers() Step {
 	if c.Stacked {
-		return Step{On: ServingAPIServers, Commands: StartAPIServer}
+		return Step{On: ServingAPIServers, Commands: startAPIServer}
 	}
-	return Step{On: EveryAPIServer, Commands: StartAPIServer}
+	return Step{On: EveryAPIServer, Commands: startAPIServer}
 }
 
 func (c *Cluster) corrupt() Disaster {
 	replace := c.rejoin(LostMember)
 	replace[0].Note = "Replace the member that differs from the majority."
-	without := slices.Concat(c.Etcd.Stop, c.SetAside())
-	replace[0].Commands = slices.Insert(replace[0].Commands, len(replace[0].Commands)-1, without...)
+	replace[0].Commands = slices.Insert(replace[0].Commands, len(replace[0].Commands)-1, "etcdha host set-aside")
 	return Disaster{
 		Title: "A CORRUPT alarm",
 		When:  "Members have different data, and the alarm can name the wrong one. Compare them first.",
@@ -93,7 +92,7 @@ func (c *Cluster) quorumLost() Disaster {
 			{On: LeftMembers, Commands: []string{"etcdha restore salvage " + text.Quote(c.DataDir)}},
 			{
 				Note: "The newest data have the highest TERM and, where that is equal, the highest LAST ENTRY.",
-				On:   NewestMember, Commands: c.RestoreData(),
+				On:   NewestMember, Commands: c.restoreOver(text.Quote(c.DataDir)),
 			},
 		}, c.comeBack(NewestMember)),
 	}
@@ -105,7 +104,7 @@ func (c *Cluster) stopAll() []Step {
 	if len(c.Members) == 1 {
 		stopped.Note, stopped.On = "", OneMember
 	}
-	return []Step{{On: EveryAPIServer, Commands: StopAPIServer}, stopped}
+	return []Step{{On: EveryAPIServer, Commands: stopAPIServer}, stopped}
 }
 
 // comeBack returns the steps with which the member that has restored data serves, and the others join it.
@@ -162,7 +161,7 @@ func (c *Cluster) chosen() string { return "BACKUP=" + c.Backup.ID }
 
 // restoreAll returns the steps that restore the cluster from the store.
 func (c *Cluster) restoreAll(source string, flags ...string) []Step {
-	return slices.Concat(c.stopAll(), []Step{{On: OneMember, Commands: c.RestoreBackup(source, flags...)}}, c.comeBack(OneMember))
+	return slices.Concat(c.stopAll(), []Step{{On: OneMember, Commands: c.restoreOver(source, flags...)}}, c.comeBack(OneMember))
 }
 
 // untilServes returns a command that waits until etcd has a leader, or fails with the end of its log. It starts no other shell, because etcdha

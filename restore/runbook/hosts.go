@@ -40,7 +40,7 @@ func (c *Cluster) hostsLost() Disaster {
 			{
 				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, also that of etcd. It keeps the data, and changes no restored object. " +
 					"Its settings come from the data: their controlPlaneEndpoint has to lead to this host.", On: FirstNew,
-				Commands: []string{KubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml"},
+				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml"},
 			},
 			{Note: "This prints the line with which the other hosts join.", On: FirstNew, Commands: []string{printJoin}},
 			{
@@ -57,9 +57,9 @@ func (c *Cluster) hostsLost() Disaster {
 	restore := c.restore(newest, flag("render", c.Etcd.Form), "--out="+c.Etcd.File)
 	firstURL := c.clientURL("$FIRST")
 	d.Steps = []Step{
-		{On: EveryAPIServer, Commands: StopAPIServer},
+		{On: EveryAPIServer, Commands: stopAPIServer},
 		{On: FirstNew, Commands: then(append(first, restore), c.startNew()...)},
-		{On: EveryAPIServer, Commands: then([]string{"FIRST=" + firstAddress, Rewire(firstURL)}, StartAPIServer...)},
+		{On: EveryAPIServer, Commands: then([]string{"FIRST=" + firstAddress, rewire(firstURL)}, startAPIServer...)},
 		{On: OtherNew, Commands: []string{"FIRST=" + firstAddress, "etcdha member join --endpoints=" + firstURL}},
 		{Note: "Go on when every kube-apiserver is ready.", On: EveryAPIServer, Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
 	}
@@ -69,8 +69,8 @@ func (c *Cluster) hostsLost() Disaster {
 // printJoin prints the command that adds a control-plane node.
 const printJoin = `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
 
-// KubeadmConfig returns the command that writes kubeadm.yaml for its host. The arguments are words of a shell.
-func KubeadmConfig(arguments ...string) string {
+// kubeadmConfig returns the command that writes kubeadm.yaml for its host. The arguments are words of a shell.
+func kubeadmConfig(arguments ...string) string {
 	return "etcdha restore kubeadm-config " + strings.Join(arguments, " ") + " > kubeadm.yaml"
 }
 

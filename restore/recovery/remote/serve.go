@@ -1,167 +1,94 @@
 package remote
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
-	"errors"
 	"fmt"
 	"io"
+	"net/rpc"
 	"os"
-	"os/exec"
+	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/etcdha/etcdha/internal/filelock"
-	"github.com/etcdha/etcdha/internal/tied"
-	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// Serve runs the scripts that it reads, one after the other, until in ends or is silent. A script that runs then is killed.
-func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+// Serve answers the requests of a [Conn] until in ends or is silent.
+func Serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(self, copies) {
+	if strings.HasPrefix(filepath.Base(filepath.Dir(self)), copyPrefix) {
 		defer func() { _ = os.RemoveAll(filepath.Dir(self)) }()
 	}
-	return serve(ctx, self, in, out)
-}
-
-func serve(ctx context.Context, self string, in io.Reader, out io.Writer) error {
-	if _, err := fmt.Fprintln(out, greeting); err != nil {
+	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // an answer to a lost client must not prevent the cleanup
+	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"); err != nil {
 		return err
 	}
+	return (&server{self: self, lockFile: lockFile}).serve(ctx, in, out)
+}
+
+// A server has the methods that a [Conn] calls.
+type server struct {
+	self, lockFile string
+	ctx            context.Context          // ends with the connection
+	stderr         atomic.Pointer[messages] // of the command that runs
+
+	running   sync.Mutex // held during a call that changes the host
+	lock      *os.File
+	temporary []string
+}
+
+func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	scripts := make(chan Script)
-	go receive(ctx, cancel, in, scripts)
-	var lock *os.File
-	for answers := gob.NewEncoder(out); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case s := <-scripts:
-			var r Result
-			var err error
-			if s.Changes && lock == nil {
-				if lock, err = takeLock(ctx); err == nil {
-					defer lock.Close()
-				}
-			}
-			if err == nil {
-				r, err = s.run(ctx, self)
-			}
-			if ctx.Err() != nil {
-				return nil
-			}
-			if err != nil {
-				r = Result{Stderr: err.Error(), Code: -1}
-			}
-			if err := answers.Encode(r); err != nil {
-				return err
-			}
-		}
+	s.ctx = ctx
+	methods := rpc.NewServer()
+	if err := methods.RegisterName("host", s); err != nil {
+		return err
 	}
+	if _, err := fmt.Fprintf(out, "\n%s%s\n", statusPrefix, statusReady); err != nil {
+		return err
+	}
+	go methods.ServeConn(duplex{watched{in, time.AfterFunc(silence, cancel)}, out})
+	<-ctx.Done()
+	s.running.Lock() // for good
+	for _, dir := range s.temporary {
+		_ = os.RemoveAll(dir) // the next connection tries again
+	}
+	_ = s.lock.Close() // it can be nil
+	return nil
 }
 
-// receive passes on scripts, and calls cancel at their end.
-func receive(ctx context.Context, cancel func(), in io.Reader, scripts chan<- Script) {
-	defer cancel()
-	watch := time.AfterFunc(silence, cancel)
-	defer watch.Stop()
-	for requests := gob.NewDecoder(in); ; {
-		var s Script
-		if requests.Decode(&s) != nil {
-			return
-		}
-		watch.Reset(silence)
-		if s.Lines == "" { // only a heartbeat
-			continue
-		}
-		select {
-		case scripts <- s:
-		case <-ctx.Done():
-			return
-		}
+// Progress returns the last line of the command that runs.
+func (s *server) Progress(_ bool, line *string) error {
+	if m := s.stderr.Load(); m != nil {
+		*line = m.lastLine()
 	}
+	return nil
 }
 
-// lockFile is in a directory where only root writes.
-const lockFile = "/var/lib/etcdha-recover.lock"
-
-// takeLock takes the lock of this host: two recoveries would undo each other's work. A connection that was lost gives it back when its silence is noticed.
-func takeLock(ctx context.Context) (*os.File, error) {
-	for waited := time.Duration(0); ; waited += time.Second {
-		lock, err := filelock.Open(lockFile, os.O_CREATE|os.O_RDWR)
-		if !errors.Is(err, unix.EWOULDBLOCK) {
-			return lock, err
-		}
-		if waited > silence+heartbeat {
-			return nil, errors.New("another recovery is running on this host")
-		}
-		if err := timer.Sleep(ctx, time.Second); err != nil {
-			return nil, err
-		}
-	}
+type duplex struct {
+	io.Reader
+	io.WriteCloser
 }
 
-// run runs the script in a shell. self is etcdha in its lines.
-func (s Script) run(ctx context.Context, self string) (r Result, err error) {
-	dir, err := os.MkdirTemp(inMemory(), "etcdha-")
+// watched fires a timer when its reader ends or is silent.
+type watched struct {
+	io.Reader
+	timer *time.Timer
+}
+
+func (w watched) Read(p []byte) (int, error) {
+	n, err := w.Reader.Read(p)
 	if err != nil {
-		return r, err
+		w.timer.Reset(0)
+	} else {
+		w.timer.Reset(silence)
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	env, err := s.environment(dir)
-	if err != nil {
-		return r, err
-	}
-	cmd := exec.CommandContext(ctx, "sh", "-ec", "etcdha() { \"$ETCDHA_SELF\" \"$@\"; }\n"+s.Lines)
-	cmd.Env = append(env, "ETCDHA_SELF="+self)
-	cmd.Dir = dir
-	cmd.Cancel = func() error { return unix.Kill(-cmd.Process.Pid, unix.SIGKILL) } // with what the shell has started
-	cmd.WaitDelay = time.Second
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	ended, err := tied.Start(cmd)
-	if err != nil {
-		return r, err
-	}
-	<-ended
-	return Result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}, nil
-}
-
-// environment returns the variables of the script beside those of this process, and writes its files.
-func (s Script) environment(dir string) ([]string, error) {
-	// Those of the user would connect to other clusters and stores.
-	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "PATH=") || strings.HasPrefix(v, "ETCDCTL_") || strings.HasPrefix(v, "ETCDHA_")
-	})
-	env = append(env, "PATH="+os.Getenv("PATH")+":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
-	for name, value := range s.Env {
-		env = append(env, name+"="+value)
-	}
-	for name, content := range s.Files {
-		file := filepath.Join(dir, name)
-		if err := os.WriteFile(file, content, 0o600); err != nil {
-			return nil, err
-		}
-		env = append(env, name+"="+file)
-	}
-	return env, nil
-}
-
-// inMemory returns a directory whose files are never on a disk, as far as the host has one.
-func inMemory() string {
-	const shared = "/dev/shm"
-	if info, err := os.Stat(shared); err == nil && info.IsDir() {
-		return shared
-	}
-	return ""
+	return n, err
 }

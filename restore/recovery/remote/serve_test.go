@@ -1,74 +1,123 @@
 package remote
 
 import (
-	"bufio"
+	"bytes"
 	"context"
-	"encoding/gob"
-	"io"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
-	"golang.org/x/sys/unix"
-
-	"github.com/etcdha/etcdha/internal/testing/wait"
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// A script has its variables and files, and ends with the connection, together with what it has started.
-func TestServe(t *testing.T) {
+// lockVariable makes this binary the other end of a connection. Its value is the lock file.
+const lockVariable = "REMOTE_TEST_LOCK"
+
+func TestMain(m *testing.M) {
+	if lock := os.Getenv(lockVariable); lock == "" {
+		m.Run()
+	} else if err := (&server{self: "/bin/sh", lockFile: lock}).serve(context.Background(), os.Stdin, os.Stdout); err != nil {
+		panic(err)
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// connect returns two connections to this host. There, sh takes the place of etcdha, and the user that of root.
+func connect(t *testing.T) (conns [2]*Conn) {
+	dir := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(dir, "id"), []byte("#!/bin/sh\necho 0\n"), 0o700))
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	t.Setenv(lockVariable, filepath.Join(dir, "lock"))
+	self, err := os.Executable()
+	check(t, err)
+	for i := range conns {
+		conns[i], err = Dial(t.Context(), Destination{}, Program{File: self})
+		check(t, err)
+		t.Cleanup(conns[i].Close)
+	}
+	return conns
+}
+
+func scripts(lines ...string) Request {
+	r := Request{Limit: time.Hour}
+	for _, line := range lines {
+		r.Commands = append(r.Commands, Command{Args: []string{"etcdha", "-c", line}})
+	}
+	return r
+}
+
+func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	t.Setenv("ETCDCTL_ENDPOINTS", "http://of.the.user:2379")
-	requests, in := io.Pipe()
-	out, answers := io.Pipe()
-	done := make(chan error)
-	go func() { done <- serve(t.Context(), "/bin/echo", requests, answers) }()
-	reader := bufio.NewReader(out)
-	if line, err := reader.ReadString('\n'); line != greeting+"\n" {
-		t.Fatalf("%q, %v", line, err)
+	c := connect(t)[0]
+	r := scripts(`echo "$STORE$ETCDCTL_ENDPOINTS"; cat "$KEY"; ls -l "$KEY" | cut -c 1-10`, `echo '{"level":"ERROR","error":"no","hint":"'$KEY'"}' >&2; exit 11`, "echo never")
+	r.Variables, r.Files = map[string]string{"STORE": "a 'b' $c"}, map[string][]byte{"KEY": []byte("one\n")}
+	printed, err := c.Run(t.Context(), r, nil)
+	if printed != "a 'b' $c\none\n-rw-------\n" || !errors.Is(err, fail.ErrUnsafe) || err.Error() != "no" {
+		t.Errorf("%q, %v", printed, err)
 	}
-	send, receive := gob.NewEncoder(in), gob.NewDecoder(reader)
-	ask := func(s Script) (r Result) {
-		t.Helper()
-		for _, request := range []Script{{}, s} { // a heartbeat has no answer
-			if err := send.Encode(request); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := receive.Decode(&r); err != nil {
-			t.Fatal(err)
-		}
-		return r
+	if _, statErr := os.Stat(filepath.Dir(fail.Hint(err))); !errors.Is(statErr, fs.ErrNotExist) {
+		t.Errorf("the key %s is still there", fail.Hint(err))
 	}
-
-	r := ask(Script{
-		Lines: `etcdha "$STORE" "$ETCDCTL_ENDPOINTS"; cat "$KEY"; ls -l "$KEY" | cut -c 1-10; echo "$KEY" >&2; false; echo never`,
-		Env:   map[string]string{"STORE": "a 'b' $c"}, Files: map[string][]byte{"KEY": []byte("one\n")},
-	})
-	if r.Stdout != "a 'b' $c \none\n-rw-------\n" || r.Code != 1 {
-		t.Errorf("%+v", r)
-	}
-	if _, err := os.Stat(filepath.Dir(strings.TrimSpace(r.Stderr))); !os.IsNotExist(err) {
-		t.Errorf("the key is still there: %q, %v", r.Stderr, err)
-	}
-
-	lock := filepath.Join(t.TempDir(), "lock")
-	if err := send.Encode(Script{Lines: "flock " + lock + " sleep 1000"}); err != nil {
-		t.Fatal(err)
-	}
-	held := func() bool {
-		f, err := os.OpenFile(lock, os.O_CREATE|os.O_RDWR, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
-		return unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil
-	}
-	wait.Until(t, "the script takes its lock", func(context.Context) error { return wait.That(held(), "%s is not locked", lock) })
-	if err := in.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-done; err != nil {
+	r = scripts("sleep 1000")
+	r.Limit = 100 * time.Millisecond
+	if _, err := c.Run(t.Context(), r, nil); err == nil || !strings.Contains(err.Error(), "has not ended after 100ms") {
 		t.Error(err)
 	}
-	wait.Until(t, "the script ends", func(context.Context) error { return wait.That(!held(), "%s is still locked", lock) })
+}
+
+// A command, its children, the temporary directories and the lock end with the connection.
+func TestServe(t *testing.T) {
+	conns, temporary, held := connect(t), filepath.Join(t.TempDir(), "copies"), filepath.Join(t.TempDir(), "held")
+	_, _, err := conns[0].Lock(t.Context(), Holder{Operator: "a", Destination: "cp1"})
+	check(t, errors.Join(err, conns[0].TempDir(t.Context(), temporary)))
+	if other, isLocked, err := conns[1].Lock(t.Context(), Holder{Operator: "a", Destination: "10.0.0.1"}); isLocked || other.Destination != "cp1" {
+		t.Errorf("the host was not recognized under its other name: %+v, %v", other, err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err = conns[0].Run(ctx, scripts("flock "+held+" sh -c 'echo waiting >&2; sleep 1000'"), func(line string) {
+		if line == "waiting" {
+			cancel()
+		}
+	})
+	if _, isLocked, _ := conns[1].Lock(t.Context(), Holder{Operator: "b"}); !isLocked || !errors.Is(err, context.Canceled) {
+		t.Fatalf("the lock was not released after %v", err)
+	}
+	_, err = conns[1].Run(t.Context(), scripts("flock -w 60 "+held+" test ! -e "+temporary), nil)
+	check(t, err)
+}
+
+func TestCopy(t *testing.T) {
+	conns, dir := connect(t), t.TempDir()
+	for _, data := range [][]byte{{}, make([]byte, chunkSize), slices.Concat([]byte("a"), make([]byte, 2*chunkSize), []byte("b\x00"))} {
+		check(t, os.WriteFile(dir+"/source", data, 0o600))
+		for _, to := range conns {
+			target := filepath.Join(t.TempDir(), "wal", "copy")
+			check(t, Copy(t.Context(), to, target, conns[0], dir+"/source"))
+			if got, err := os.ReadFile(target); err != nil || !bytes.Equal(got, data) {
+				t.Errorf("%d bytes differ from their copy of %d: %v", len(data), len(got), err)
+			}
+		}
+	}
+}
+
+func TestParseDestination(t *testing.T) {
+	for text, want := range map[string]Destination{
+		"cp1": {"", "cp1", ""}, "a@b@cp1:2222": {"a@b", "cp1", "2222"}, "fd00::1": {"", "fd00::1", ""}, "ssh://a@[fd00::1]:22": {"a", "fd00::1", "22"},
+	} {
+		if got := ParseDestination(text); got != want {
+			t.Errorf("%s: %+v", text, got)
+		}
+	}
 }

@@ -125,8 +125,8 @@ func CheckStoreParams(c *cli.Context) error {
 	return nil
 }
 
-// AddCredentials gives the lines on other hosts the variables with the credentials for a store, and the files that they name.
-func AddCredentials(s remote.Script, rawURL string) (err error) {
+// AddCredentials gives the commands on other hosts the variables with the credentials for a store, and the files that they name.
+func AddCredentials(s remote.Environment, rawURL string) (err error) {
 	kind, _, _ := kinds.Find(rawURL)
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
@@ -136,7 +136,7 @@ func AddCredentials(s remote.Script, rawURL string) (err error) {
 				return fail.Usagef("%s: %w", name, err)
 			}
 		} else if slices.ContainsFunc(kind.Credentials.Variables, matches) {
-			s.Env[name] = value
+			s.Variables[name] = value
 		}
 	}
 	return nil

@@ -1,8 +1,11 @@
 package recovercmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"encoding/json"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -10,8 +13,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -20,7 +24,10 @@ func lookCommand() *cli.Command {
 	o := new(lookAtHostOptions)
 	return &cli.Command{
 		Name: "look", Hidden: true, Usage: "print what this host shows, for recover",
-		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"}}, o.store.Flags()...),
+		Flags: append([]cli.Flag{
+			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
+			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "what else to observe, as `JSON`"},
+		}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
 	}
 }
@@ -28,6 +35,7 @@ func lookCommand() *cli.Command {
 // lookAtHostOptions are the flags of recover look.
 type lookAtHostOptions struct {
 	tried bool
+	query string
 	store option.Store
 }
 
@@ -46,40 +54,76 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if o.tried {
 		return recordTried(ctx, c, &o.store)
 	}
-	h := &recovery.Host{Clock: cmdline.Now()}
-	var catalog *snapshot.Catalog
-	var backups []*snapshot.Backup
-	var err error
-	if len(o.store.URLs.Value()) > 0 { // before the members, which can then not be older
-		if catalog, backups, err = findBackups(ctx, c, &o.store); err == nil {
-			h.Backup, err = recovery.ObserveBackup(ctx, catalog, backups)
-		}
-		if err != nil {
-			h.BackupErr = err.Error()
-		}
+	var q recovery.Query
+	if err := json.Unmarshal([]byte(o.query), &q); err != nil {
+		return fail.Usagef("--query: %v", err)
 	}
-	if err := h.Observe(ctx); err != nil {
+	backup, backupErr := findBackup(ctx, c, &o.store, q.Damaged) // before the members, which can then not be older
+	h, err := observe.Host(ctx, q, cmdline.Now())
+	if err != nil {
 		return err
 	}
-	if h.LacksMembers() {
-		if in, err := new(option.DB).OpenHistory(ctx, c, source.FromBackup(catalog, backups[0], cmdline.Now)); err == nil {
-			h.Others = append(h.Others, recovery.NeighboursIn(ctx, in.DB)...)
-			_ = in.Close()
-		}
+	if h.Backup = backup; backupErr != nil {
+		h.Backup, h.BackupErr = nil, backupErr.Error()
 	}
 	_, err = option.JSON.Print(c.Stdout, h)
 	return err
 }
 
-// findBackups returns the newest trusted backup in the only store, and all later ones.
-func findBackups(ctx context.Context, c *cmdline.Call, o *option.Store) (*snapshot.Catalog, []*snapshot.Backup, error) {
+// findBackup returns the newest trusted backup that is not known to be damaged, or nil without a store.
+func findBackup(ctx context.Context, c *cmdline.Call, o *option.Store, damaged []string) (*recovery.Backup, error) {
+	if len(o.URLs.Value()) == 0 {
+		return nil, nil
+	}
 	catalog, err := o.OpenCatalogToRead(ctx, c)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	since, err := catalog.SinceTrusted(ctx)
-	if err == nil && len(since) == 0 {
-		err = errors.New("the store has no backup of this cluster")
+	backups, err := catalog.SinceTrusted(ctx)
+	if len(damaged) > 0 {
+		backups, _, err = catalog.List(ctx)
 	}
-	return catalog, since, err
+	for i, b := range slices.Backward(backups) {
+		if b.Trusted() && b.Kind == snapshot.KindOrdinary && !slices.Contains(damaged, b.ID) {
+			return observe.Backup(ctx, catalog, backups[i:])
+		}
+	}
+	return nil, cmp.Or(err, fmt.Errorf("%s has no usable backup of the cluster %s", catalog.Store, catalog.Cluster))
+}
+
+// inspectOptions are the flags of recover inspect.
+type inspectOptions struct {
+	spoolDir string
+	moment   option.Moment
+	source   option.Source
+}
+
+// inspectCommand is what recover runs on the host that has a source.
+func inspectCommand() *cli.Command {
+	o := new(inspectOptions)
+	return &cli.Command{
+		Name: "inspect", Hidden: true, Usage: "verify a snapshot, and print what identifies its cluster, for recover", ArgsUsage: option.FileOrID,
+		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
+		Action: cmdline.Action(inspect, o),
+	}
+}
+
+func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
+	src, err := o.moment.OpenOnly(ctx, c, &o.source)
+	if err != nil {
+		return err
+	}
+	in, err := src.Verify(ctx, o.spoolDir)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
+		return fmt.Errorf("%s: %w", src.Name, err)
+	}
+	content, err := observe.Content(ctx, in.DB, in.Report)
+	if err == nil {
+		_, err = option.JSON.Print(c.Stdout, content)
+	}
+	return err
 }

@@ -1,23 +1,25 @@
-package recovery
+package observe
 
 import (
 	"context"
 	"slices"
 	"strconv"
 
+	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// ObserveBackup describes the newest trusted backup. backups has it first, and then all later ones.
-func ObserveBackup(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) (*Backup, error) {
+// Backup describes the newest trusted backup. backups has it first, and then all later ones.
+func Backup(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) (*recovery.Backup, error) {
 	b := backups[0]
 	cluster, err := strconv.ParseUint(b.Cluster.ID, 16, 64)
 	if err != nil {
 		return nil, err
 	}
-	found := &Backup{
+	found := &recovery.Backup{
 		ID: b.ID, Name: catalog.Cluster, Cluster: cluster, Started: b.Started, Revision: b.Revision, Size: b.DB.Size,
 		Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}, Opens: true, Files: b.Files != nil, Log: logAfter(ctx, catalog, backups),
 	}
@@ -32,9 +34,9 @@ func ObserveBackup(ctx context.Context, catalog *snapshot.Catalog, backups []*sn
 }
 
 // logAfter returns how far the log leads from the first of the backups.
-func logAfter(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) Log {
+func logAfter(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) recovery.Log {
 	b := backups[0]
-	log := Log{Revision: b.Revision, Until: b.Started}
+	log := recovery.Log{Revision: b.Revision, Until: b.Started}
 	h, err := replay.Of(ctx, catalog, b)
 	if err != nil {
 		log.Unread = err.Error()
@@ -52,4 +54,11 @@ func logAfter(ctx context.Context, catalog *snapshot.Catalog, backups []*snapsho
 		log.Suspicion = "backup " + backups[i].ID + " " + backups[i].Suspicious
 	}
 	return log
+}
+
+// Content returns what identifies the cluster of a verified snapshot.
+func Content(ctx context.Context, db *dbfile.File, report *dbfile.Report) (*recovery.Content, error) {
+	c, _, err := readDB(ctx, db)
+	c.Keys = report.TotalKeys
+	return c, err
 }

@@ -1,0 +1,156 @@
+package recovercmd
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+func printHosts(c *cmdline.Call, v *recovery.View) {
+	tab := console.NewColumns(c.Stdout)
+	console.PrintRow(tab, "HOST", "ETCD", "KUBE-APISERVER")
+	for _, row := range v.Table() {
+		console.PrintRow(tab, row[0], row[1], row[2])
+	}
+	_ = tab.Flush()
+	console.Printf(c.Stdout, "\n")
+	for _, fault := range v.Faults() {
+		console.Printf(c.Stdout, "%s\n", fault.Error())
+		if hint := fail.Hint(fault); hint != "" {
+			console.Printf(c.Stdout, "    %s\n", hint)
+		}
+	}
+}
+
+// printPlan prints the commands, and then the risks, so that these are next to the question.
+func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
+	console.Printf(c.Stdout, "%s\n", v.Diagnosis())
+	if len(plan.Steps) == 0 {
+		return
+	}
+	for _, step := range plan.Steps {
+		printCommands(c, step)
+	}
+	console.Printf(c.Stdout, "\n")
+	for _, err := range plan.LeftOut {
+		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
+	}
+	for _, u := range plan.Abandoned {
+		console.Printf(c.Stdout, "%s counts as gone for good. It may have newer data, and must never start with them.\n", u.Label())
+	}
+	printLoss(c, plan.Loss)
+}
+
+// printCommands prints the commands of a step, once for all hosts that share them.
+func printCommands(c *cmdline.Call, step *recovery.Step) {
+	hosts := make(map[string][]string)
+	var scripts []string
+	for _, h := range step.On {
+		script := ""
+		for _, command := range step.Commands(h) {
+			script += "    " + command.String() + "\n"
+		}
+		if hosts[script] = append(hosts[script], h.Name); len(hosts[script]) == 1 {
+			scripts = append(scripts, script)
+		}
+	}
+	for _, script := range scripts {
+		console.Printf(c.Stdout, "\nOn %s: %s\n", strings.Join(hosts[script], ", "), string(step.Kind))
+		fmt.Fprint(c.Stdout, script)
+	}
+}
+
+// printOutcome says what serves, what was lost, where the old data are, and what remains.
+func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *progress) {
+	if p.hadWork {
+		console.Printf(c.Stdout, "\n")
+		printHosts(c, v)
+		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
+		printRemains(c, v)
+	} else if len(v.Tasks()) == 0 && len(v.LeftOut()) == 0 {
+		console.Printf(c.Stdout, "Nothing to do.\n")
+	}
+	for _, task := range v.Tasks() {
+		if task.NeedsStore {
+			task.Command += o.store.Repeat(c)
+		}
+		console.PrintThen(c.Stdout, task.Why+":", task.Command)
+	}
+}
+
+func printRemains(c *cmdline.Call, v *recovery.View) {
+	printLoss(c, v.Loss())
+	for i, dir := range v.OldData() {
+		if i == 0 {
+			console.Printf(c.Stdout, "\nThe old data have every Secret. Remove them when you have a new backup:\n")
+		}
+		console.Printf(c.Stdout, "    %s\n", dir)
+	}
+}
+
+func printLoss(c *cmdline.Call, after *recovery.Moment) {
+	if after != nil {
+		console.Printf(c.Stdout, "Writes after %s may be lost.\n", after.String())
+	}
+}
+
+// progress prints what the hosts are doing, and the end of each step.
+type progress struct {
+	call    *cmdline.Call
+	began   time.Time
+	hadWork bool
+
+	mu    sync.Mutex
+	shown map[string]shownLine // by host
+}
+
+type shownLine struct {
+	text string
+	at   time.Time
+}
+
+// quietTime keeps short steps quiet, and limits the lines of long ones.
+const quietTime = 3 * time.Second
+
+func (p *progress) report(host, line string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last, isKnown := p.shown[host]
+	switch now := cmdline.Now(); {
+	case !isKnown:
+		p.shown[host] = shownLine{at: now}
+	case now.Sub(last.at) >= console.RepeatAfter, now.Sub(last.at) >= quietTime && line != last.text:
+		p.shown[host] = shownLine{line, now}
+		console.Printf(p.call.Stderr, "        %s\n", console.Paint(p.call.Stderr, console.Faint, text.Line(host+": "+line)))
+	}
+}
+
+func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
+	p.hadWork = true
+	for _, h := range step.On {
+		p.report(h.Name, fmt.Sprintf("%s, for at most %s", step.Kind, limit))
+	}
+}
+
+func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	clear(p.shown)
+	p.hadWork = true
+	w := p.call.Stdout
+	mark := console.Paint(w, console.Green, "ok  ")
+	if err != nil {
+		mark = console.Paint(w, console.Red, "FAIL")
+	}
+	console.Printf(w, "  %s  %s%s\n", mark, step.Label(), console.Elapsed(w, took))
+	if step.Kind == recovery.Compare {
+		fmt.Fprintf(w, "\n%s", printed) // of several lines
+	}
+}

@@ -1,0 +1,139 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/salvage"
+)
+
+// Backup is a backup in the store.
+type Backup struct {
+	ID       string           `json:"id"`
+	Name     string           `json:"name"` // of the cluster in the store
+	Cluster  uint64           `json:"cluster"`
+	Started  time.Time        `json:"started"`
+	Revision int64            `json:"revision"`
+	Last     salvage.Position `json:"last"`
+	Members  []string         `json:"members"`        // names
+	Size     int64            `json:"size"`           // bytes of the db
+	Keys     []string         `json:"keys,omitempty"` // that decrypt it; none: it is not encrypted
+	Opens    bool             `json:"opens"`          // with the identities that were given
+	Files    bool             `json:"files"`          // it keeps files of a host
+	Log      Log              `json:"log"`
+
+	Content    *Content `json:"-"` // nil: it was not read
+	ContentErr error    `json:"-"` // why it cannot be restored with its changes
+}
+
+// Content is what a backup shows once it was fetched and verified.
+type Content struct {
+	State
+	KubernetesCAs []string `json:"kubernetesCAs,omitempty"` // fingerprints of public keys
+}
+
+// Log is how far the captured changes lead from a backup. Without any, it ends where the backup does.
+type Log struct {
+	Revision int64     `json:"revision"`
+	Until    time.Time `json:"until"`            // the cluster was at Revision
+	Damage   string    `json:"damage,omitempty"` // why later changes cannot be used
+	Unread   string    `json:"unread,omitempty"` // why it could not be read just now
+	// Suspicion says why the changes may include a loss of data: a later backup of the lineage is suspicious.
+	Suspicion string `json:"suspicion,omitempty"`
+}
+
+// A Moment is a revision of a cluster, and a time up to which that has every acknowledged write.
+type Moment struct {
+	Revision int64
+	Time     time.Time
+}
+
+func (b *Backup) state() *State {
+	s := State{Revision: b.Revision, Size: b.Size}
+	if b.Content != nil {
+		s = b.Content.State
+	}
+	s.Cluster = b.Cluster
+	return &s
+}
+
+// IsNewer reports whether a backup with its log has newer data than another one. Hosts read a log that grows at different times.
+func (b *Backup) IsNewer(other *Backup) bool {
+	if b.ID == other.ID {
+		return b.Log.Revision > other.Log.Revision
+	}
+	return b.Started.After(other.Started)
+}
+
+// NeedsContent reports whether a plan depends on the content of the backup. It does not if its own cluster only has to go on.
+func (v *View) NeedsContent() bool {
+	s := v.sourceOnHosts()
+	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
+}
+
+// Readers returns the hosts that can read the backup, those with the longest log first. A copy of a directory can lack the log.
+func (v *View) Readers() []*Host {
+	readers := v.where(func(h *Host) bool { return h.Backup != nil && h.Backup.ID == v.Backup.ID })
+	slices.SortStableFunc(readers, func(a, b *Host) int { return cmp.Compare(b.Backup.Log.Revision, a.Backup.Log.Revision) })
+	return readers
+}
+
+// storeEnd returns the moment to which the store is restored.
+func (v *View) storeEnd() Moment {
+	b := v.Backup
+	if v.Revision != 0 && v.Revision != b.Log.Revision {
+		return Moment{v.Revision, b.Started} // the time of a revision is not known here
+	}
+	return Moment{b.Log.Revision, later(b.Started, b.Log.Until)}
+}
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+
+// BackupArgs returns the arguments that name the backup with its changes. They mean the same on every host, also if the log grows.
+func (v *View) BackupArgs() []string {
+	if end := v.storeEnd(); end.Revision > v.Backup.Revision {
+		return []string{v.Backup.ID, "--rev", strconv.FormatInt(end.Revision, 10)}
+	}
+	return []string{v.Backup.ID}
+}
+
+// Stored describes what comes back from the store.
+func (v *View) Stored() string {
+	b := v.Backup
+	backup := fmt.Sprintf("backup %s of %s", b.ID, clock(b.Started))
+	switch end := v.storeEnd(); {
+	case end.Revision <= b.Revision:
+		return backup
+	case end.Revision == b.Log.Revision:
+		return fmt.Sprintf("%s with its changes up to %s (revision %d)", backup, clock(end.Time), end.Revision)
+	default:
+		return fmt.Sprintf("%s with its changes up to revision %d", backup, end.Revision)
+	}
+}
+
+// checkBackup returns why the store cannot be restored. A doubtful log is refused unless the user has chosen a revision.
+func (v *View) checkBackup() error {
+	b := v.Backup
+	switch {
+	case !b.Opens:
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, and no given key opens it", b.ID), "--identity FILE with one of these keys: %s", strings.Join(b.Keys, ", "))
+	case v.Revision == 0 && b.Log.Damage != "":
+		return fail.WithHint(fail.Verificationf("the changes after backup %s cannot all be restored: %s", b.ID, b.Log.Damage),
+			"the newest moment that can be proven, of %s: --rev %d", clock(b.Log.Until), b.Log.Revision)
+	case v.Revision != b.Revision && b.Log.Unread != "":
+		return fail.WithHint(fmt.Errorf("read the changes after backup %s: %s", b.ID, b.Log.Unread),
+			"repeat the command; if the store does not recover, --rev %d restores the backup without them", b.Revision)
+	case v.Revision == 0 && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
+		return fail.WithHint(fail.Unsafef("the changes after backup %s may include a loss of data: %s", b.ID, b.Log.Suspicion),
+			"choose a moment from --rev %d, the backup, to --rev %d, the last change; etcdha snapshot log shows what happened between them", b.Revision, b.Log.Revision)
+	case v.Revision != 0 && (v.Revision < b.Revision || v.Revision > b.Log.Revision):
+		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its log have the revisions from %d to %d", v.Revision, b.ID, b.Revision, b.Log.Revision),
+			"omit --rev for the newest one; for an older one, see etcdha restore --help")
+	}
+	return b.ContentErr
+}

@@ -1,0 +1,129 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+func command(args ...string) remote.Command { return remote.Command{Args: args} }
+
+// etcdha returns a command of etcdha. name can have several words.
+func etcdha(name string, args ...string) remote.Command {
+	return command(slices.Concat(strings.Fields("etcdha "+name), args)...)
+}
+
+// always returns the same commands for each host.
+func always(commands ...remote.Command) func(*Host) []remote.Command {
+	return func(*Host) []remote.Command { return commands }
+}
+
+var (
+	stopAPIServer = always(etcdha("host stop", "apiserver"))
+	stopEtcd      = always(etcdha("host stop", "etcd"))
+	startEtcd     = always(etcdha("host start", "etcd"))
+)
+
+func (v *View) joinCommand(s *source, h *Host) remote.Command {
+	args := []string{"--set-aside", v.endpoints(s)}
+	if h.Etcd.Service == "" { // nothing there says who the member is
+		args = append(args, h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
+	}
+	return etcdha("member join", args...)
+}
+
+// endpoints returns the flag with the members that serve.
+func (v *View) endpoints(s *source) string {
+	return "--endpoints=" + strings.Join(clientURLs(filter(s.state.Members, func(m dbfile.Member) bool { return v.isUp(m, s) })), ",")
+}
+
+func (v *View) restoreCommand(s *source, h *Host) remote.Command {
+	var args []string
+	if s.way == salvages {
+		args = []string{v.Salvage.File}
+	} else {
+		args = v.BackupArgs()
+	}
+	e := &h.Etcd
+	args = append(args, "--set-aside", "--name="+e.Name, "--initial-cluster="+initialCluster(e.Name, e.PeerURLs),
+		"--initial-advertise-peer-urls="+strings.Join(e.PeerURLs, ","), "--data-dir="+e.DataDir)
+	if e.WALDir != "" {
+		args = append(args, "--wal-dir="+e.WALDir)
+	}
+	if e.User != "" { // a new disk belongs to root
+		args = append(args, "--owner="+e.User)
+	}
+	if bump := restore.KubernetesBumpAbove(v.end(s).Revision, v.highestRevision()); bump > restore.KubernetesBump {
+		args = append(args, fmt.Sprint("--bump-revision=", bump))
+	}
+	// Every kube-apiserver of the cluster is stopped by now. A Pod may run another one.
+	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped", "--restore-id="+v.RestoreID)...)
+}
+
+// highestRevision returns the highest revision on any host, which clients may have seen.
+func (v *View) highestRevision() (highest int64) {
+	for _, h := range v.Hosts {
+		highest = max(highest, cmp.Or(h.state(), new(State)).Revision)
+	}
+	return highest
+}
+
+func initialCluster(name string, peerURLs []string) string {
+	return name + "=" + strings.Join(peerURLs, ","+name+"=")
+}
+
+func (v *View) startAPIServer(s *source, h *Host) (commands []remote.Command) {
+	if servers := v.serversFor(s, h); !slices.Equal(servers, h.APIServer.Servers) {
+		commands = append(commands, etcdha("apiserver rewire", "--offline", "--file="+h.APIServer.File, "--etcd-servers="+strings.Join(servers, ",")))
+	}
+	return append(commands, etcdha("host start", "apiserver"))
+}
+
+// serversFor returns the servers with which a stopped kube-apiserver starts. It must not use a lost host: if that comes back, its etcd has the old data.
+func (v *View) serversFor(s *source, h *Host) []string {
+	if h.APIServer.Stacked || h.APIServer.Enabled {
+		return h.APIServer.Servers
+	}
+	members := slices.Clone(s.state.Members)
+	for _, other := range v.where(func(other *Host) bool { return v.shouldVote(other, s) }) {
+		members = append(members, other.member(0))
+	}
+	kept := filter(h.APIServer.Servers, func(server string) bool {
+		m := dbfile.Member{ClientURLs: []string{server}}
+		on := v.hostOf(m)
+		return slices.Contains(clientURLs(members), server) || lists(members, m) || on != nil && v.shouldVote(on, s)
+	})
+	if len(kept) > 0 {
+		return kept
+	}
+	return clientURLs(members)
+}
+
+func (v *View) save(h *Host) []remote.Command {
+	args := []string{"--cluster=" + v.Backup.Name}
+	if v.Backup.Files && h.Kubeadm.Authorities {
+		args = append(args, "--with-files=kubeadm")
+	}
+	return []remote.Command{etcdha("snapshot save", args...)}
+}
+
+func (v *View) compare(h *Host) []remote.Command {
+	args := v.BackupArgs()
+	if v.checkBackup() != nil || v.storeEnd().Revision > h.Backup.Log.Revision { // a salvage has needed neither the key nor the log
+		args = args[:1]
+	}
+	return []remote.Command{etcdha("restore check", args...)}
+}
+
+func clientURLs(members []dbfile.Member) (urls []string) {
+	for _, m := range members {
+		urls = append(urls, m.ClientURLs...)
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}

@@ -1,0 +1,135 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// complete returns the next step for a cluster that serves. The API comes back first, and then the other members.
+func (v *View) complete(s *source) (*Step, error) {
+	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
+		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm, under which nothing is written", h.Etcd.Alarm),
+			"etcdha member status says what to do")
+	}
+	if step := v.secure(s); step != nil {
+		return step, nil
+	}
+	for _, next := range []func(*source) (*Step, error){v.certify, v.startEvents, v.setUpAPIServers} {
+		if step, err := next(s); step != nil || err != nil {
+			return step, err
+		}
+	}
+	return cmp.Or(v.startAPIServers(s), v.resume(s), v.join(s), v.finishNodes(s), v.finishStore(s)), nil
+}
+
+// secure keeps the voters running, and stops what could serve another cluster.
+func (v *View) secure(s *source) *Step {
+	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
+	return cmp.Or(
+		newStep(Renew, v.where((*Host).canRenew), renew),
+		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // it may be a slow voter
+		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
+		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
+		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
+	)
+}
+
+// isLearner reports whether the host has the files of a listed learner, which may not have received any data yet.
+func (h *Host) isLearner(s *State) bool {
+	m, _ := h.in(s.Members)
+	return m.IsLearner && h.Etcd.Data != nil && h.Etcd.Data.Member == m.ID && h.Etcd.Data.isSound()
+}
+
+// apiServers returns the hosts whose kube-apiserver can use the cluster.
+func (v *View) apiServers(s *source) []*Host {
+	return v.where(func(h *Host) bool {
+		hasEtcd := !h.APIServer.Stacked || h.votes(s.state)
+		return h.APIServer.File != "" && hasEtcd && (h.APIServer.Ready || v.obstacle(h, nil) == nil)
+	})
+}
+
+func (v *View) startAPIServers(s *source) *Step {
+	stopped := filter(v.apiServers(s), func(h *Host) bool { return !h.APIServer.Runs || h.APIServer.Aside })
+	return newStep(StartAPIServer, stopped, func(h *Host) []remote.Command { return v.startAPIServer(s, h) })
+}
+
+// eventsResource is the key of events in --etcd-servers-overrides.
+const eventsResource = "/events"
+
+// startEvents brings back a second etcd for events, without which no kube-apiserver starts. Events expire within an hour, so it has no backup.
+func (v *View) startEvents(*source) (*Step, error) {
+	members, voters := v.where(func(h *Host) bool { return h.Events != nil }), 0
+	for _, h := range v.Hosts {
+		for resource, servers := range h.APIServer.DownOverrides {
+			if voters = len(servers); resource != eventsResource || len(members) == 0 {
+				return nil, fail.WithHint(fmt.Errorf("the kube-apiserver of %s keeps %s in another etcd, which does not serve: %s", h.Name, resource, strings.Join(servers, ", ")),
+					"start that etcd, or remove it from --etcd-servers-overrides")
+			}
+		}
+	}
+	if voters == 0 || v.hasDone(StartEvents) || v.hasDone(ClearEvents) {
+		return nil, nil
+	}
+	withData := filter(members, func(h *Host) bool { return h.Events.HasData })
+	if mayHaveData := len(withData) + len(filter(v.Unreachable, (*Unreachable).runsEtcd)); 2*mayHaveData > max(voters, len(members)) {
+		return newStep(StartEvents, filter(withData, func(h *Host) bool { return !h.Events.Runs }), always(etcdha("host start", "events"))), nil
+	}
+	var cluster []string
+	for _, h := range members {
+		cluster = append(cluster, initialCluster(h.Events.Name, h.Events.PeerURLs))
+	}
+	return newStep(ClearEvents, members, always(etcdha("host clear-events", "--restore-id="+v.RestoreID, "--initial-cluster="+strings.Join(cluster, ",")))), nil
+}
+
+// finishNodes returns the steps that need the API.
+func (v *View) finishNodes(s *source) *Step {
+	all := v.apiServers(s)
+	behind := filter(all, func(h *Host) bool { return s.state.isMoreThan(h.APIServer.Servers) })
+	return cmp.Or(
+		newStep(AwaitAPIServer, filter(all, func(h *Host) bool { return !h.APIServer.Ready }), nil),
+		newStep(Mark, filter(all, v.isUnmarked), mark),
+		newStep(Rotate, filter(all, func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded }), rotate),
+		newStep(Rewire, behind[:min(1, len(behind))], always(etcdha("apiserver rewire", "--from-members", "--yes"))), // one restarts at a time
+	)
+}
+
+// isMoreThan reports whether a list of servers names only members of the cluster, and not all. A list with other names, such as that of a load balancer, is
+// not judged.
+func (s *State) isMoreThan(servers []string) bool {
+	named := len(filter(s.voters(), func(m dbfile.Member) bool { return intersect(m.ClientURLs, servers) }))
+	return named > 0 && named == len(servers) && named < len(s.voters())
+}
+
+// finishStore takes the first backup of a restored cluster, and compares the cluster with the old one.
+func (v *View) finishStore(s *source) *Step {
+	on := filter(v.Readers(), func(h *Host) bool { return h.votes(s.state) || slices.Contains(v.apiServers(s), h) })
+	switch {
+	case len(on) == 0:
+	case v.lacksBackup(s) && v.canSave(s):
+		return newStep(Save, on[:1], v.save)
+	case v.hasDone(Restore) && !v.hasDone(Compare):
+		return newStep(Compare, on[:1], v.compare)
+	}
+	return nil
+}
+
+// lacksBackup reports whether the cluster was restored after its newest backup.
+func (v *View) lacksBackup(s *source) bool {
+	if v.Backup == nil {
+		return v.hasDone(Restore)
+	}
+	return v.Backup.Cluster != s.state.Cluster && !v.hasDone(Save)
+}
+
+// canSave reports whether a new backup is known to continue the old ones, and would be protected as they are.
+func (v *View) canSave(s *source) bool {
+	b := v.Backup
+	continues := v.roster(s).Cluster == b.Cluster || s.state.sameInstallation(b.state()) && s.state.Revision >= b.Revision
+	return continues && !v.LacksSignKey && (len(b.Keys) == 0 || v.CanEncrypt)
+}

@@ -1,0 +1,106 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// A Plan has the steps that are taken if everything goes well, and all that the user has to agree to.
+type Plan struct {
+	Steps     []*Step
+	Loss      *Moment        // acknowledged writes after it may be lost; nil: none are
+	Abandoned []*Unreachable // they may have newer data, and must never start again with them
+	LeftOut   []error        // why some hosts will not be brought back
+
+	view *View
+}
+
+// unknownTime is the time of a loss in data without the leases of Kubernetes. The times of files are later than their last write.
+var unknownTime = time.Unix(0, 0)
+
+// end returns the moment up to which a restore has every write.
+func (v *View) end(s *source) Moment {
+	if s.way == restores {
+		return v.storeEnd()
+	}
+	end := Moment{v.Salvage.Revision, later(v.Salvage.Time, unknownTime)}
+	if v.Backup != nil { // the salvage has come at least as far
+		end.Time = later(end.Time, v.storeEnd().Time)
+	}
+	return end
+}
+
+// risks returns a plan without steps. [View.Next] must not have failed.
+func (v *View) risks() *Plan {
+	p, s := &Plan{view: v}, v.source()
+	if s.way != restores && s.way != salvages {
+		return p
+	}
+	p.Abandoned = v.missing(&s)
+	if s.way == restores || !v.Salvage.isComplete() {
+		p.Loss = new(v.end(&s))
+	}
+	return p
+}
+
+// Unanswered returns an error with all risks that the options do not accept, and with the flags that do.
+func (p *Plan) Unanswered() error {
+	risks, flags := p.OpenRisks()
+	if len(risks) == 0 {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept that, add:%s", flags)
+}
+
+// OpenRisks returns the risks that the options do not accept, and the flags to append to a command line that does.
+func (p *Plan) OpenRisks() (risks []string, flags string) {
+	for _, u := range filter(p.Abandoned, func(u *Unreachable) bool { return !p.view.isDeclaredGone(u) }) {
+		risks = append(risks, u.Label()+" was not reached, and may have newer data")
+		flags += " --gone " + text.Quote(u.Label())
+	}
+	if accepted := p.view.LoseAfter; p.Loss != nil && (accepted.IsZero() || p.Loss.Time.Before(accepted)) {
+		risks = append(risks, "writes after "+p.Loss.String()+" may be lost")
+		flags += " --lose-after " + p.Loss.Time.UTC().Format(time.RFC3339)
+	}
+	return risks, flags
+}
+
+func (m Moment) String() string {
+	if m.Time.Equal(unknownTime) {
+		return fmt.Sprintf("revision %d (its time is not known)", m.Revision)
+	}
+	return fmt.Sprintf("revision %d (none before %s)", m.Revision, clock(m.Time))
+}
+
+// covers reports whether an approved plan has the next step of a view, and all of its risks. p may be nil.
+func (p *Plan) covers(v *View, step *Step) bool {
+	if p == nil {
+		return false
+	}
+	now := v.risks()
+	losesMore := now.Loss != nil && (p.Loss == nil || now.Loss.Revision < p.Loss.Revision)
+	abandonsMore := slices.ContainsFunc(now.Abandoned, func(u *Unreachable) bool {
+		return !slices.Contains(p.Abandoned, p.view.unreachableAt(u.Addresses...))
+	})
+	// The first steps of a restore can be those of another plan.
+	restoresNow := v.source().way < starts && step.Commands != nil && !slices.ContainsFunc(p.Steps, func(s *Step) bool { return s.Kind == Restore })
+	return !losesMore && !abandonsMore && !restoresNow && !slices.ContainsFunc(step.On, func(h *Host) bool { return !p.has(step, h) })
+}
+
+// has reports whether the plan has a step for a host. A wait needs no approval, nor does a start that kubelet or systemd would repeat anyway.
+func (p *Plan) has(step *Step, h *Host) bool {
+	if step.Commands == nil || step.Kind == StartEtcd && h.Etcd.Enabled || step.Kind == StartAPIServer && h.APIServer.Enabled {
+		return true
+	}
+	return slices.ContainsFunc(p.Steps, func(planned *Step) bool {
+		isOnHost := slices.ContainsFunc(planned.On, func(on *Host) bool { return on.Destination == h.Destination })
+		removesMore := slices.ContainsFunc(step.removes, func(m dbfile.Member) bool { return !lists(planned.removes, m) })
+		return planned.Kind == step.Kind && isOnHost && !removesMore
+	})
+}

@@ -1,0 +1,206 @@
+// Package fleet is the [recovery.Executor] that reaches the hosts by ssh. It locks each host before it observes it, and finds the other hosts
+// by the reports.
+//
+// It is not offered to other programs: see docs/testing.md.
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// A Fleet has the connections of one recovery. Close it after use.
+type Fleet struct {
+	recovery.Options
+	Program remote.Program
+	Holder  remote.Holder      // of the locks
+	Store   remote.Environment // the store of the backups, and its keys
+	// Thorough verifies the backup even if no plan needs it.
+	Thorough bool
+	Log      *slog.Logger
+	IsHere   func(host string) bool
+	// Progress gets what a host is doing. It is called concurrently.
+	Progress func(host, line string)
+
+	hosts       []*connected
+	unreachable []*recovery.Unreachable
+	like        remote.Destination // has the user and the port for hosts that were not named
+	backup      *recovery.Backup   // once its content was read
+	damaged     []string           // ids of backups
+	salvage     *recovery.Salvage
+}
+
+// connected is a host that is locked.
+type connected struct {
+	*remote.Conn
+	report recovery.Host // the latest one
+}
+
+// Observe implements [recovery.Executor]. The store is read once: a later backup is of the cluster that has come back.
+func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
+	for isFresh := false; ; {
+		if len(f.hosts) == 0 {
+			return nil, fmt.Errorf("no host answers: %s: %w", f.unreachable[0].Label(), f.unreachable[0].Err)
+		}
+		var err error
+		switch v := f.view(); {
+		case len(v.Undiscovered()) > 0:
+			isFresh, err = false, f.discover(ctx, v)
+		case !isFresh:
+			isFresh, err = true, f.refresh(ctx, v.Query(), false)
+		case f.backup == nil && v.Backup != nil && v.Backup.Opens && (f.Thorough || v.NeedsContent()):
+			err = f.inspect(ctx, v)
+		case v.SalvageDue() != nil:
+			f.salvage = v.SalvageDue()
+			f.salvage.Err = f.runSalvage(ctx, f.salvage)
+		default:
+			return v, nil
+		}
+		if err := cmp.Or(context.Cause(ctx), err); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (f *Fleet) view() *recovery.View {
+	v := &recovery.View{Unreachable: f.unreachable, Salvage: f.salvage, Options: f.Options}
+	for _, c := range f.hosts {
+		v.Hosts = append(v.Hosts, new(c.report))
+		if b := c.report.Backup; b != nil && (v.Backup == nil || b.IsNewer(v.Backup)) {
+			v.Backup = b
+		}
+	}
+	if f.backup != nil && v.Backup != nil && v.Backup.Started.After(f.backup.Started) { // on a host that the first one has named
+		f.backup = nil
+	}
+	slices.SortStableFunc(v.Hosts, func(a, b *recovery.Host) int { return cmp.Compare(a.Name, b.Name) })
+	v.Backup = cmp.Or(f.backup, v.Backup)
+	v.Resolve()
+	return v
+}
+
+// refresh lets all hosts report at the same time. A host whose connection is lost becomes unreachable.
+func (f *Fleet) refresh(ctx context.Context, q recovery.Query, withStore bool) error {
+	all := f.hosts
+	f.hosts = nil
+	var failed error
+	for i, err := range each(all, func(c *connected) error { return f.report(ctx, c, q, withStore) }) {
+		h := &all[i].report
+		if errors.Is(err, remote.ErrDisconnected) {
+			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...)), Named: true, Err: err})
+			continue
+		}
+		if f.hosts = append(f.hosts, all[i]); err != nil {
+			failed = fmt.Errorf("observe %s: %w", h.Name, err)
+		}
+	}
+	return failed
+}
+
+// reportLimit allows for checking a db of 8 GiB, and for pulling images.
+const reportLimit = 10 * time.Minute
+
+func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query, withStore bool) error {
+	old := c.report
+	q.Data, q.Damaged, q.Prepare = old.Etcd.Data, f.damaged, withStore
+	query, err := json.Marshal(q)
+	if err != nil {
+		return err
+	}
+	r := etcdha(reportLimit, "recover", "look", "--query="+string(query))
+	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named}
+	if withStore {
+		r.Environment = f.Store
+	} else {
+		h.Backup, h.BackupErr, h.Unprepared = old.Backup, old.BackupErr, old.Unprepared
+	}
+	if err = c.decode(ctx, r, &h); err == nil {
+		c.report = h
+	}
+	return err
+}
+
+func etcdha(limit time.Duration, args ...string) remote.Request {
+	return remote.Request{Commands: []remote.Command{{Args: append([]string{"etcdha"}, args...)}}, Limit: limit}
+}
+
+// decode runs a request whose output is JSON.
+func (c *connected) decode(ctx context.Context, r remote.Request, result any) error {
+	printed, err := c.Run(ctx, r, nil)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(printed), result)
+}
+
+// connection returns that of a host in the latest view.
+func (f *Fleet) connection(h *recovery.Host) *connected {
+	return f.hosts[slices.IndexFunc(f.hosts, func(c *connected) bool { return c.report.Destination == h.Destination })]
+}
+
+// Run implements [recovery.Executor].
+func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host, limit time.Duration) (string, error) {
+	r := remote.Request{Commands: step.Commands(on), Limit: limit}
+	if step.NeedsStore() {
+		r.Environment = f.Store
+	}
+	return f.connection(on).Run(ctx, r, func(line string) { f.Progress(on.Name, cmp.Or(line, string(step.Kind))) })
+}
+
+// RecordTried adds the record of a successful dry run to the store.
+func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
+	r := etcdha(time.Minute, "recover", "look", "--tried")
+	r.Environment = f.Store
+	_, err := f.connection(on).Run(ctx, r, nil)
+	return err
+}
+
+// SetRoster implements [recovery.Executor]. One host is enough, because the disks of others can be full.
+func (f *Fleet) SetRoster(ctx context.Context, roster *recovery.Roster) error {
+	data, err := json.Marshal(roster)
+	if err != nil {
+		return err
+	}
+	errs := each(f.hosts, func(c *connected) error {
+		args := []string{"rm", "-f", recovery.RosterFile}
+		if roster != nil {
+			if err := c.WriteFile(ctx, recovery.RosterFile, data); err != nil {
+				return err
+			}
+			args = []string{"sync", recovery.RosterFile}
+		}
+		_, err := c.Run(ctx, remote.Request{Commands: []remote.Command{{Args: args}}, Limit: time.Minute}, nil)
+		return err
+	})
+	if slices.Contains(errs, nil) {
+		return nil
+	}
+	return errors.Join(errs...)
+}
+
+// Close ends all connections.
+func (f *Fleet) Close() {
+	each(f.hosts, func(c *connected) error { c.Close(); return nil })
+}
+
+// each calls fn for all items at the same time.
+func each[T any](items []T, fn func(T) error) []error {
+	errs := make([]error, len(items))
+	var all fail.Group
+	for i, item := range items {
+		all.Go(func() { errs[i] = fn(item) })
+	}
+	all.Wait()
+	return errs
+}

@@ -1,0 +1,173 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// checkIdentity returns an error if the hosts and the store do not all belong to one cluster.
+func (v *View) checkIdentity() error { return cmp.Or(v.checkHosts(), v.checkStore()) }
+
+func (v *View) checkHosts() error {
+	for i, a := range v.Hosts {
+		for _, b := range v.Hosts[i+1:] {
+			if why := v.difference(a, b); why != "" {
+				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters, with %s:\n  %s\n  %s", why, a.identity(), b.identity()),
+					"name the hosts of only one with --hosts; if the address of a member now belongs to the other cluster: --gone ADDRESS")
+			}
+		}
+	}
+	return nil
+}
+
+// difference returns what shows that two hosts belong to different clusters, or "".
+func (v *View) difference(a, b *Host) string {
+	s, t := a.state(), b.state()
+	switch {
+	case differ(a.EtcdCAs, b.EtcdCAs):
+		return "different CAs"
+	case s == nil || t == nil:
+		return ""
+	case intersect(a.Etcd.PeerURLs, b.Etcd.PeerURLs):
+		return "the same peer URL"
+	case s.sameInstallation(t), s.sameIDs(t), v.wereListedTogether(slices.Concat(s.Members, t.Members)):
+		return ""
+	}
+	return "different members"
+}
+
+// differ reports whether two sets of CAs are both known, and share none.
+func differ(a, b []string) bool { return len(a) > 0 && len(b) > 0 && !intersect(a, b) }
+
+// wereListedTogether reports whether one host, or the backup, knows all of these members. Some may have bootstrapped clusters of their own since.
+func (v *View) wereListedTogether(members []dbfile.Member) bool {
+	all := func(is func(dbfile.Member) bool) bool { return len(filter(members, is)) == len(members) }
+	if v.Backup != nil && all(v.Backup.lists) {
+		return true
+	}
+	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
+		return all(func(m dbfile.Member) bool { return lists(h.knownMembers(), m) })
+	})
+}
+
+// lists reports whether one of the members is at an address of m.
+func lists(members []dbfile.Member, m dbfile.Member) bool {
+	return slices.ContainsFunc(members, func(other dbfile.Member) bool { return intersect(addressesOf(other), addressesOf(m)) })
+}
+
+// lists reports whether the backup has a member. Its manifest has only the names.
+func (b *Backup) lists(m dbfile.Member) bool {
+	if b.Content == nil {
+		return slices.Contains(b.Members, m.Name)
+	}
+	return lists(b.Content.Members, m)
+}
+
+func (v *View) checkStore() error {
+	if v.Backup == nil {
+		return nil
+	}
+	h, why := v.strangerToBackup()
+	if h == nil {
+		return nil
+	}
+	if v.Backup.Content == nil && v.checkBackup() != nil { // its content may show that they belong together
+		return v.checkBackup()
+	}
+	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters, with %s:\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
+		"give the --store and the --cluster of these hosts, or no store; to bring that backup to new hosts: --target FILE")
+}
+
+// strangerToBackup returns a host that shows that the backup is of another cluster, and how.
+func (v *View) strangerToBackup() (_ *Host, why string) {
+	b, stored := v.Backup, v.Backup.state()
+	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.state() != nil && h.state().sameInstallation(stored) }) {
+		return nil, ""
+	}
+	placed, rebuilt := len(v.Target) > 0, false
+	for _, h := range v.Hosts {
+		s := cmp.Or(h.state(), new(State))
+		if s.otherInstallation(stored) && !s.Empty {
+			if rebuilt = true; s.InstalledAt.Before(b.Started) { // both have existed at the same time
+				return h, "different installations of Kubernetes"
+			}
+		}
+		placed = placed || s.Cluster == b.Cluster || slices.ContainsFunc(h.knownMembers(), b.lists)
+	}
+	for _, h := range v.Hosts {
+		if isSetUp := h.Etcd.Service != "" || h.APIServer.File != "" || h.state() != nil; isSetUp && !placed {
+			return h, "different members"
+		}
+		if b.Content != nil && !rebuilt && differ(h.KubernetesCAs, b.Content.KubernetesCAs) { // see checkRivals for a rebuilt cluster
+			return h, "different CAs"
+		}
+	}
+	return nil, ""
+}
+
+// checkRivals refuses to replace another cluster on the same hosts, unless it is empty or the user has named it.
+func (v *View) checkRivals(s *source) error {
+	for _, u := range v.Unreachable {
+		if u.serving != nil && !u.serving.Empty && !u.serving.sameHistory(s.state) {
+			return u.refusal("serves another " + u.serving.identity())
+		}
+	}
+	for _, h := range v.Hosts {
+		rival := h.state()
+		if rival == nil || rival.Empty || h.isBusy() || v.replaces(rival) {
+			continue
+		}
+		isSource := s.way != restores && rival.sameHistory(s.state)
+		couldServe := rival.Cluster != v.roster(s).Cluster && v.canFormQuorum(rival, v.where(func(h *Host) bool { return h.hasSoundData(rival) }))
+		if !isSource && (h.Etcd.Serving != nil || couldServe || rival.otherInstallation(s.state)) {
+			return v.rivalError(s, h)
+		}
+	}
+	return nil
+}
+
+func (v *View) rivalError(s *source, rival *Host) error {
+	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(), "--replace "+s.state.Fingerprint()+", while it serves"
+	if s.way == restores {
+		source, keep = v.Backup.identity(), "repeat the command without a store, and then take a backup"
+	}
+	return fail.WithHint(fail.Unsafef("%s has a cluster with objects of its own, which a recovery would replace:\n  %s\n  %s", rival.Name, rival.identity(), source),
+		"to replace the first with the second, and lose its objects: --replace %s\nto keep the first: %s", rival.state().Fingerprint(), keep)
+}
+
+func (h *Host) identity() string {
+	what := "no data"
+	if s := h.state(); s != nil {
+		what = s.identity()
+	}
+	if len(h.EtcdCAs) > 0 {
+		what += ", CA " + h.EtcdCAs[0]
+	}
+	return h.Name + ": " + what
+}
+
+func (b *Backup) identity() string { return "backup " + b.ID + ": " + b.state().identity() }
+
+func (s *State) identity() string {
+	var members []string
+	for _, m := range s.Members {
+		members = append(members, m.Name+"="+first(addressesOf(m)))
+	}
+	slices.Sort(members)
+	what := fmt.Sprintf("cluster %s (%s), revision %s", s.Fingerprint(), strings.Join(members, " "), humanize.Comma(s.Revision))
+	if s.Keys > 0 {
+		what += ", " + english.Plural(int(s.Keys), "object", "")
+	}
+	if s.UID != "" {
+		what += ", installed " + clock(s.InstalledAt)
+	}
+	return what
+}

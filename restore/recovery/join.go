@@ -1,0 +1,87 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// resume brings back the members that have their data, and do not serve.
+func (v *View) resume(s *source) *Step {
+	idle := v.where(func(h *Host) bool { return h.hasSoundData(s.state) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
+	learners := filter(idle, func(h *Host) bool { return h.isLearner(s.state) && !v.shouldVote(h, s) && !h.Etcd.Runs })
+	voters := filter(idle, func(h *Host) bool { return !h.isLearner(s.state) })
+	stopped := filter(voters, func(h *Host) bool { return !h.Etcd.Runs })
+	return cmp.Or(
+		newStep(StartEtcd, learners, startEtcd),
+		newStep(Resume, stopped[:min(1, len(stopped))], func(h *Host) []remote.Command { return []remote.Command{v.joinCommand(s, h)} }),
+		newStep(AwaitEtcd, voters, nil),
+	)
+}
+
+// join gives one host the data of the cluster. etcd adds no member while a voter is down or a learner exists, so lost members are removed first.
+func (v *View) join(s *source) *Step {
+	due := v.where(func(h *Host) bool { return v.shouldVote(h, s) && !h.votes(s.state) && v.joinObstacle(h, s) == nil })
+	begun := filter(due, func(h *Host) bool { m, _ := h.in(s.state.Members); return m.IsLearner })
+	h := cmp.Or(first(begun), first(due))
+	if h == nil {
+		return nil
+	}
+	if h.isLearner(s.state) {
+		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h)))
+	}
+	lost := v.inTheWayOf(h, s)
+	if len(lost) == 0 {
+		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h)))
+	}
+	var commands []remote.Command
+	for _, m := range lost {
+		commands = append(commands, etcdha("member remove", fmt.Sprintf("%x", m.ID), "--yes", "--apiservers=none", v.endpoints(s)))
+	}
+	return &Step{Kind: Remove, On: []*Host{h}, Commands: always(commands...), removes: lost}
+}
+
+// inTheWayOf returns the members that keep etcd from adding a host.
+func (v *View) inTheWayOf(h *Host, s *source) []dbfile.Member {
+	return filter(s.state.Members, func(m dbfile.Member) bool { return !h.runs(m) && !v.isUp(m, s) })
+}
+
+// isUp reports whether a member is known to vote.
+func (v *View) isUp(m dbfile.Member, s *source) bool {
+	if h := v.hostOf(m); h != nil {
+		return h.votes(s.state)
+	}
+	return !m.IsLearner && v.unreachableOf(m).isUpIn(s.state)
+}
+
+// joinObstacle returns why a host cannot become a working member now, or nil.
+func (v *View) joinObstacle(h *Host, s *source) error {
+	if err := v.obstacle(h, s.hosts); err != nil || h.hasSoundData(s.state) || h.isLearner(s.state) {
+		return err
+	}
+	for _, m := range v.inTheWayOf(h, s) {
+		if err := v.checkRemovable(m, s); err != nil {
+			return fmt.Errorf("%s cannot join: %w", h.Name, err)
+		}
+	}
+	return h.checkRoom(s.state.Size)
+}
+
+// checkRemovable returns an error unless a member has lost its data or its host, or a recovery has only begun to add it.
+func (v *View) checkRemovable(m dbfile.Member, s *source) error {
+	h, u := v.hostOf(m), v.unreachableOf(m)
+	meantToVote := lists((&State{Members: v.roster(s).Members}).voters(), m)
+	switch {
+	case h != nil && h.hasLostData(s.state), u != nil && v.isDeclaredGone(u) && !u.runsEtcd(), m.IsLearner && meantToVote:
+		return nil
+	case m.IsLearner:
+		return fail.WithHint(fmt.Errorf("etcd allows one learner, and %s is one", m.Name), "promote it, or remove it: etcdha member remove %x", m.ID)
+	case h != nil:
+		return fmt.Errorf("etcd adds no member while %s is down", m.Name)
+	}
+	return fail.WithHint(fmt.Errorf("etcd adds no member while %s is down", m.Name), "bring it back or, if it will never start again: --gone %s", text.Quote(m.Name))
+}

@@ -1,0 +1,78 @@
+package observe
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/pem"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+// parseCertificates returns the valid certificates among PEM blocks.
+func parseCertificates(data []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, cert)
+		}
+	}
+	return all
+}
+
+// fingerprints identifies CAs by their keys, which stay when a certificate is renewed.
+func fingerprints(data []byte) (all []string) {
+	for _, cert := range parseCertificates(data) {
+		sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
+		all = append(all, hex.EncodeToString(sum[:6]))
+	}
+	return all
+}
+
+// readIfAny returns the content of a file, or nil.
+func readIfAny(name string) []byte {
+	data, _ := os.ReadFile(name)
+	return data
+}
+
+// invalidCertificates returns the certificates of this host that are not valid now, or not for it.
+func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
+	check := func(c recovery.Certificate, data []byte, urls ...string) {
+		if chain := parseCertificates(data); len(chain) > 0 {
+			if c.Fault, c.Expired = faultOf(chain[0], urls); c.Fault != "" {
+				all = append(all, c)
+			}
+		}
+	}
+	if embedded := host.EmbeddedKubeletCertificate(); embedded != nil { // kubelet starts with that one
+		check(recovery.Certificate{File: host.KubeletKubeconfig, OfKubelet: true}, embedded)
+	} else {
+		check(recovery.Certificate{File: host.KubeletCertificate, OfKubelet: true}, readIfAny(host.KubeletCertificate))
+	}
+	checkFile := func(name string, urls ...string) { check(recovery.Certificate{File: name}, readIfAny(name), urls...) }
+	checkFile(host.KubeadmPKI + "/apiserver.crt")
+	checkFile(host.KubeadmPKI + "/apiserver-etcd-client.crt")
+	checkFile(host.PathOnHost(setup, setup.Value("cert-file")), e.ClientURLs...)
+	checkFile(host.PathOnHost(setup, setup.Value("peer-cert-file")), e.PeerURLs...)
+	return all
+}
+
+// faultOf returns why a certificate is not valid now, or for none of the URLs at which other hosts see it.
+func faultOf(cert *x509.Certificate, urls []string) (fault string, expired bool) {
+	hosts := etcdclient.Hosts(slices.DeleteFunc(slices.Clone(urls), func(url string) bool { return host.IsNotHTTPS(url) || etcdclient.IsLocal(url) })...)
+	if len(hosts) > 0 && !slices.ContainsFunc(hosts, func(name string) bool { return cert.VerifyHostname(name) == nil }) {
+		return "is that of another host: " + cert.VerifyHostname(hosts[0]).Error(), false
+	}
+	switch now := time.Now(); { //nolint:forbidigo // TLS uses this clock
+	case now.After(cert.NotAfter):
+		return "expired on " + cert.NotAfter.Format(time.RFC3339), true
+	case now.Before(cert.NotBefore):
+		return "is not valid before " + cert.NotBefore.Format(time.RFC3339) + ", and the clock says " + now.UTC().Format(time.RFC3339), false
+	}
+	return "", false
+}

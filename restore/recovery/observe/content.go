@@ -1,0 +1,98 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/etcdha/etcdha/internal/kubeobject"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+const (
+	registry = apiserver.DefaultEtcdPrefix + "/"
+	// systemNamespace is as old as Kubernetes in its cluster, and rootCA nearly so.
+	systemNamespace = registry + "namespaces/kube-system"
+	rootCA          = registry + "configmaps/kube-system/kube-root-ca.crt"
+	// apiServerLeases has a key for each kube-apiserver, which renews it every 10 seconds and deletes it when it ends.
+	apiServerLeases = registry + "masterleases/"
+)
+
+// automatic has the prefixes of what kube-apiserver, its controllers and kubelets write into an empty cluster, below [registry].
+var automatic = strings.Fields(`
+	apiregistration.k8s.io/ certificatesigningrequests/ clusterrolebindings/ clusterroles/ clustertrustbundles/ csinodes/ events/ flowschemas/
+	ipaddresses/ leases/ masterleases/ minions/ peerserverleases/ priorityclasses/ prioritylevelconfigurations/ ranges/ servicecidrs/
+	namespaces/default namespaces/kube- pods/kube-system/ rolebindings/kube- roles/kube- serviceaccounts/default/default serviceaccounts/kube-
+	endpointslices/default/kubernetes services/endpoints/default/kubernetes services/specs/default/kubernetes
+	configmaps/kube-system/extension-apiserver-authentication configmaps/kube-system/kube-apiserver-legacy-service-account-token-tracking`)
+
+// isAutomatic reports whether an empty cluster gets a key without people.
+func isAutomatic(key string) bool {
+	name, isObject := strings.CutPrefix(key, registry)
+	if !isObject {
+		return key == "compact_rev_key" || strings.HasPrefix(key, apiserver.Prefix)
+	}
+	return path.Base(name) == path.Base(rootCA) || slices.ContainsFunc(automatic, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+func setInstallation(s *recovery.State, value []byte) {
+	var namespace corev1.Namespace
+	if kubeobject.Decode(value, &namespace) == nil {
+		s.UID, s.InstalledAt = string(namespace.UID), namespace.CreationTimestamp.Time
+	}
+}
+
+// readDB returns the content of a db as far as it can be read, and the index of its last entry.
+func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied uint64, err error) {
+	c = &recovery.Content{State: recovery.State{Size: db.Size()}}
+	content, err := db.Content(ctx)
+	if err != nil {
+		return c, 0, err
+	}
+	last, err := db.LastRevision(ctx)
+	c.Members, c.Removed, c.Revision = content.Members, content.Removed, max(last, content.CompactRevision)
+	return c, content.RaftIndex, errors.Join(err, readOldest(ctx, db, c), readAPIServers(ctx, db, &c.State))
+}
+
+// errEnough ends an iteration.
+var errEnough = errors.New("enough was read")
+
+// readOldest reads the objects that identify a cluster. They are among its first ones, unless they were edited.
+func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error {
+	left, isKubernetes, isEmpty := 100_000, false, c.Revision < recovery.RestoredRevision
+	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
+		key := string(r.Key)
+		var ca corev1.ConfigMap
+		if key == systemNamespace {
+			setInstallation(&c.State, r.Value)
+		} else if key == rootCA && kubeobject.Decode(r.Value, &ca) == nil {
+			c.KubernetesCAs = fingerprints([]byte(ca.Data["ca.crt"]))
+		}
+		left, isKubernetes, isEmpty = left-1, isKubernetes || strings.HasPrefix(key, registry), isEmpty && isAutomatic(key)
+		if isIdentified := c.UID != "" || !isKubernetes; left <= 0 && isIdentified && !isEmpty {
+			return errEnough
+		}
+		return nil
+	})
+	if c.Empty = isEmpty && err == nil; errors.Is(err, errEnough) {
+		return nil
+	}
+	return err
+}
+
+func readAPIServers(ctx context.Context, db *dbfile.File, s *recovery.State) error {
+	const newest = 50_000
+	s.APIServers = make(map[string]bool)
+	return db.ForEachRecord(ctx, max(0, s.Revision-newest), func(r dbfile.Record) error {
+		if address, ok := strings.CutPrefix(string(r.Key), apiServerLeases); ok {
+			s.APIServers[address] = !r.Tombstone
+		}
+		return nil
+	})
+}

@@ -1,0 +1,152 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// movedData is where the runbooks and recoveries of earlier versions put the data before they restored them.
+const movedData = "member.lost"
+
+// findData returns the data of an etcd, or nil if it has none. known is the last result, or nil.
+func findData(ctx context.Context, dir, walDir string, known *recovery.Data) *recovery.Data {
+	if d := readData(ctx, dir, walDir, known); d != nil {
+		return d
+	}
+	d := readData(ctx, filepath.Join(dir, movedData), "", known)
+	if d != nil {
+		d.Moved = true
+	}
+	return d
+}
+
+func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *recovery.Data {
+	files := datadir.In(dir)
+	files.WAL = cmp.Or(walDir, files.WAL)
+	paths, stamp := listFiles(files)
+	if len(paths) == 0 {
+		return nil
+	}
+	if known != nil && known.Stamp == stamp {
+		return known
+	}
+	var d *recovery.Data
+	switch plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{dir}, WALDir: walDir}); {
+	case errors.Is(err, fail.ErrUnsafe):
+		d, stamp = readUsedData(ctx, files), ""
+	case err != nil:
+		d = &recovery.Data{Damage: err.Error()}
+	default:
+		defer plan.Close()
+		d = judged(ctx, plan, files)
+	}
+	if d != nil {
+		d.Files, d.Stamp = paths, stamp
+	}
+	return d
+}
+
+// listFiles returns the files that a salvage reads, and a text that changes with them.
+func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
+	paths = make(map[string]string)
+	hash := sha256.New()
+	for _, dir := range [][2]string{{"snap", filepath.Dir(files.DB)}, {"wal", files.WAL}} {
+		entries, _ := os.ReadDir(dir[1]) // a salvage reports a missing directory
+		for _, e := range entries {
+			name := filepath.Join(dir[1], e.Name())
+			isData := name == files.DB || slices.Contains([]string{".db", ".snap", ".wal"}, filepath.Ext(name))
+			if info, err := os.Stat(name); err == nil && isData && info.Mode().IsRegular() {
+				paths[filepath.Join(dir[0], e.Name())] = name
+				_, _ = fmt.Fprintln(hash, name, info.Size(), info.ModTime().UnixNano())
+			}
+		}
+	}
+	return paths, hex.EncodeToString(hash.Sum(nil))
+}
+
+// judged returns the data as a salvage of them alone sees them.
+func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recovery.Data {
+	m := plan.Members[0]
+	d := &recovery.Data{Last: m.Last, Pending: int64(plan.Entries)}
+	_, err := addDB(ctx, d, files.DB) // the plan has its damage
+	if neverRan := plan.Verdict == salvage.Lost || err == nil && d.Revision == 0; neverRan && errors.Is(m.LogErr, fs.ErrNotExist) {
+		return nil // etcd has ended before it found a cluster
+	}
+	d.Cluster, d.Member = m.Cluster, m.Member
+	if len(plan.Cluster) > len(d.Members) { // the log has added members
+		d.Members = plan.Cluster
+	}
+	if m.Err() != nil { // the log can be all that is left
+		d.Damage, d.Revision, d.Empty = m.Err().Error(), max(d.Revision, plan.Revision+d.Pending), false
+	}
+	return d
+}
+
+// readUsedData reads only the ends of the files of an etcd that runs.
+func readUsedData(ctx context.Context, files datadir.Files) *recovery.Data {
+	d := new(recovery.Data)
+	applied, dbErr := addDB(ctx, d, files.DB)
+	owner, ownerErr := files.Owner()
+	if errors.Is(ownerErr, fs.ErrNotExist) && d.Revision == 0 {
+		return nil
+	}
+	last, _, logErr := salvage.LastEntry(files.WAL, applied)
+	d.Cluster, d.Member, d.Last, d.Pending = owner.Cluster, owner.Member, last, int64(max(last.Index, applied)-applied)
+	d.Busy = cmp.Or(ownerErr, dbErr, logErr) != nil
+	return d
+}
+
+// addDB sets the state by a db, and returns the index of its last entry.
+func addDB(ctx context.Context, d *recovery.Data, name string) (applied uint64, err error) {
+	err = dbfile.View(name, func(db *dbfile.File) (err error) {
+		var c *recovery.Content
+		c, applied, err = readDB(ctx, db)
+		d.State = c.State
+		return err
+	})
+	return applied, err
+}
+
+// checkPath keeps a disk that is not there from looking empty.
+func checkPath(dir string) error {
+	for at := filepath.Join(dir, "member"); dir != "" && at != "/"; at = filepath.Dir(at) {
+		_, err := os.Stat(at)
+		if target, notLink := os.Readlink(at); err != nil && notLink == nil {
+			return fail.WithHint(fmt.Errorf("%s is a link to %s, which is missing", at, target), "mount its disk; if that is lost, make the directory")
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fail.WithHint(err, "repair or replace that file system")
+		}
+		if listsMount("/etc/fstab", at) && !listsMount("/proc/mounts", at) {
+			return fail.WithHint(fmt.Errorf("%s is in /etc/fstab, and not mounted", at), "mount it; if its disk is lost, remove that line")
+		}
+	}
+	return nil
+}
+
+// listsMount reports whether a file in the format of fstab(5) has a mount point.
+func listsMount(table, dir string) bool {
+	data, _ := os.ReadFile(table) // a missing table lists nothing
+	resolved, _ := filepath.EvalSymlinks(dir)
+	for line := range strings.Lines(string(data)) {
+		if fields := strings.Fields(line); len(fields) > 1 && fields[0][0] != '#' && slices.Contains([]string{dir, resolved}, filepath.Clean(fields[1])) {
+			return true
+		}
+	}
+	return false
+}

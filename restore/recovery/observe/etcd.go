@@ -1,0 +1,141 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeobject"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// etcdOf returns how this host runs etcd, which data it has, and whether it serves.
+func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) recovery.Etcd {
+	e, program := settingsOf(setup), host.Etcd()
+	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
+	e.Runs, e.User = inUse || program.HasProcess(ctx), program.User(ctx)
+	switch e.Service {
+	case membership.RenderStaticPod:
+		e.Enabled = setup.Path == etcdflags.Manifest // kubelet may be stopped, but not for ever
+		e.Aside = e.Runs && !e.Enabled
+	case membership.RenderSystemd:
+		e.Enabled = e.Runs || !host.IsStopped(ctx, "etcd") || host.IsEnabled(ctx, "etcd")
+	}
+	if e.Enabled = e.Enabled || e.Runs; e.Runs {
+		askOwn(ctx, setup, &e)
+	}
+	if e.PathErr != nil {
+		return e
+	}
+	if e.WALDir != "" {
+		e.OldData, _ = filepath.Glob(filepath.Clean(e.WALDir) + ".[0-9a-f]*.*")
+	}
+	members, _ := filepath.Glob(filepath.Join(e.DataDir, "member.*"))
+	e.OldData = append(e.OldData, members...)
+	switch e.Data = findData(ctx, e.DataDir, e.WALDir, known); {
+	case e.Data == nil:
+	case e.Serving != nil:
+		if e.Data.Empty = e.Serving.Empty; !e.Data.Busy {
+			e.Serving.APIServers = e.Data.APIServers
+		}
+	case e.Data.Stamp == "" && isLoading(ctx, setup, &e):
+		e.Data.Busy = true
+	}
+	return e
+}
+
+func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
+	var err error
+	if e.DataDir, e.WALDir, err = host.Directories(setup); err == nil {
+		err = cmp.Or(checkPath(e.DataDir), checkPath(e.WALDir))
+	}
+	if e.PathErr = remote.NewFailure(err); setup.Path == "" {
+		return e
+	}
+	values := func(name, unset string) []string { // the last flag counts
+		return etcdflags.Values(append([]string{"--" + name + "=" + unset}, setup.Flags...), name)
+	}
+	e.Name, e.Service = cmp.Or(setup.Value("name"), host.DefaultName), membership.RenderSystemd
+	e.PeerURLs, e.ClientURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL), values("advertise-client-urls", "http://localhost:2379")
+	if setup.Image != "" {
+		e.Service = membership.RenderStaticPod
+	}
+	return e
+}
+
+// isLoading reports whether an etcd has not accepted its data yet. It answers its peers only afterwards, and with damaged data it ends instead.
+func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bool {
+	if len(e.PeerURLs) == 0 || e.ClientErr != nil || len(invalidCertificates(setup, e)) > 0 {
+		return false
+	}
+	state := askPeer(ctx, setup, e.PeerURLs[0]).State
+	return state == recovery.Listens || state == recovery.Closed
+}
+
+// clientOf returns how the commands of etcdha connect on this host, with its own member as the endpoint.
+func clientOf(setup *etcdflags.Setup) etcdclient.Config {
+	config, source := host.FindEtcd(nil, setup.Flags, host.KubeadmPKI)
+	if source == "" {
+		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
+	}
+	if other, _ := host.FindEtcd(host.FindAPIServer(), setup.Flags, host.KubeadmPKI); other.Cert != "" {
+		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
+	}
+	return config
+}
+
+// askOwn adds what the member of this host serves, or why it refuses to say.
+func askOwn(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) {
+	config := clientOf(setup)
+	endpoint := config.Endpoints[0]
+	err := withQuorum(ctx, config, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
+		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
+		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
+			e.Alarm = alarms.Alarms[0].Alarm.String()
+		}
+	})
+	if err != nil {
+		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("its etcd runs, and a connection to %s with %s fails: %w", endpoint, cmp.Or(config.Cert, "no certificate"), err),
+			"nothing is known to be lost; this has to work there: etcdha member status"))
+	}
+}
+
+// lacksLabel reports whether the Node of this host is missing, or lacks the label of the control plane. It reports false if that cannot be read.
+func lacksLabel(ctx context.Context, client clientv3.KV) bool {
+	name, err := host.NodeName()
+	if err != nil {
+		return false
+	}
+	found, err := client.Get(ctx, registry+"minions/"+name)
+	if err != nil {
+		return false
+	}
+	var node corev1.Node
+	if len(found.Kvs) > 0 && kubeobject.Decode(found.Kvs[0].Value, &node) != nil {
+		return false
+	}
+	_, marked := node.Labels[host.ControlPlaneRole]
+	return !marked
+}
+
+// eventsOf returns the member of a second etcd for events, or nil.
+func eventsOf(ctx context.Context) *recovery.Events {
+	setup := etcdflags.OfEvents("/")
+	e := settingsOf(setup)
+	if setup.Path == "" || e.PathErr != nil {
+		return nil
+	}
+	d := readData(ctx, e.DataDir, e.WALDir, nil)
+	return &recovery.Events{Name: e.Name, PeerURLs: e.PeerURLs, HasData: d != nil && d.Damage == "", Runs: host.Events().HasProcess(ctx)}
+}

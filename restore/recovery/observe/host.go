@@ -1,0 +1,146 @@
+// Package observe makes the report of this host for a recovery. What cannot be seen is reported with its cause, and never as absent.
+// It changes nothing, except that it pulls missing images on request.
+//
+// It is not offered to other programs: see docs/testing.md.
+package observe
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Host returns the report of this host, without its backup.
+func Host(ctx context.Context, q recovery.Query, now time.Time) (_ *recovery.Host, err error) {
+	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf(), Roster: readRoster(now)}
+	if h.Name, err = os.Hostname(); err != nil {
+		return nil, err
+	}
+	if h.Addresses, err = host.Addresses(); err != nil {
+		return nil, err
+	}
+	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
+	setup := etcdflags.OfHost("/")
+	client := clientOf(setup)
+	var parts fail.Group
+	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, q.Data) })
+	parts.Go(func() { h.Events = eventsOf(ctx) })
+	parts.Go(func() { h.APIServer = apiServerOf(ctx, client) })
+	parts.Go(func() { h.Serving = askServers(ctx, client, q.ClientURLs) })
+	parts.Go(func() {
+		h.Links = askAll(q.PeerURLs, func(url string) recovery.Link { return askPeer(ctx, setup, url) })
+	})
+	parts.Wait()
+	if q.Prepare {
+		h.Unprepared = remote.NewFailure(prepare(ctx))
+	}
+	h.EtcdCAs, h.KubernetesCAs = fingerprints(readIfAny(client.CACert)), fingerprints(readIfAny(host.KubeadmPKI+"/ca.crt"))
+	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
+	dir := cmp.Or(h.Etcd.DataDir, datadir.Default)
+	for h.Free, err = diskspace.Free(dir); err != nil && dir != "/"; h.Free, err = diskspace.Free(dir) { // it may not exist yet
+		dir = filepath.Dir(dir)
+	}
+	h.Workspace = filepath.Join(dir, ".etcdha-recover")
+	return h, err
+}
+
+func prepare(ctx context.Context) error {
+	for _, p := range append(host.APIServer(ctx), host.Etcd()) {
+		if err := p.Prepare(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func readRoster(now time.Time) (r *recovery.Roster) {
+	info, err := os.Stat(recovery.RosterFile)
+	if err != nil || now.Sub(info.ModTime()) > recovery.RosterLife || json.Unmarshal(readIfAny(recovery.RosterFile), &r) != nil {
+		return nil
+	}
+	return r
+}
+
+// hints returns the members that the settings of this host name, and the data that were set aside last.
+func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all []dbfile.Member) {
+	if old := h.Etcd.OldData; len(old) > 0 {
+		all = host.ReadDB(ctx, slog.New(slog.DiscardHandler), filepath.Join(old[len(old)-1], "snap", "db")).Members
+	}
+	for _, member := range etcdflags.Values(setup.Flags, "initial-cluster") {
+		name, url, _ := strings.Cut(member, "=")
+		clients := host.OtherClientURLs(slices.Concat(setup.Flags, []string{"--initial-cluster=" + member}))
+		all = append(all, dbfile.Member{Name: name, PeerURLs: []string{url}, ClientURLs: clients})
+	}
+	for _, servers := range append(slices.Collect(maps.Values(h.APIServer.DownOverrides)), h.APIServer.Servers) {
+		for _, url := range slices.DeleteFunc(slices.Clone(servers), host.IsLocal) {
+			all = append(all, dbfile.Member{ClientURLs: []string{url}})
+		}
+	}
+	return all
+}
+
+func apiServerOf(ctx context.Context, client etcdclient.Config) (a recovery.APIServer) {
+	f := host.FindAPIServer()
+	if f == nil {
+		return a
+	}
+	program := host.APIServer(ctx)[0]
+	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
+	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
+	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
+	if a.Runs {
+		ctx, cancel := context.WithTimeout(ctx, answerTimeout/2)
+		defer cancel()
+		a.Ready = host.APIServerReady(ctx, f) == nil
+	}
+	if overrides, _ := f.Value("--etcd-servers-overrides"); overrides != "" && !a.Ready {
+		a.DownOverrides = downOverrides(ctx, client, overrides, f.Servers)
+	}
+	return a
+}
+
+// downOverrides returns the other etcds that do not serve. overrides has the form GROUP/RESOURCE#URL;URL,...
+func downOverrides(ctx context.Context, client etcdclient.Config, overrides string, main []string) map[string][]string {
+	down := make(map[string][]string)
+	for override := range strings.SplitSeq(overrides, ",") {
+		resource, list, _ := strings.Cut(override, "#")
+		servers := strings.Split(list, ";")
+		states := askServers(ctx, client, servers)
+		if !slices.ContainsFunc(servers, func(url string) bool { return states[url] != nil || slices.Contains(main, url) }) {
+			down[resource] = servers
+		}
+	}
+	return down
+}
+
+func kubeadmOf() (k recovery.Kubeadm) {
+	_, err := exec.LookPath("kubeadm")
+	exists := func(names ...string) bool {
+		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
+	}
+	k.Program = err == nil
+	k.Authorities = exists(host.KubeadmPKI+"/ca.key", host.KubeadmPKI+"/etcd/ca.key")
+	k.Certificates = exists(host.KubeadmPKI+"/apiserver.crt", host.KubeadmPKI+"/apiserver-etcd-client.crt")
+	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)
+	k.Embedded = exists(host.KubeletCertificate) && host.EmbeddedKubeletCertificate() != nil
+	return k
+}

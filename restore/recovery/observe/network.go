@@ -1,0 +1,197 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+const (
+	// connectTimeout allows for one lost packet, and for the handshake on an overloaded host.
+	connectTimeout = 2 * time.Second
+	// answerTimeout is for the requests to a server that is up.
+	answerTimeout = 10 * time.Second
+
+	maxAnswer = 1 << 20 // bytes of a member list
+	// maxEmptyKeys is more than an empty cluster has, with a Node, a Lease and some events for each of a few hundred kubelets.
+	maxEmptyKeys = 5000
+)
+
+// get requests a path, and returns how far that has come, with the body.
+func get(ctx context.Context, config etcdclient.Config, base, path string) (link recovery.Link, body []byte) {
+	security, err := config.TLS()
+	if err != nil {
+		return recovery.Link{State: recovery.Rejected, Err: err.Error()}, nil
+	}
+	dialer := &net.Dialer{Timeout: connectTimeout}
+	transport := &http.Transport{
+		DialContext: dialer.DialContext, TLSClientConfig: security, DisableKeepAlives: true,
+		TLSHandshakeTimeout: connectTimeout, ResponseHeaderTimeout: connectTimeout,
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	var answer *http.Response
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base, "/")+path, nil)
+	if err == nil {
+		answer, err = transport.RoundTrip(request)
+	}
+	if err != nil {
+		return recovery.Link{State: stateAfter(err), Err: err.Error()}, nil
+	}
+	defer answer.Body.Close()
+	body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // a part is not valid JSON
+	cluster, _ := strconv.ParseUint(answer.Header.Get("X-Etcd-Cluster-ID"), 16, 64)
+	return recovery.Link{State: recovery.Answers, Cluster: cluster}, body
+}
+
+func stateAfter(err error) recovery.LinkState {
+	op := new(net.OpError)
+	errors.As(err, &op)
+	isAlert := op.Op == "remote error" // crypto/tls has no other type for an alert of the server
+	switch {
+	case errors.Is(err, unix.ECONNREFUSED):
+		return recovery.Closed
+	case op.Op == "dial":
+		return recovery.Blocked
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return recovery.OtherCA
+	case isAlert, errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
+		return recovery.Rejected
+	}
+	return recovery.Listens
+}
+
+// askPeer connects to a peer URL as the etcd of this host does. A member answers there also without a quorum.
+func askPeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.Link {
+	value := func(name string) string { return host.PathOnHost(setup, setup.Value(name)) }
+	config := etcdclient.Config{
+		CACert: value("peer-trusted-ca-file"),
+		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
+	}
+	if config.Cert == "" { // the host has no member, or one with --peer-auto-tls, which verifies nothing
+		config = clientOf(setup)
+		config.InsecureSkipVerify = setup.Path != "" || config.CACert == ""
+	}
+	link, body := get(ctx, config, url, "/members")
+	if setup.Path == "" && link.State == recovery.Rejected { // the peer is right to refuse a client
+		link.State = recovery.Listens
+	}
+	var members []dbfile.Member
+	_ = json.Unmarshal(body, &members) // without a list, nothing is known of its data
+	link.HasData = slices.ContainsFunc(members, func(m dbfile.Member) bool { return slices.Contains(m.PeerURLs, url) && len(m.ClientURLs) > 0 })
+	return link
+}
+
+// withQuorum calls fn if a voter serves at a client URL. The error is that of TLS or of a login, after which that is not known.
+func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
+	switch link, _ := get(ctx, config, url, "/version"); link.State {
+	case recovery.Rejected, recovery.OtherCA:
+		return errors.New(link.Err)
+	case recovery.Closed, recovery.Blocked:
+		return nil
+	case recovery.Listens: // it waits for its first quorum, or speaks only gRPC at this URL
+		if config.Answers(ctx, url) != nil {
+			return nil //nolint:nilerr // it does not serve
+		}
+	case recovery.Answers:
+	}
+	client, err := config.Dial(url)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), answerTimeout)
+	defer cancel()
+	s, err := readState(ctx, client)
+	if isDenied(err) {
+		return err
+	}
+	if s != nil && err == nil {
+		fn(ctx, client, s)
+	}
+	return nil
+}
+
+func isDenied(err error) bool {
+	err = rpctypes.Error(err)
+	return errors.Is(err, rpctypes.ErrPermissionDenied) || errors.Is(err, rpctypes.ErrUserEmpty)
+}
+
+// readState returns the state of a voter that has a quorum, or nil.
+func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, error) {
+	status, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, new(pb.StatusRequest))
+	if err != nil || status.Leader == 0 || status.IsLearner {
+		return nil, err
+	}
+	list, err := client.MemberList(ctx) // linearizable, so that it needs a quorum
+	if err != nil {
+		return nil, err
+	}
+	s := &recovery.State{Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision, Size: status.DbSize}
+	for _, m := range list.Members {
+		s.Members = append(s.Members, dbfile.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
+	}
+	keys, err := client.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithKeysOnly(), clientv3.WithLimit(maxEmptyKeys))
+	if isDenied(err) { // a cluster with users is not empty
+		return s, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	hasOwn := keys.More || slices.ContainsFunc(keys.Kvs, func(kv *mvccpb.KeyValue) bool { return !isAutomatic(string(kv.Key)) })
+	s.Revision, s.Keys, s.Empty = keys.Header.Revision, keys.Count, !hasOwn && keys.Header.Revision < recovery.RestoredRevision
+	found, err := client.Get(ctx, systemNamespace)
+	if err == nil && len(found.Kvs) > 0 {
+		setInstallation(s, found.Kvs[0].Value)
+	}
+	return s, err
+}
+
+// askServers returns what is served at some client URLs, or nil for each.
+func askServers(ctx context.Context, config etcdclient.Config, urls []string) map[string]*recovery.State {
+	return askAll(urls, func(url string) (state *recovery.State) {
+		_ = withQuorum(ctx, config, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s }) // its peer URL shows that it runs
+		return state
+	})
+}
+
+// askAll asks URLs at the same time.
+func askAll[T any](urls []string, ask func(url string) T) map[string]T {
+	answers := make(map[string]T)
+	var mu sync.Mutex
+	var asking fail.Group
+	for _, url := range urls {
+		asking.Go(func() {
+			answer := ask(url)
+			mu.Lock()
+			defer mu.Unlock()
+			answers[url] = answer
+		})
+	}
+	asking.Wait()
+	return answers
+}

@@ -1,0 +1,77 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// obstacle returns why the etcd of a host cannot work with some peers, or nil. No step mends that.
+func (v *View) obstacle(h *Host, peers []*Host) error {
+	err := cmp.Or(v.failed[h.Destination], h.certificateErr(), h.unknown(), h.Unprepared.Err())
+	if err != nil {
+		return fmt.Errorf("%s: %w", h.Name, err)
+	}
+	for _, peer := range peers {
+		err = cmp.Or(err, h.linkErr(peer), peer.linkErr(h))
+	}
+	return err
+}
+
+// unknown returns why the host cannot say what its etcd has or does.
+func (h *Host) unknown() error {
+	if h.canRenew() { // that mends the error of the client
+		return h.Etcd.PathErr.Err()
+	}
+	return cmp.Or(h.Etcd.PathErr, h.Etcd.ClientErr).Err()
+}
+
+// linkErr returns why the etcd of h cannot connect to that of another host.
+func (h *Host) linkErr(to *Host) error {
+	url := first(to.Etcd.PeerURLs)
+	link := h.Links[url]
+	err := fmt.Errorf("%s cannot reach %s at %s: %s", h.Name, to.Name, url, link.Err)
+	switch {
+	case h == to:
+	case link.State == Blocked, link.State == Closed && to.Links[url].State == Answers:
+		return fail.WithHint(err, "mend the network or the firewall between them")
+	case (link.State == Rejected || link.State == OtherCA) && !h.canRenew() && !to.canRenew():
+		return fail.WithHint(err, "compare the peer certificates and the clocks of both hosts")
+	}
+	return nil
+}
+
+// connected returns the largest group of the hosts whose members can work together, and why the others cannot. It is exact for a partition
+// into sides, and otherwise a greedy choice.
+func (v *View) connected(hosts []*Host) (best []*Host, err error) {
+	for i := range hosts {
+		var group []*Host
+		for _, h := range slices.Concat(hosts[i:], hosts[:i]) {
+			if v.obstacle(h, group) == nil {
+				group = append(group, h)
+			}
+		}
+		if len(group) > len(best) {
+			best = group
+		}
+	}
+	for _, h := range hosts {
+		err = errors.Join(err, v.obstacle(h, best))
+	}
+	return filter(hosts, func(h *Host) bool { return slices.Contains(best, h) }), err
+}
+
+// checkRoom returns an error unless the host can take a db of this many bytes beside its old data.
+func (h *Host) checkRoom(size int64) error {
+	const wal = 128 << 20 // its first two files
+	if need := size + size/16 + wal; h.Free < need {
+		return fail.WithHint(fmt.Errorf("%s has %s free, and the data need %s", h.Name, humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(need))),
+			"free space on the disk of %s; earlier recoveries leave old data there, as member.*", h.Etcd.DataDir)
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package recovery
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// LeftOut returns why hosts that were reached do not serve, in a view without a next step.
+func (v *View) LeftOut() (all []error) {
+	s := v.source()
+	for _, h := range v.Hosts {
+		switch {
+		case v.shouldVote(h, &s) && !h.votes(s.state):
+			all = append(all, v.joinObstacle(h, &s))
+		case h.APIServer.File != "" && !h.APIServer.Ready:
+			all = append(all, v.obstacle(h, nil))
+		}
+	}
+	return filter(all, func(err error) bool { return err != nil })
+}
+
+// A Task is left for people.
+type Task struct {
+	Why, Command string
+	NeedsStore   bool
+}
+
+// Tasks returns what remains to be done, in a view without a next step.
+func (v *View) Tasks() (all []Task) {
+	s := v.source()
+	for _, u := range filter(v.missing(&s), func(u *Unreachable) bool { return !u.isUpIn(s.state) }) {
+		hosts := text.Quote(cmp.Or(first(s.hosts), v.Hosts[0]).Destination + "," + u.Addresses[0])
+		all = append(all, Task{"When " + u.Label() + " is back", "etcdha recover --hosts " + hosts, true})
+	}
+	for _, m := range v.roster(&s).Members {
+		if m.IsLearner && !lists(s.state.Members, m) {
+			all = append(all, Task{Why: m.Name + " was a learner. To add it again, with an empty data directory",
+				Command: etcdha("member add", m.Name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")).String()})
+		}
+	}
+	for _, h := range filter(s.hosts, func(h *Host) bool { return h.Etcd.Data == nil && h.Etcd.PathErr == nil }) {
+		all = append(all, Task{Why: "The etcd of " + h.Name + " serves, and its files are not in " + h.Etcd.DataDir + ". Before it stops", Command: "etcdha snapshot save FILE"})
+	}
+	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
+		all = append(all, Task{Why: h.Name + " is not a node of the control plane. To make it one, as in docs/control-plane-nodes.md", Command: "kubeadm join --control-plane ..."})
+	}
+	if v.lacksBackup(&s) {
+		all = append(all, Task{"No backup of the restored cluster was taken. Take one", v.saveByHand(), true})
+	}
+	return all
+}
+
+// saveByHand returns a command whose backup is protected as the old ones are.
+func (v *View) saveByHand() string {
+	line := "etcdha snapshot save"
+	if v.Backup == nil {
+		return line + " --store URL"
+	}
+	if len(v.Backup.Keys) > 0 {
+		line += " --encrypt-to KEY"
+	}
+	if v.Backup.Files {
+		line += " --with-files kubeadm"
+	}
+	if v.LacksSignKey {
+		line += " --sign-key FILE"
+	}
+	return line
+}
+
+// Loss returns the moment after which a restore of this recovery may have lost writes, also one of an interrupted call. It is nil without any.
+func (v *View) Loss() *Moment {
+	s := v.source()
+	if r := v.roster(&s); r.Cluster != s.state.Cluster || v.hasDone(Restore) {
+		return r.Loss
+	}
+	return nil
+}
+
+// OldData returns the directories that were set aside, as HOST:PATH.
+func (v *View) OldData() (all []string) {
+	for _, h := range v.Hosts {
+		for _, dir := range h.Etcd.OldData {
+			all = append(all, h.Name+":"+dir)
+		}
+	}
+	return all
+}

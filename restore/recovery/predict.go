@@ -1,0 +1,148 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"math"
+	"path"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// maxSteps is more than the largest cluster needs.
+const maxSteps = 200
+
+// Plan returns all steps. It has the error of any of them, so that nothing stops for a plan that cannot end.
+func (v *View) Plan() (*Plan, error) {
+	if err := v.checkIdentity(); err != nil { // a roster would tie the clusters together
+		return nil, err
+	}
+	var steps []*Step
+	now, roster := v.clone(), v.approvedRoster()
+	for _, h := range now.Hosts {
+		h.Roster = roster
+	}
+	for range maxSteps {
+		step, err := now.Next()
+		if err != nil {
+			return nil, err
+		}
+		if step == nil {
+			p := v.risks()
+			p.Steps, p.LeftOut = steps, now.LeftOut()
+			return p, nil
+		}
+		if step.Commands != nil {
+			steps = append(steps, step)
+		}
+		now = now.after(step)
+	}
+	return nil, fail.WithHint(errors.New("no plan leads from what the hosts report to a cluster that serves"), "see docs/disasters.md#by-hand")
+}
+
+func (v *View) clone() *View {
+	c := *v
+	c.Hosts, c.Unreachable, c.done = nil, nil, slices.Clone(v.done)
+	for _, h := range v.Hosts {
+		c.Hosts = append(c.Hosts, new(*h))
+	}
+	for _, u := range v.Unreachable {
+		c.Unreachable = append(c.Unreachable, new(*u))
+	}
+	return &c
+}
+
+// after returns what the hosts report when a step has succeeded.
+func (v *View) after(step *Step) *View {
+	s, next := v.source(), v.clone()
+	next.done = append(next.done, step.Kind)
+	for i, h := range v.Hosts {
+		if slices.Contains(step.On, h) {
+			v.predictEtcd(step.Kind, &s, next.Hosts[i])
+			v.predictNode(step.Kind, &s, next.Hosts[i])
+		}
+		if step.Kind == Renew { // errors of TLS end
+			next.Hosts[i].Links = maps.Clone(h.Links)
+			maps.DeleteFunc(next.Hosts[i].Links, func(_ string, l Link) bool { return l.State == Rejected })
+		}
+	}
+	members := filter(s.state.Members, func(m dbfile.Member) bool { return !lists(step.removes, m) })
+	if h := step.On[0]; step.Kind == Join {
+		members = append(slices.DeleteFunc(members, h.runs), h.member(uint64(len(next.done))))
+	}
+	if s.way == serves {
+		next.setMembers(s.state, members)
+	}
+	return next
+}
+
+func (v *View) predictEtcd(k Kind, s *source, h *Host) {
+	switch e := &h.Etcd; k {
+	case StopEtcd:
+		e.Enabled, e.Runs, e.Aside, e.Serving = false, false, false, nil
+	case SetUpEtcd, StartEtcd:
+		e.Service, e.Enabled, e.Runs, e.Aside = cmp.Or(e.Service, membership.RenderStaticPod), true, true, false
+	case Restore:
+		d := &Data{State: *s.state}
+		d.Cluster, d.Member, d.Members = math.MaxUint64, math.MaxUint64, []dbfile.Member{h.member(math.MaxUint64)}
+		d.Revision, d.Empty, e.Data = math.MaxInt64, false, d
+	case Join:
+		e.Data = nil
+		fallthrough
+	case Resume, AwaitEtcd:
+		e.Enabled, e.Runs = true, true
+		if !h.isLearner(s.state) {
+			e.Serving = s.state
+		}
+	default:
+	}
+}
+
+func (v *View) predictNode(k Kind, s *source, h *Host) {
+	switch a := &h.APIServer; k {
+	case Renew:
+		h.Kubeadm.Embedded = h.Kubeadm.Embedded || h.kubeletHasExpired()
+		h.Certificates, h.Etcd.ClientErr, a.DownOverrides = nil, nil, nil
+	case Certify:
+		h.Kubeadm = Kubeadm{Program: true, Authorities: true, Certificates: true, Kubelet: true, Embedded: true}
+		h.Etcd.Service, h.Etcd.Unmarked = cmp.Or(h.Etcd.Service, membership.RenderStaticPod), true
+	case Mark:
+		h.Etcd.Unmarked = false
+	case Rotate:
+		h.Kubeadm.Embedded = false
+	case SetUpAPIServer:
+		*a = APIServer{File: "kube-apiserver", Stacked: h.Etcd.Name != "", Enabled: true, Runs: true}
+		h.Etcd.Unmarked = true
+	case StopAPIServer:
+		a.Enabled, a.Runs, a.Aside, a.Ready = false, false, false, false
+		if path.Dir(a.File) == path.Dir(etcdflags.Manifest) {
+			a.File = host.StoppedAPIServer
+		}
+	case StartAPIServer:
+		a.Servers = v.serversFor(s, h)
+		a.Enabled, a.Runs, a.Aside = true, true, false
+	case Rewire:
+		a.Servers = clientURLs(s.state.Members)
+	case AwaitAPIServer:
+		a.Ready = true
+	default:
+	}
+}
+
+// setMembers changes the member list of a cluster, as every member serves it.
+func (v *View) setMembers(s *State, members []dbfile.Member) {
+	changed := *s
+	changed.Members = members
+	for _, h := range v.where(func(h *Host) bool { return h.votes(s) }) {
+		h.Etcd.Serving = &changed
+	}
+	for _, u := range filter(v.Unreachable, func(u *Unreachable) bool { return u.isUpIn(s) }) {
+		u.serving = &changed
+	}
+}

@@ -1,0 +1,70 @@
+package remote
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/filelock"
+	"github.com/etcdha/etcdha/internal/timer"
+)
+
+// lockFile is writable only for root, and also on a host whose disk is full.
+const lockFile = "/run/etcdha-recover.lock"
+
+// A Holder is a connection that has the lock of a host, or wants it.
+type Holder struct {
+	Operator    string // user, host and process
+	Since       time.Time
+	Destination string // by which it has reached the host
+}
+
+// IsOf reports whether two connections belong to one process.
+func (h Holder) IsOf(other Holder) bool {
+	return h.Operator == other.Operator && h.Since.Equal(other.Since)
+}
+
+// Two operators can each lock some hosts. The later one gives up first, so that the earlier one gets all (wait-die).
+const (
+	laterWaits   = 3 * grace // for a connection that has just ended
+	earlierWaits = 2 * silence
+	lockPause    = 100 * time.Millisecond
+)
+
+// Lock takes the lock of the host. If another connection keeps it, Lock returns its holder.
+func (c *Conn) Lock(ctx context.Context, self Holder) (other Holder, isLocked bool, err error) {
+	var others []Holder
+	if err = c.call(ctx, "Lock", self, &others); len(others) > 0 {
+		return others[0], false, err
+	}
+	return other, err == nil, err
+}
+
+// Lock implements [Conn.Lock].
+func (s *server) Lock(self Holder, others *[]Holder) (err error) {
+	s.running.Lock()
+	defer s.running.Unlock()
+	for waited := time.Duration(0); ; waited += lockPause {
+		if s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR); err == nil {
+			return errors.Join(s.lock.Truncate(0), json.NewEncoder(s.lock).Encode(self))
+		}
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return err
+		}
+		var holder Holder
+		data, _ := os.ReadFile(s.lockFile)
+		_ = json.Unmarshal(data, &holder) // the holder may not have written it yet
+		isLater := self.Since.After(holder.Since)
+		if holder.IsOf(self) || isLater && waited >= laterWaits || waited >= earlierWaits {
+			*others = []Holder{holder}
+			return nil
+		}
+		if err := timer.Sleep(s.ctx, lockPause); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+)
+
+// Table returns a row for each host: its name, its etcd, and its kube-apiserver.
+func (v *View) Table() (rows [][3]string) {
+	for _, h := range v.Hosts {
+		rows = append(rows, [3]string{h.Name, h.describeEtcd(), h.APIServer.describe()})
+	}
+	for _, u := range v.shownUnreachable() {
+		etcd := "not seen"
+		if u.serving != nil {
+			etcd = "serves, " + u.serving.describe()
+		} else if u.runsEtcd() {
+			etcd = "runs"
+		} else if v.isDeclaredGone(u) {
+			etcd = "declared gone"
+		}
+		rows = append(rows, [3]string{u.Label(), etcd, "not seen"})
+	}
+	slices.SortStableFunc(rows, func(a, b [3]string) int { return strings.Compare(a[0], b[0]) })
+	return rows
+}
+
+func (v *View) shownUnreachable() []*Unreachable {
+	missing := v.missing(new(v.source()))
+	return filter(v.Unreachable, func(u *Unreachable) bool { return u.runsEtcd() || slices.Contains(missing, u) })
+}
+
+// Faults returns the details that the table has no room for.
+func (v *View) Faults() (all []error) {
+	for _, h := range v.Hosts {
+		if d := h.Etcd.Data; d != nil && d.Damage != "" {
+			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
+		}
+		for _, c := range h.Certificates {
+			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
+		}
+	}
+	for _, u := range v.shownUnreachable() {
+		if !v.isDeclaredGone(u) {
+			all = append(all, fmt.Errorf("%s: no login: %w", u.Label(), u.Err))
+		}
+	}
+	return all
+}
+
+func (h *Host) describeEtcd() string {
+	switch e := h.Etcd; {
+	case e.Serving != nil:
+		return "serves, " + e.Serving.describe()
+	case e.ClientErr != nil:
+		return "runs, and refuses the client"
+	case e.PathErr != nil:
+		return "directory not found"
+	case e.Data == nil && e.Name == "":
+		return "-"
+	case e.Data == nil:
+		return "no data"
+	case e.Data.Damage != "":
+		return "data damaged"
+	case !e.Enabled:
+		return "stopped, " + e.Data.describe()
+	case !e.Runs:
+		return "not running, " + e.Data.describe()
+	case h.isLearner(&e.Data.State):
+		return "learner, " + e.Data.describe()
+	default:
+		return "no quorum, " + e.Data.describe()
+	}
+}
+
+func (a *APIServer) describe() string {
+	switch {
+	case a.File == "":
+		return "-"
+	case a.Ready:
+		return "ready"
+	case a.Enabled:
+		return "not ready"
+	}
+	return "stopped"
+}
+
+func (s *State) describe() string {
+	if s.Empty {
+		return "an empty cluster"
+	}
+	return "revision " + humanize.Comma(s.Revision)
+}
+
+// Diagnosis says where the data of the cluster are. It is true only of a view that has a plan.
+func (v *View) Diagnosis() string {
+	s, store := v.source(), ""
+	switch {
+	case s.way == salvages && v.Backup != nil && v.Backup.Log.Unread != "":
+		store = " The changes in the store may be newer, and could not be read: " + v.Backup.Log.Unread + "."
+	case v.Revision != 0:
+		store = " The store is not needed, so --rev has no effect."
+	}
+	switch {
+	case s.way == serves:
+		return v.describeServing(&s)
+	case s.way == starts:
+		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
+		return fmt.Sprintf("No quorum: %d of %d members have their data, and nothing is lost when they run again.", len(voters), len(s.state.voters())) + store
+	case s.way == salvages && v.Salvage.isComplete():
+		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
+	case s.way == salvages:
+		return fmt.Sprintf("No majority with sound data was found. The newest are those of %s.", names(s.hosts)) + store
+	case len(s.hosts) > 0 && v.Salvage.Err != nil:
+		return fmt.Sprintf("The data of %s give no exact state. The store has %s.", names(s.hosts), v.Stored())
+	case len(s.hosts) > 0:
+		return fmt.Sprintf("The store has newer data than %s: %s.", names(s.hosts), v.Stored())
+	case len(v.missing(&s)) > 0:
+		return "The hosts that were reached do not have the data of the cluster. The store has " + v.Stored() + "."
+	}
+	return "No host has the data of the cluster. The store has " + v.Stored() + "."
+}
+
+func (v *View) describeServing(s *source) string {
+	if unknown := v.where(func(h *Host) bool { return h.Etcd.ClientErr != nil }); len(unknown) > 0 {
+		return "The cluster serves. The state of " + names(unknown) + " is not known."
+	}
+	var without []string
+	for _, m := range v.approvedRoster().Members {
+		if !m.IsLearner && !v.isUp(m, s) {
+			without = append(without, m.Name)
+		}
+	}
+	if slices.Sort(without); len(without) > 0 {
+		return "The cluster serves without " + strings.Join(without, ", ") + "."
+	}
+	return "The cluster serves, with " + english.Plural(len(s.state.voters()), "voter", "") + "."
+}
+
+func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }

@@ -1,0 +1,151 @@
+package recovery
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// A Roster is what a cluster consisted of when its recovery began. The hosts keep it in [RosterFile] until the recovery has ended, because a
+// restored cluster lists only one member, and a voter that joins is a learner at first.
+type Roster struct {
+	Cluster    uint64          `json:"cluster"`
+	Members    []dbfile.Member `json:"members"`
+	APIServers map[string]bool `json:"apiServers,omitempty"` // as in [State]
+	Loss       *Moment         `json:"loss,omitempty"`       // of the approved restore
+}
+
+const (
+	// RosterFile is the file with a [Roster] in JSON.
+	RosterFile = "/var/lib/etcdha-roster.json"
+	// RosterLife is how long that file counts. Later, people may have finished the recovery by hand, and changed the members.
+	RosterLife = 24 * time.Hour
+)
+
+// roster returns the roster of an unfinished recovery, with the members of the source.
+func (v *View) roster(s *source) *Roster {
+	r := &Roster{APIServers: make(map[string]bool)}
+	for _, h := range v.Hosts {
+		if h.Roster != nil {
+			r.add(h.Roster.Cluster, h.Roster.Members, h.Roster.APIServers)
+			r.Loss = cmp.Or(r.Loss, h.Roster.Loss)
+		}
+	}
+	r.add(s.state.Cluster, s.state.Members, s.state.APIServers)
+	if len(r.Members) == 0 { // damage has hit the list
+		r.add(0, filter(v.knownMembers(), func(m dbfile.Member) bool { return m.Name != "" }), nil)
+	}
+	return r
+}
+
+func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[string]bool) {
+	r.Cluster = cmp.Or(r.Cluster, cluster)
+	maps.Copy(r.APIServers, apiServers)
+	for _, m := range members {
+		if !lists(r.Members, m) {
+			r.Members = append(r.Members, m)
+		}
+	}
+}
+
+// shouldVote reports whether a host is meant to have a voter. A learner is not promoted, and a removed member does not come back.
+func (v *View) shouldVote(h *Host, s *source) bool {
+	if len(v.Target) > 0 {
+		m := v.targetOf(h)
+		return m != nil && !m.Learner
+	}
+	if m, ok := h.in(v.roster(s).Members); ok {
+		return !m.IsLearner && h.Etcd.Name != ""
+	}
+	if d := h.Etcd.Data; d != nil {
+		wasRemoved := s.way >= starts && d.sameHistory(s.state)
+		if m, _ := h.in(d.Members); wasRemoved || m.IsLearner {
+			return false
+		}
+	}
+	isWanted := h.Etcd.Enabled || h.Named || slices.ContainsFunc(v.mayHaveJoined(s), h.runs)
+	return isWanted && h.Etcd.Service != ""
+}
+
+// approvedRoster adds the members that the source does not list.
+func (v *View) approvedRoster() *Roster {
+	s := v.source()
+	r := v.roster(&s)
+	for _, h := range v.where(func(h *Host) bool { return v.shouldVote(h, &s) }) {
+		r.add(0, []dbfile.Member{h.member(0)}, nil)
+	}
+	r.add(0, filter(v.mayHaveJoined(&s), func(m dbfile.Member) bool { return m.Name != "" && v.unreachableOf(m) != nil }), nil)
+	return r
+}
+
+func (h *Host) member(id uint64) dbfile.Member {
+	return dbfile.Member{ID: id, Name: h.Etcd.Name, PeerURLs: h.Etcd.PeerURLs, ClientURLs: h.Etcd.ClientURLs}
+}
+
+// knownMembers returns all members that a host knows of, the best evidence first.
+func (h *Host) knownMembers() []dbfile.Member {
+	return slices.Concat(cmp.Or(h.state(), new(State)).Members, cmp.Or(h.Roster, new(Roster)).Members, []dbfile.Member{h.member(0)}, h.Hints)
+}
+
+// knownMembers returns those of all hosts, and those of a backup of their cluster.
+func (v *View) knownMembers() (all []dbfile.Member) {
+	for _, h := range v.Hosts {
+		all = append(all, h.knownMembers()...)
+	}
+	for _, s := range v.serving() {
+		all = append(all, s.Members...)
+	}
+	return append(all, v.ownBackup().Members...)
+}
+
+// ownBackup returns the state of the backup, or an empty one if that is of another cluster.
+func (v *View) ownBackup() *State {
+	if v.Backup == nil || v.checkStore() != nil {
+		return new(State)
+	}
+	return v.Backup.state()
+}
+
+// knownAPIServers returns the addresses that have had a kube-apiserver.
+func (v *View) knownAPIServers() []string {
+	all := make(map[string]bool)
+	maps.Copy(all, v.ownBackup().APIServers)
+	for _, h := range v.Hosts {
+		maps.Copy(all, cmp.Or(h.state(), new(State)).APIServers)
+		maps.Copy(all, cmp.Or(h.Roster, new(Roster)).APIServers)
+	}
+	return slices.Sorted(maps.Keys(all))
+}
+
+// Undiscovered returns the addresses of the cluster's hosts that were not tried yet. With two clusters in view it returns none, so that no
+// login reaches further into the other one.
+func (v *View) Undiscovered() []string {
+	if v.checkHosts() != nil {
+		return nil
+	}
+	all := v.knownAPIServers()
+	for _, m := range v.knownMembers() {
+		if v.hostOf(m) == nil {
+			all = append(all, addressesOf(m)...)
+		}
+	}
+	slices.Sort(all)
+	return filter(slices.Compact(all), func(address string) bool {
+		return !etcdclient.IsLoopback(address) && v.hostAt(address) == nil && v.unreachableAt(address) == nil
+	})
+}
+
+func (v *View) hostAt(address string) *Host {
+	return first(v.where(func(h *Host) bool { return h.Is(address) }))
+}
+
+// IsGone reports whether the user has declared an address gone, or the member there.
+func (v *View) IsGone(address string) bool {
+	return slices.Contains(v.Gone, address) || slices.ContainsFunc(v.knownMembers(), func(m dbfile.Member) bool {
+		return slices.Contains(v.Gone, m.Name) && slices.Contains(addressesOf(m), address)
+	})
+}

@@ -1,0 +1,180 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
+)
+
+// A model is an [Executor] whose hosts do what a plan predicts.
+type model struct {
+	view *View
+	// during is called for each host of a step. If it returns an error, the step has no effect there.
+	during func(*Step, *Host) error
+	frozen bool // waits do not end
+
+	mu    sync.Mutex
+	now   time.Time
+	taken []string
+}
+
+var errNotApproved = errors.New("not approved")
+
+// recover runs a recovery that approves only its first plan.
+func (m *model) recover(ctx context.Context) (*View, error) {
+	r := &Recovery{Executor: m, Now: func() time.Time { return m.now }, Did: func(s *Step, _ time.Duration, _ string, _ error) { m.taken = append(m.taken, s.Label()) }}
+	r.Sleep = func(_ context.Context, d time.Duration) error { m.now = m.now.Add(d); return nil }
+	r.Waiting = func(s *Step, _ time.Duration) {
+		if !m.frozen {
+			m.apply(s, s.On...)
+		}
+	}
+	r.Approve = func(v *View, again bool) (*Plan, error) {
+		if again {
+			return nil, errNotApproved
+		}
+		return v.Plan()
+	}
+	return r.Run(ctx)
+}
+
+func (m *model) apply(step *Step, on ...*Host) {
+	own := *step
+	own.On = m.view.where(func(h *Host) bool {
+		return slices.ContainsFunc(on, func(other *Host) bool { return other.Name == h.Name })
+	})
+	m.view = m.view.after(&own)
+}
+
+func (m *model) Observe(context.Context) (*View, error) { return m.view.observed().clone(), nil }
+
+func (m *model) SetRoster(_ context.Context, r *Roster) error {
+	for _, h := range m.view.Hosts {
+		h.Roster = r
+	}
+	return nil
+}
+
+func (m *model) Run(_ context.Context, step *Step, on *Host, _ time.Duration) (string, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(step.On) == 0 {
+		return "the last line\n", nil
+	}
+	err := m.during(step, on)
+	if err == nil {
+		m.apply(step, on)
+	}
+	return "", err
+}
+
+// Whatever the hosts have, no step can bootstrap a cluster or mix two, the newest data come back, and in the end everything serves.
+func TestEveryPlanIsSafe(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	disks := []string{"whole", "whole off", "whole damaged off", "behind", "behind off", "empty", "empty off", "founded", "founded off", "founded bare", "empty expired", "behind expired"}
+	for range rounds.Of(300, 30) {
+		var hosts []string
+		for range 1 + random.IntN(5) {
+			hosts = append(hosts, disks[random.IntN(len(disks))])
+		}
+		m, newest := &model{view: world(strings.Join(hosts, ", "))}, int64(500)
+		if random.IntN(3) == 0 {
+			m.view.loseStore()
+			newest = 0
+		}
+		for _, h := range m.view.where(hasOurData) {
+			newest = max(newest, h.Etcd.Data.Revision)
+		}
+		m.during = func(step *Step, on *Host) error { return m.view.checkStep(step, on, newest) }
+		_, err := m.recover(t.Context())
+		serving := m.view.where(func(h *Host) bool { return h.Etcd.Serving != nil && h.Etcd.Serving.UID == "ours" && h.APIServer.Ready })
+		refused, recovered := err != nil && len(m.taken) == 0, err == nil && len(serving) == len(hosts)
+		if newest == 0 && !refused || newest > 0 && !recovered {
+			t.Fatalf("%q, backup %t: %v after %q", hosts, m.view.Backup != nil, err, m.taken)
+		}
+	}
+}
+
+func hasOurData(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.UID == "ours" }
+
+func (v *View) checkStep(step *Step, on *Host, newest int64) error {
+	some := func(is func(*Host) bool) bool { return slices.ContainsFunc(v.Hosts, is) }
+	switch {
+	case step.Kind == StartEtcd && !hasOurData(on):
+		return errors.New("it starts without the data of the cluster")
+	case step.Kind == Restore && some(func(h *Host) bool { return h.Etcd.Enabled || h.APIServer.Enabled }):
+		return errors.New("something runs during the restore")
+	case step.Kind == Restore && v.risks().Loss.Revision != newest:
+		return errors.New("older data are restored")
+	case step.Kind == StartAPIServer && some(func(h *Host) bool {
+		return h.APIServer.Enabled && h.Etcd.Serving != nil && h.Etcd.Serving.UID != "ours"
+	}):
+		return errors.New("kube-apiservers use two clusters")
+	}
+	return nil
+}
+
+// The hosts change during the first step, so that the approved plan is no longer enough.
+func TestOnlyTheApprovedPlanRuns(t *testing.T) {
+	for name, c := range map[string]struct {
+		hosts  string
+		change func(*View)
+	}{
+		"a greater loss":     {"whole off, empty, empty", func(v *View) { v.Hosts[0].Etcd.Data = nil }},
+		"a restore":          {"whole off, whole off, empty", func(v *View) { v.Hosts[1].Etcd.Data = nil }},
+		"another step":       {"whole, whole, empty", func(v *View) { v.Hosts[1].Certificates = []Certificate{{Expired: true}} }},
+		"one more lost host": {"empty, empty, empty", func(v *View) { v.Unreachable = []*Unreachable{{Addresses: []string{"m4"}, Named: true}} }},
+	} {
+		m := &model{view: world(c.hosts)}
+		m.during = func(*Step, *Host) error { c.change(m.view); return nil }
+		if _, err := m.recover(t.Context()); !errors.Is(err, errNotApproved) || len(m.taken) != 1 {
+			t.Errorf("%s: %v after %q", name, err, m.taken)
+		}
+	}
+}
+
+func TestAnEtcdThatDoesNotStartIsLeftOut(t *testing.T) {
+	m := &model{view: world("whole off, whole off, whole off"), during: func(_ *Step, on *Host) error {
+		return map[string]error{"m2": errors.New("unknown flag")}[on.Name]
+	}}
+	v, err := m.recover(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(m.taken, v.Diagnosis(), v.LeftOut()); got != "[m1, m2, m3: start etcd]The cluster serves without m2.[m2: unknown flag]" {
+		t.Error(got)
+	}
+}
+
+func TestAWaitEndsWithTheLogAndWithoutARestore(t *testing.T) {
+	m := &model{view: world("whole off"), frozen: true, during: func(*Step, *Host) error { return nil }}
+	_, err := m.recover(t.Context())
+	if got := fmt.Sprint(m.taken, err); got != "[m1: start etcd] m1: wait for etcd: it does not serve after 3m0s\n  m1: the last line" {
+		t.Error(got)
+	}
+}
+
+// A call fails after its restore. The next one knows the other members, and what was lost.
+func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
+	failures := map[Kind]error{Join: context.Canceled}
+	m := &model{view: world("empty off, empty off"), during: func(s *Step, _ *Host) error { return failures[s.Kind] }}
+	if _, err := m.recover(t.Context()); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	clear(failures)
+	v, err := m.recover(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. revision 500 (none before 2026-02-02 00:00:00 UTC)\n" {
+		t.Error(got)
+	}
+}

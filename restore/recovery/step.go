@@ -1,0 +1,75 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Kind is what a step does.
+type Kind string
+
+// Kinds of step.
+const (
+	Renew          Kind = "renew the certificates"
+	Certify        Kind = "write the certificates"
+	SetUpEtcd      Kind = "write the manifest of etcd"
+	SetUpAPIServer Kind = "write the manifests of kube-apiserver"
+	StopAPIServer  Kind = "stop kube-apiserver"
+	StopEtcd       Kind = "stop etcd"
+	Restore        Kind = "restore the data"
+	StartEtcd      Kind = "start etcd"
+	StartEvents    Kind = "start the etcd for events"
+	ClearEvents    Kind = "start the etcd for events without its data"
+	Remove         Kind = "remove lost members"
+	Resume         Kind = "start etcd, or join anew if its data do not let it start"
+	Join           Kind = "join the cluster, and get its data"
+	StartAPIServer Kind = "start kube-apiserver"
+	Mark           Kind = "label and taint the node"
+	Rotate         Kind = "let kubelet renew its certificate"
+	Rewire         Kind = "let kube-apiserver use all members"
+	Save           Kind = "take a backup"
+	Compare        Kind = "compare with the old backup"
+
+	// These have no commands.
+	AwaitEtcd      Kind = "wait for etcd"
+	AwaitAPIServer Kind = "wait for kube-apiserver"
+)
+
+// A Step is done on all of its hosts at the same time.
+type Step struct {
+	Kind
+	On       []*Host
+	Commands func(*Host) []remote.Command
+
+	removes []dbfile.Member
+}
+
+// newStep returns a step, or nil if it has no hosts.
+func newStep(k Kind, on []*Host, commands func(*Host) []remote.Command) *Step {
+	if len(on) == 0 {
+		return nil
+	}
+	return &Step{Kind: k, On: on, Commands: commands}
+}
+
+// Label returns the hosts of a step, and what is done there.
+func (s *Step) Label() string { return names(s.On) + ": " + string(s.Kind) }
+
+// NeedsStore reports whether the commands need the store and its keys.
+func (k Kind) NeedsStore() bool { return slices.Contains([]Kind{Certify, Restore, Save, Compare}, k) }
+
+// Limit returns how long a step may take with a db of this many bytes. It allows for overloaded hosts, and for a link of 30 Mbit/s.
+func (k Kind) Limit(size int64) time.Duration {
+	transfer := time.Duration(size>>30) * 5 * time.Minute
+	switch k {
+	case AwaitEtcd:
+		return 3*time.Minute + transfer
+	case AwaitAPIServer:
+		return 7*time.Minute + transfer
+	default: // the commands have limits of their own, with better messages
+		return 15*time.Minute + transfer
+	}
+}

@@ -1,0 +1,128 @@
+package recovery
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Unreachable is a host without a login. The other hosts still ask its etcd.
+type Unreachable struct {
+	Addresses []string // the first one was tried
+	Named     bool     // by the user
+	Err       error
+
+	name    string // of its member
+	link    Link   // the best one that any host has to its peer URL
+	serving *State
+}
+
+// Label returns the name of its member, or its address.
+func (u *Unreachable) Label() string { return cmp.Or(u.name, u.Addresses[0]) }
+
+// describeUnreachable merges the names of one host, and adds what its etcd has answered.
+func (v *View) describeUnreachable() {
+	tried, members := v.Unreachable, v.knownMembers()
+	v.Unreachable = nil
+	for _, attempt := range filter(tried, func(u *Unreachable) bool { return v.hostAt(u.Addresses[0]) == nil }) {
+		u := *attempt
+		for _, m := range members {
+			if isThere := intersect(u.Addresses, addressesOf(m)) || m.Name == u.Addresses[0]; isThere && v.hostOf(m) == nil {
+				u.name, u.Addresses = cmp.Or(u.name, m.Name), slices.Concat(u.Addresses, addressesOf(m))
+				u.addAnswers(v.Hosts, m)
+			}
+		}
+		if same := v.unreachableAt(u.Addresses...); same != nil {
+			same.Addresses, same.name = slices.Concat(same.Addresses, u.Addresses), cmp.Or(same.name, u.name)
+			same.link, same.serving = cmp.Or(same.link, u.link), cmp.Or(same.serving, u.serving)
+		} else {
+			v.Unreachable = append(v.Unreachable, &u)
+		}
+	}
+}
+
+func (u *Unreachable) addAnswers(hosts []*Host, m dbfile.Member) {
+	order := []LinkState{Blocked, Closed, Listens, OtherCA, Rejected, Answers}
+	for _, h := range hosts {
+		if link := h.Links[first(m.PeerURLs)]; slices.Index(order, link.State) > slices.Index(order, u.link.State) {
+			u.link = link
+		}
+		u.serving = cmp.Or(u.serving, h.Serving[first(m.ClientURLs)])
+	}
+}
+
+func (v *View) unreachableAt(addresses ...string) *Unreachable {
+	return first(filter(v.Unreachable, func(u *Unreachable) bool { return intersect(u.Addresses, addresses) }))
+}
+
+func (v *View) unreachableOf(m dbfile.Member) *Unreachable { return v.unreachableAt(addressesOf(m)...) }
+
+// runsEtcd reports whether an etcd listens there that can be of this cluster.
+func (u *Unreachable) runsEtcd() bool {
+	return u.serving != nil || slices.Contains([]LinkState{Listens, Rejected, Answers}, u.link.State)
+}
+
+// isUpIn reports whether its etcd runs with the data of a cluster. u may be nil.
+func (u *Unreachable) isUpIn(s *State) bool {
+	if u != nil && u.serving != nil {
+		return u.serving.sameHistory(s)
+	}
+	return u != nil && u.link.HasData && u.link.Cluster == s.Cluster
+}
+
+// isDeclaredGone reports whether the user has said that a host will never start again.
+func (v *View) isDeclaredGone(u *Unreachable) bool { return slices.ContainsFunc(u.Addresses, v.IsGone) }
+
+// refusal returns the error of a plan that cannot do without the host.
+func (u *Unreachable) refusal(because string) error {
+	return fail.WithHint(fail.Unsafef("the etcd of %s %s, and recover is not logged in there: %v", u.Label(), because, u.Err),
+		"%s", cmp.Or(fail.Hint(u.Err), "repeat the command when the login works"))
+}
+
+// missing returns the unreachable hosts that may belong to the cluster now.
+func (v *View) missing(s *source) []*Unreachable {
+	r := v.roster(s)
+	members := slices.Concat(r.Members, v.mayHaveJoined(s))
+	return filter(v.Unreachable, func(u *Unreachable) bool {
+		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return v.unreachableOf(m) == u })
+		hasAPIServer := slices.ContainsFunc(u.Addresses, func(address string) bool { return r.APIServers[address] })
+		return u.Named || isMember || hasAPIServer
+	})
+}
+
+// mayHaveJoined returns members that can be newer than the source of a restore. The settings of an etcd name the members from when it joined, so they
+// do not count if the source has that etcd, and has removed members.
+func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
+	if s.way >= starts || s.way == salvages && v.Salvage != nil && v.Salvage.isComplete() {
+		return nil
+	}
+	for _, h := range v.Hosts {
+		_, isListed := h.in(s.state.Members)
+		all = append(all, filter(h.Hints, func(m dbfile.Member) bool {
+			return !isListed || s.state.Removed == 0 || intersect(m.ClientURLs, h.APIServer.Servers)
+		})...)
+	}
+	return all
+}
+
+// Query returns which members the hosts are to ask. A host that is off costs a timeout, so it is not asked again while the cluster serves.
+func (v *View) Query() (q Query) {
+	isServing := v.sourceOnHosts().way == serves
+	for _, m := range v.knownMembers() {
+		u := v.unreachableOf(m)
+		if isOff := u != nil && u.link.State == Blocked; isOff && isServing {
+			continue
+		}
+		q.PeerURLs = append(q.PeerURLs, m.PeerURLs...)
+		if u != nil {
+			q.ClientURLs = append(q.ClientURLs, filter(m.ClientURLs, func(url string) bool { return !etcdclient.IsLocal(url) })...)
+		}
+	}
+	slices.Sort(q.PeerURLs)
+	slices.Sort(q.ClientURLs)
+	q.PeerURLs, q.ClientURLs = slices.Compact(q.PeerURLs), slices.Compact(q.ClientURLs)
+	return q
+}
