@@ -83,10 +83,7 @@ func (r *recovery) fromTheLog() {
 	away := r.members[2-restored/2] // the last one to join
 	away.powerOff()
 	done := recovering.wait()
-	if done.code != 0 { // its learner has to be removed, which the plan did not have
-		find(r.t, "this plan was not approved", done.stderr)
-		done.stdout += r.cp1.prints(recoverLine, 0)
-	}
+	check(r.t, done.err())
 	for _, want := range []string{"No host has the data", "with its changes up to", " --rev " + last + " ", "When " + away.name + " is back:"} {
 		find(r.t, want, done.stdout)
 	}

@@ -17,6 +17,10 @@ func (v *View) complete(s *source) (*Step, error) {
 		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm, under which nothing is written", h.Etcd.Alarm),
 			"etcdha member status says what to do")
 	}
+	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
+		return nil, fail.WithHint(fail.Unsafef("etcd serves on %s, and its files are not in %s: if they were deleted, it ends within 30 seconds", names(bare), bare[0].Etcd.DataDir),
+			"type there at once: etcdha snapshot save FILE")
+	}
 	if step := v.secure(s); step != nil {
 		return step, nil
 	}
@@ -39,6 +43,9 @@ func (v *View) secure(s *source) *Step {
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
 	)
 }
+
+// lacksFiles reports whether the data directory has no member. An etcd that runs notices that when it next purges old files.
+func (h *Host) lacksFiles() bool { return h.Etcd.Data == nil && h.Etcd.PathErr == nil }
 
 // isLearner reports whether the host has the files of a listed learner, which may not have received any data yet.
 func (h *Host) isLearner(s *State) bool {

@@ -94,13 +94,26 @@ func (p *Plan) covers(v *View, step *Step) bool {
 }
 
 // has reports whether the plan has a step for a host. A wait needs no approval, nor does a start that kubelet or systemd would repeat anyway.
+// A join includes taking it back if it fails.
 func (p *Plan) has(step *Step, h *Host) bool {
-	if step.Commands == nil || step.Kind == StartEtcd && h.Etcd.Enabled || step.Kind == StartAPIServer && h.APIServer.Enabled {
+	isHost := func(other *Host) bool { return other.Destination == h.Destination }
+	switch {
+	case step.Commands == nil, step.Kind == StartEtcd && h.Etcd.Enabled, step.Kind == StartAPIServer && h.APIServer.Enabled:
 		return true
+	case step.Kind == Remove:
+		return len(filter(step.removes, p.removes)) == len(step.removes)
+	case step.Kind == StopEtcd:
+		return p.does(isHost, StopEtcd, Join, Resume)
 	}
-	return slices.ContainsFunc(p.Steps, func(planned *Step) bool {
-		isOnHost := slices.ContainsFunc(planned.On, func(on *Host) bool { return on.Destination == h.Destination })
-		removesMore := slices.ContainsFunc(step.removes, func(m dbfile.Member) bool { return !lists(planned.removes, m) })
-		return planned.Kind == step.Kind && isOnHost && !removesMore
-	})
+	return p.does(isHost, step.Kind)
+}
+
+// does reports whether the plan has a step of one of these kinds on a matching host.
+func (p *Plan) does(on func(*Host) bool, kinds ...Kind) bool {
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return slices.Contains(kinds, s.Kind) && slices.ContainsFunc(s.On, on) })
+}
+
+// removes reports whether the plan removes a member, or replaces it.
+func (p *Plan) removes(m dbfile.Member) bool {
+	return p.does(func(h *Host) bool { return h.runs(m) }, Join, Resume) || slices.ContainsFunc(p.Steps, func(s *Step) bool { return lists(s.removes, m) })
 }

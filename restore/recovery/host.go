@@ -56,8 +56,9 @@ type Etcd struct {
 	PeerURLs   []string `json:"peerURLs"`
 	ClientURLs []string `json:"clientURLs"`
 	DataDir    string   `json:"dataDir"`
-	WALDir     string   `json:"walDir,omitempty"` // if it is not in DataDir
-	User       string   `json:"user,omitempty"`   // of its unit
+	WALDir     string   `json:"walDir,omitempty"`  // if it is not in DataDir
+	WALFree    int64    `json:"walFree,omitempty"` // bytes on its disk
+	User       string   `json:"user,omitempty"`    // of its unit
 
 	Enabled  bool   `json:"enabled"`            // it runs, or would be started again
 	Runs     bool   `json:"runs"`               // it has a process now

@@ -40,8 +40,8 @@ func (v *View) Tasks() (all []Task) {
 				Command: etcdha("member add", m.Name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")).String()})
 		}
 	}
-	for _, h := range filter(s.hosts, func(h *Host) bool { return h.Etcd.Data == nil && h.Etcd.PathErr == nil }) {
-		all = append(all, Task{Why: "The etcd of " + h.Name + " serves, and its files are not in " + h.Etcd.DataDir + ". Before it stops", Command: "etcdha snapshot save FILE"})
+	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
+		all = append(all, Task{Why: "The etcd of " + h.Name + " serves, and its files are not in " + h.Etcd.DataDir + ". When it has ended", Command: "etcdha recover"})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
 		all = append(all, Task{Why: h.Name + " is not a node of the control plane. To make it one, as in docs/control-plane-nodes.md", Command: "kubeadm join --control-plane ..."})

@@ -63,9 +63,15 @@ func TestSituations(t *testing.T) {
 		"a sound majority, and the backup of another restore": {"whole off, whole off, empty", func(v *View) {
 			v.Backup.Cluster, v.Backup.Revision = 8, 1_000_000_700
 		}, "m1 has a cluster with objects of its own"},
-		"a partition":     {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
-		"a full disk":     {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
-		"a missing image": {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
+		"a removal that only damaged data know": {"whole damaged off, whole off", func(v *View) {
+			d := v.Hosts[0].Etcd.Data
+			d.Members, d.Removed = d.Members[:1], 1
+		}, "etcdha host start etcd\netcdha host start apiserver\netcdha snapshot save"},
+		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil }, "type there at once"},
+		"a full disk for the WAL":            {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},
+		"a partition":                        {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
+		"a full disk":                        {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
+		"a missing image":                    {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
 		"an invalid manifest": {"whole off", func(v *View) {
 			v.Hosts[0].Etcd.Service, v.Hosts[0].Unprepared = "", &remote.Failure{Message: "invalid"}
 		}, "m1: invalid"},

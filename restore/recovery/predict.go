@@ -93,7 +93,7 @@ func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 		d.Cluster, d.Member, d.Members = math.MaxUint64, math.MaxUint64, []dbfile.Member{h.member(math.MaxUint64)}
 		d.Revision, d.Empty, e.Data = math.MaxInt64, false, d
 	case Join:
-		e.Data = nil
+		e.Data = &Data{State: *s.state}
 		fallthrough
 	case Resume, AwaitEtcd:
 		e.Enabled, e.Runs = true, true

@@ -8,6 +8,8 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Table returns a row for each host: its name, its etcd, and its kube-apiserver.
@@ -40,6 +42,10 @@ func (v *View) Faults() (all []error) {
 	for _, h := range v.Hosts {
 		if d := h.Etcd.Data; d != nil && d.Damage != "" {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
+		}
+		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
+			all = append(all, fail.WithHint(fmt.Errorf("%s: data that were set aside do not count: %s", h.Name, strings.Join(old, ", ")),
+				"if they are the newest, stop etcd, and give them their old name again"))
 		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
@@ -115,7 +121,7 @@ func (v *View) Diagnosis() string {
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:
-		return fmt.Sprintf("No majority with sound data was found. The newest are those of %s.", names(s.hosts)) + store
+		return fmt.Sprintf("No majority with sound data was found. What is left is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
 		return fmt.Sprintf("The data of %s give no exact state. The store has %s.", names(s.hosts), v.Stored())
 	case len(s.hosts) > 0:

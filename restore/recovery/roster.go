@@ -62,7 +62,7 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 		return !m.IsLearner && h.Etcd.Name != ""
 	}
 	if d := h.Etcd.Data; d != nil {
-		wasRemoved := s.way >= starts && d.sameHistory(s.state)
+		wasRemoved := s.way != restores && d.sameHistory(s.state)
 		if m, _ := h.in(d.Members); wasRemoved || m.IsLearner {
 			return false
 		}

@@ -178,3 +178,21 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// A join fails, and leaves a learner. That is removed, so that the next host can join.
+func TestAFailedJoinDoesNotKeepOthersOut(t *testing.T) {
+	m := &model{view: world("empty, empty, empty")}
+	m.during = func(step *Step, on *Host) error {
+		if step.Kind != Join || on.Name != "m2" {
+			return nil
+		}
+		s, learner := m.view.source().state, member(2)
+		learner.IsLearner, m.view.Hosts[1].Etcd.Enabled = true, true
+		m.view.setMembers(s, append(s.Members, learner))
+		return errors.New("no space")
+	}
+	v, err := m.recover(t.Context())
+	if err != nil || fmt.Sprint(v.Diagnosis(), v.LeftOut()) != "The cluster serves without m2.[m2: no space]" {
+		t.Errorf("%v after %q", err, m.taken)
+	}
+}

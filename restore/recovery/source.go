@@ -52,8 +52,13 @@ func (v *View) sourceOnHosts() source {
 	if newest == nil {
 		return source{lost, new(State), nil}
 	}
-	s := source{salvages, &newest.State, v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
+	s := source{salvages, new(newest.State), v.where(func(h *Host) bool { return h.Etcd.Data != nil && h.Etcd.Data.sameHistory(&newest.State) })}
 	slices.SortStableFunc(s.hosts, func(a, b *Host) int { return b.Etcd.Data.Last.Compare(a.Etcd.Data.Last) })
+	for _, h := range s.hosts { // damaged data can know of a later change
+		if d := h.Etcd.Data; d.changes() > s.state.changes() {
+			s.state.Members, s.state.Removed = d.Members, d.Removed
+		}
+	}
 	sound := filter(s.hosts, func(h *Host) bool { return h.hasSoundData(s.state) })
 	// The log in the store is ahead of a majority if their disks were rolled back.
 	rolledBack := v.Backup != nil && v.Backup.Cluster == newest.Cluster && v.storeEnd().Revision > newest.Revision+newest.Pending

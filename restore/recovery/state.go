@@ -59,6 +59,9 @@ func (s *State) ids() (ids []uint64) {
 	return ids
 }
 
+// changes returns how often a member was added or removed.
+func (s *State) changes() int { return len(s.Members) + 2*s.Removed }
+
 func (s *State) voters() []dbfile.Member {
 	return filter(s.Members, func(m dbfile.Member) bool { return !m.IsLearner })
 }

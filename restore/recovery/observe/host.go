@@ -55,12 +55,21 @@ func Host(ctx context.Context, q recovery.Query, now time.Time) (_ *recovery.Hos
 	}
 	h.EtcdCAs, h.KubernetesCAs = fingerprints(readIfAny(client.CACert)), fingerprints(readIfAny(host.KubeadmPKI+"/ca.crt"))
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
-	dir := cmp.Or(h.Etcd.DataDir, datadir.Default)
-	for h.Free, err = diskspace.Free(dir); err != nil && dir != "/"; h.Free, err = diskspace.Free(dir) { // it may not exist yet
-		dir = filepath.Dir(dir)
+	if h.Etcd.WALDir != "" {
+		_, h.Etcd.WALFree = freeAt(h.Etcd.WALDir)
 	}
-	h.Workspace = filepath.Join(dir, ".etcdha-recover")
-	return h, err
+	dir, free := freeAt(cmp.Or(h.Etcd.DataDir, datadir.Default))
+	h.Workspace, h.Free = filepath.Join(dir, ".etcdha-recover"), free
+	return h, nil
+}
+
+// freeAt returns a directory or its nearest parent that exists, and the free bytes there.
+func freeAt(dir string) (existing string, free int64) {
+	free, err := diskspace.Free(dir)
+	if err != nil && dir != "/" {
+		return freeAt(filepath.Dir(dir))
+	}
+	return dir, free
 }
 
 func prepare(ctx context.Context) error {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 	"go.etcd.io/etcd/server/v3/storage/backend"
@@ -51,9 +53,8 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	if err != nil {
 		return err
 	}
-	if old := filepath.Join(dir, "member."+suffix); option.IsDir(old) {
-		console.Printf(c.Stdout, "the old data are in %s\n", old)
-	}
+	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
+	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, "+dir+" has no member"))
 	console.PrintNext(c.Stderr, "etcdha member join")
 	return nil
 }
