@@ -103,7 +103,7 @@ etcdha snapshot save --store=` + store)
 	cp1.must(`age-keygen -o key.txt; etcdha snapshot save --with-files=kubeadm --encrypt-to="$(age-keygen -y key.txt)" --store=` + store)
 	cp1.must("kubeadm reset --force")
 	c.cutPower(all)
-	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken")
+	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken", "save --encrypt-to KEY --with-files kubeadm")
 	c.isWhole(all, "kept", "later")
 }
 

@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"fmt"
+	"os"
 	"testing"
 )
 
@@ -75,4 +76,20 @@ done`, "/etc/kubernetes/pki/etcd"))
 	book.follow("No data directory is left", all...)
 	c.isWhole(all, "kept", "later")
 	c.serves()
+
+	c.survivesDamage(all, "unsaved")
+}
+
+// survivesDamage cuts off every db in a power cut. The backup and the WALs together have every write, also a new ConfigMap.
+func (c *cluster) survivesDamage(all []*node, configMap string) {
+	all[0].must("etcdha snapshot save --store=" + store + "; kubectl --server=https://cp1:6443 create configmap " + configMap)
+	for _, n := range all {
+		n.powerOff()
+		check(c.t, os.Truncate(n.disk("/var/lib/etcd/member/snap/db"), 40<<10))
+	}
+	for _, n := range all {
+		n.powerOn()
+	}
+	all[len(all)-1].prints(recoverLine, 0, "a salvage recovers every acknowledged write")
+	c.isWhole(all, configMap)
 }

@@ -38,7 +38,7 @@ func (v *View) difference(a, b *Host) string {
 		return ""
 	case intersect(a.Etcd.PeerURLs, b.Etcd.PeerURLs):
 		return "the same peer URL"
-	case s.sameInstallation(t), s.sameIDs(t), v.wereListedTogether(slices.Concat(s.Members, t.Members)):
+	case s.sameInstallation(t), s.sameIDs(t), a.Roster.isOf(t), b.Roster.isOf(s), v.wereListedTogether(slices.Concat(s.Members, t.Members)):
 		return ""
 	}
 	return "different members"
@@ -132,6 +132,19 @@ func (v *View) checkRivals(s *source) error {
 		}
 	}
 	return nil
+}
+
+// checkRebuiltCAs refuses to restore under the CAs of a rebuilt cluster if the backup has the old ones, which all other nodes trust.
+func (v *View) checkRebuiltCAs() error {
+	b := v.Backup
+	rebuilt := v.where(func(h *Host) bool {
+		return b.Files && b.Content != nil && h.state() != nil && v.replaces(h.state()) && differ(h.KubernetesCAs, b.Content.KubernetesCAs)
+	})
+	if len(rebuilt) == 0 {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("the CAs on %s are those of the rebuilt cluster, and the backup keeps the old ones", names(rebuilt)),
+		"type there, and repeat the command: ETCDHA_STORE= etcdha snapshot save rebuilt.db && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {

@@ -101,7 +101,7 @@ func (v *View) checkRestore(s *source) error {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
 	if s.way == restores {
-		err = cmp.Or(err, v.checkBackup())
+		err = cmp.Or(err, v.checkBackup(), v.checkRebuiltCAs())
 	}
 	return err
 }

@@ -69,9 +69,13 @@ func TestSituations(t *testing.T) {
 		}, "etcdha host start etcd\netcdha host start apiserver\netcdha snapshot save"},
 		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil }, "type there at once"},
 		"a full disk for the WAL":            {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},
-		"a partition":                        {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
-		"a full disk":                        {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
-		"a missing image":                    {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
+		"a rebuilt cluster with new CAs": {"founded used", func(v *View) {
+			v.Replace, v.Backup.Files = []string{v.Hosts[0].state().Fingerprint()}, true
+			v.Backup.Content.KubernetesCAs, v.Hosts[0].KubernetesCAs = []string{"old"}, []string{"new"}
+		}, "kubeadm reset"},
+		"a partition":     {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
+		"a full disk":     {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
+		"a missing image": {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
 		"an invalid manifest": {"whole off", func(v *View) {
 			v.Hosts[0].Etcd.Service, v.Hosts[0].Unprepared = "", &remote.Failure{Message: "invalid"}
 		}, "m1: invalid"},

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -139,7 +140,7 @@ func (v *View) describeServing(s *source) string {
 	var without []string
 	for _, m := range v.approvedRoster().Members {
 		if !m.IsLearner && !v.isUp(m, s) {
-			without = append(without, m.Name)
+			without = append(without, cmp.Or(m.Name, first(addressesOf(m))))
 		}
 	}
 	if slices.Sort(without); len(without) > 0 {

@@ -52,6 +52,9 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 	}
 }
 
+// isOf reports whether the recovery began with this cluster. r may be nil.
+func (r *Roster) isOf(s *State) bool { return r != nil && r.Cluster == s.Cluster }
+
 // shouldVote reports whether a host is meant to have a voter. A learner is not promoted, and a removed member does not come back.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {

@@ -137,7 +137,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		if damage := j.damage(ctx); damage != nil && d.Serves {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil { // without this member, the cluster may never get a quorum
-			j.Log.Warn("the data are damaged", "error", damage, "hint", "etcdha restore salvage "+text.Quote(j.service.DataDir))
+			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members serve, give their --endpoints; otherwise: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
 		if j.step.dryRun {
 			console.Printf(j.Stderr, "it would start etcd, if it does not run: %s\n", d.Why)

@@ -90,6 +90,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		o.printOutcome(c, v, p)
 		err = errors.Join(v.LeftOut()...)
 	}
+	if ctx.Err() != nil && p.hadWork {
+		console.PrintThen(c.Stderr, "The recovery has not ended. To go on:", c.Retyped())
+	}
 	return fail.WithHint(err, "fix the cause, and repeat: %s", c.Retyped())
 }
 
