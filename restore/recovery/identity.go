@@ -38,10 +38,18 @@ func (v *View) difference(a, b *Host) string {
 		return ""
 	case intersect(a.Etcd.PeerURLs, b.Etcd.PeerURLs):
 		return "the same peer URL"
-	case s.sameInstallation(t), s.sameIDs(t), a.Roster.isOf(t), b.Roster.isOf(s), v.wereListedTogether(slices.Concat(s.Members, t.Members)):
+	case s.sameInstallation(t), s.sameIDs(t), a.Roster.isOf(t), b.Roster.isOf(s), v.wereListedTogether(slices.Concat(a.members(), b.members())):
 		return ""
 	}
 	return "different members"
+}
+
+// members returns those of the host's cluster. If damage has hit their list, its own one is still known.
+func (h *Host) members() []dbfile.Member {
+	if listed := h.state().Members; len(listed) > 0 || h.Etcd.Service == "" {
+		return listed
+	}
+	return []dbfile.Member{h.member(0)}
 }
 
 // differ reports whether two sets of CAs are both known, and share none.

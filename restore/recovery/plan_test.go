@@ -73,6 +73,10 @@ func TestSituations(t *testing.T) {
 			v.Replace, v.Backup.Files = []string{v.Hosts[0].state().Fingerprint()}, true
 			v.Backup.Content.KubernetesCAs, v.Hosts[0].KubernetesCAs = []string{"old"}, []string{"new"}
 		}, "kubeadm reset"},
+		"the same CA, and damaged data of another cluster": {"whole", func(v *View) {
+			other := newHost(member(9), State{Cluster: 9}, []string{"damaged"})
+			v.Hosts = append(v.Hosts, other)
+		}, "two clusters, with different members"},
 		"a partition":     {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
 		"a full disk":     {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
 		"a missing image": {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
