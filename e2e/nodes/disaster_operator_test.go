@@ -103,6 +103,9 @@ func (d *disaster) follow(r result) {
 // answer accepts the loss, and brings each missing host back or declares it gone.
 func (d *disaster) answer(hint string) {
 	d.flags += regexp.MustCompile(` --lose-after \S+`).FindString(hint)
+	for _, name := range regexp.MustCompile(`w\d`).FindAllString(regexp.MustCompile(`run on .*: etcdha host stop etcd`).FindString(hint), -1) {
+		d.node(name).must("etcdha host stop etcd")
+	}
 	for _, name := range regexp.MustCompile(`--gone (\w+)`).FindAllStringSubmatch(hint, -1) {
 		switch n := d.node(name[1]); {
 		case d.fates[n] == foreign, d.fates[n] == off && d.random.IntN(3) > 0:

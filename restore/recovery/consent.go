@@ -55,7 +55,21 @@ func (p *Plan) Unanswered() error {
 	if len(risks) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept that, add:%s", flags)
+	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept that, add:%s%s", flags, p.beforeReturn())
+}
+
+// beforeReturn says what to do before an abandoned host is started instead. An etcd on an empty disk votes under its old id,
+// and would elect that host even if it lacks acknowledged writes.
+func (p *Plan) beforeReturn() string {
+	s := p.view.source()
+	empty := p.view.where(func(h *Host) bool {
+		d := h.Etcd.Data
+		return h.Etcd.Enabled && d != nil && d.Empty && d.sameIDs(s.state)
+	})
+	if len(p.Abandoned) == 0 || len(empty) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("\nan empty etcd can elect a member with old data. Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }
 
 // OpenRisks returns the risks that the options do not accept, and the flags to append to a command line that does.

@@ -9,6 +9,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // obstacle returns why the etcd of a host cannot work with some peers, or nil. No step mends that.
@@ -44,6 +45,24 @@ func (h *Host) linkErr(to *Host) error {
 		return fail.WithHint(err, "compare the peer certificates and the clocks of both hosts")
 	}
 	return nil
+}
+
+// checkUnreachablePeers returns an error if a group needs members without a login for its quorum, and cannot connect to them.
+func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
+	isConnected := func(m dbfile.Member) bool {
+		if !v.unreachableOf(m).isUpIn(s) {
+			return slices.ContainsFunc(group, func(h *Host) bool { return h.Etcd.Data.Member == m.ID })
+		}
+		peer := &Host{Name: m.Name, Etcd: Etcd{PeerURLs: m.PeerURLs}}
+		return slices.ContainsFunc(group, func(h *Host) bool {
+			err = cmp.Or(err, h.linkErr(peer))
+			return h.linkErr(peer) == nil
+		})
+	}
+	if s.isMajority(isConnected) {
+		return nil
+	}
+	return err
 }
 
 // connected returns the largest group of the hosts whose members can work together, and why the others cannot. It is exact for a partition

@@ -61,6 +61,9 @@ func (v *View) start(s *source) (*Step, error) {
 	if !v.canFormQuorum(s.state, group) {
 		return nil, err
 	}
+	if err := v.checkUnreachablePeers(s.state, group); err != nil {
+		return nil, err
+	}
 	others := v.where(func(h *Host) bool { return h.Etcd.Enabled && h.hasLostData(s.state) })
 	if step := cmp.Or(stop(others), newStep(Renew, filter(group, (*Host).canRenew), renew)); step != nil {
 		return step, nil

@@ -77,7 +77,13 @@ func TestSituations(t *testing.T) {
 			other := newHost(member(9), State{Cluster: 9}, []string{"damaged"})
 			v.Hosts = append(v.Hosts, other)
 		}, "two clusters, with different members"},
-		"a partition":     {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
+		"a partition": {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
+		"a partition from a member without a login": {"whole, whole, empty", func(v *View) {
+			url := member(2).PeerURLs[0]
+			v.Hosts, v.Unreachable = []*Host{v.Hosts[0], v.Hosts[2]}, []*Unreachable{{Addresses: addressesOf(member(2)), Err: errors.New("refused")}}
+			v.Hosts[0].Etcd.Serving, v.Hosts[0].Links[url] = nil, Link{State: Blocked}
+			v.Hosts[1].Links[url] = Link{State: Answers, HasData: true, Cluster: v.Backup.Cluster}
+		}, "m1 cannot reach m2"},
 		"a full disk":     {"empty", func(v *View) { v.Hosts[0].Free = 1 << 20 }, "m1 has 1.0 MiB free"},
 		"a missing image": {"empty, empty", func(v *View) { v.Hosts[1].Unprepared = &remote.Failure{Message: "no image"} }, "m2: no image"},
 		"an invalid manifest": {"whole off", func(v *View) {
