@@ -7,7 +7,7 @@
 // this for each kind of store.
 //
 // Some stores also implement an optional interface of one method: [Ranger],
-// [Locker], [Sweeper], [Clock] or [Prober].
+// [DirLister], [BatchDeleter], [Locker], [Sweeper], [Clock] or [Prober].
 package storage
 
 import (
@@ -28,7 +28,7 @@ import (
 type Store interface {
 	// Put creates an object with the content of r. If r fails, Put returns r's
 	// error and stores nothing. If the object exists, Put returns [ErrExist] and
-	// does not change it. See [Sized] and [Lasting] for what r can implement.
+	// does not change it. See [Sized], [Lasting] and [Appended] for what r can implement.
 	Put(ctx context.Context, key string, r io.Reader) error
 
 	// Open returns the content of an object; the caller closes it. If there is
@@ -62,6 +62,11 @@ type Sized interface{ MaxSize() int64 }
 // rely on as soon as it exists. If the context is done before the result of the Put
 // is known, the object is kept if it was created. Any other object is removed.
 type Lasting interface{ Lasting() }
+
+// Appended can be implemented by a reader given to Put, for an entry of a log: one of many
+// objects that fit into memory, and that others read as soon as they exist. Put takes as
+// few requests as it can. It never removes the object, which may be there after any error.
+type Appended interface{ Appended() }
 
 // Ranger is a Store that can read a part of an object.
 type Ranger interface {

@@ -91,10 +91,12 @@ type store struct {
 }
 
 var (
-	_ storage.Ranger = (*store)(nil)
-	_ storage.Locker = (*store)(nil)
-	_ storage.Clock  = (*store)(nil)
-	_ storage.Prober = (*store)(nil)
+	_ storage.DirLister    = (*store)(nil)
+	_ storage.BatchDeleter = (*store)(nil)
+	_ storage.Ranger       = (*store)(nil)
+	_ storage.Locker       = (*store)(nil)
+	_ storage.Clock        = (*store)(nil)
+	_ storage.Prober       = (*store)(nil)
 )
 
 // String returns the URL of container and prefix, with the account or the endpoint, wherever they were found.

@@ -21,6 +21,23 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	case lock != "":
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, lock)
 	}
+	return s.deleteOne(ctx, key)
+}
+
+// DeleteAll implements [storage.BatchDeleter]. It takes one request a blob, for which Azure does not charge.
+func (s *store) DeleteAll(ctx context.Context, keys []string) error {
+	for _, key := range keys {
+		if err := storage.CheckKey(key); err != nil {
+			return err
+		}
+		if err := s.deleteOne(ctx, key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *store) deleteOne(ctx context.Context, key string) error {
 	switch _, err := s.blob(key).Delete(ctx, nil); {
 	case err == nil, code(err) == codeNotFound:
 		return nil

@@ -39,18 +39,55 @@ func (s *store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 	}
 }
 
-// listPage requests one page, which may be empty although more follow. Any other document would look like an empty store.
+// listPage requests one page, which may be empty although more follow.
 func (s *store) listPage(ctx context.Context, prefix, marker string, size int32) (container.ListBlobsFlatResponse, error) {
 	o := &container.ListBlobsFlatOptions{Prefix: given(bucket.Name(s.prefix, prefix)), Marker: given(marker), MaxResults: &size}
 	page, err := s.client.NewListBlobsFlatPager(o).NextPage(ctx)
-	switch {
-	case err != nil:
-	case value(page.ContainerName) != s.container:
-		err = protocol.Foreign("it is not a listing of container " + s.container)
-	case marker != "" && value(page.NextMarker) == marker:
-		err = protocol.Foreign("it is a truncated listing that cannot be continued")
+	if err != nil {
+		return page, err
 	}
-	return page, err
+	return page, s.checkPage(page.ContainerName, marker, page.NextMarker)
+}
+
+// checkPage refuses any other document, which would look like an empty store.
+func (s *store) checkPage(listed *string, marker string, next *string) error {
+	switch {
+	case value(listed) != s.container:
+		return protocol.Foreign("it is not a listing of container " + s.container)
+	case marker != "" && value(next) == marker:
+		return protocol.Foreign("it is a truncated listing that cannot be continued")
+	}
+	return nil
+}
+
+// ListDir implements [storage.DirLister].
+func (s *store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for marker, more := "", true; more; more = marker != "" {
+			o := &container.ListBlobsHierarchyOptions{Prefix: given(bucket.Name(s.prefix, dir)), Marker: given(marker), MaxResults: new(int32(pageSize))}
+			page, err := s.client.NewListBlobsHierarchyPager("/", o).NextPage(ctx)
+			if err == nil {
+				err = s.checkPage(page.ContainerName, marker, page.NextMarker)
+			}
+			if err != nil {
+				yield("", fmt.Errorf("list %q: %w", dir, failed(ctx, err)))
+				return
+			}
+			var names []string
+			for _, item := range value(page.Segment).BlobItems {
+				names = append(names, value(item.Name))
+			}
+			for _, p := range value(page.Segment).BlobPrefixes {
+				names = append(names, value(p.Name))
+			}
+			for _, entry := range bucket.Entries(s.prefix, names) {
+				if entry != dir && !yield(entry, nil) {
+					return
+				}
+			}
+			marker = value(page.NextMarker)
+		}
+	}
 }
 
 // Now returns the Date header of the server's response to a listing, in whole seconds.

@@ -32,6 +32,9 @@ func (s *store) Put(ctx context.Context, key string, r io.Reader) error {
 }
 
 func (s *store) put(ctx context.Context, key string, r io.Reader) error {
+	if _, ok := r.(storage.Appended); ok {
+		return s.putAppended(ctx, key, r)
+	}
 	switch _, err := s.head(ctx, key); { // before the content is uploaded in vain
 	case err == nil:
 		return storage.ErrExist
@@ -49,6 +52,19 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 		u.discard(clean)
 	}
 	return err
+}
+
+// putAppended is Put for a [storage.Appended]. It reads the properties back only to confirm a lock, or after an error.
+func (s *store) putAppended(ctx context.Context, key string, r io.Reader) error {
+	u, err := s.newUpload(ctx, key, r)
+	if err != nil {
+		return err
+	}
+	sent := u.send(ctx)
+	if sent == nil && u.lockMode == "" {
+		return nil
+	}
+	return u.outcome(ctx, sent)
 }
 
 // head returns the properties of a blob, or [storage.ErrNotExist].

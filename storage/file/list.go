@@ -32,6 +32,24 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 	}
 }
 
+// ListDir implements [storage.DirLister].
+func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		err := s.walkWith(&walker{ctx: ctx, prefix: dir, shallow: true, visit: func(name string, fi fs.FileInfo) error {
+			if fi.IsDir() {
+				name += "/"
+			}
+			if storage.CheckElement(fi.Name()) == nil && !yield(name, nil) {
+				return fs.SkipAll
+			}
+			return nil
+		}})
+		if err != nil {
+			yield("", fmt.Errorf("list %s: %w", dir, err))
+		}
+	}
+}
+
 // Leftovers returns temporary files.
 func (s *Store) Leftovers(ctx context.Context, before time.Time) ([]storage.Leftover, error) {
 	var left []storage.Leftover
@@ -89,8 +107,11 @@ func (s *Store) sweep(ctx context.Context, name string, seen fs.FileInfo) error 
 // order of their names. It starts in the directory that prefix names, and skips
 // directories that cannot be part of a key. visit returns [fs.SkipAll] to stop.
 func (s *Store) walk(ctx context.Context, prefix string, visit func(name string, fi fs.FileInfo) error) error {
-	w := &walker{ctx, prefix, visit}
-	start := path.Dir(prefix)
+	return s.walkWith(&walker{ctx: ctx, prefix: prefix, visit: visit})
+}
+
+func (s *Store) walkWith(w *walker) error {
+	start := path.Dir(w.prefix)
 	if storage.CheckKey(start) != nil {
 		start = "."
 	}
@@ -102,8 +123,8 @@ func (s *Store) walk(ctx context.Context, prefix string, visit func(name string,
 	switch {
 	case err == nil, errors.Is(err, fs.SkipAll):
 		return nil
-	case ctx.Err() != nil:
-		return ctx.Err()
+	case w.ctx.Err() != nil:
+		return w.ctx.Err()
 	case start != "." && dir == nil && (errors.Is(err, errLink) || s.isAbsence(err)):
 		return nil
 	default:
@@ -112,9 +133,10 @@ func (s *Store) walk(ctx context.Context, prefix string, visit func(name string,
 }
 
 type walker struct {
-	ctx    context.Context
-	prefix string
-	visit  func(name string, fi fs.FileInfo) error
+	ctx     context.Context
+	prefix  string
+	shallow bool // directories are visited, and not entered
+	visit   func(name string, fi fs.FileInfo) error
 }
 
 // walk visits the files in and below dir, whose path is name.
@@ -148,10 +170,11 @@ func keyBelow(e fs.DirEntry) string {
 }
 
 func (w *walker) entry(dir *os.Root, name string, e fs.DirEntry) error {
-	if e.IsDir() {
+	if e.IsDir() && !w.shallow {
 		return w.enter(dir, name, e.Name())
 	}
-	if !e.Type().IsRegular() || !strings.HasPrefix(name, w.prefix) {
+	isSpecial := !e.Type().IsRegular() && !e.IsDir()
+	if isSpecial || !strings.HasPrefix(name, w.prefix) {
 		return nil
 	}
 	fi, err := e.Info()

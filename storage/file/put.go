@@ -50,7 +50,9 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 		return err
 	}
 	if err := s.syncDir(w.dir); err != nil {
-		if _, lasts := r.(storage.Lasting); !lasts || ctx.Err() == nil {
+		_, lasting := r.(storage.Lasting)
+		_, appended := r.(storage.Appended)
+		if stays := appended || lasting && ctx.Err() != nil; !stays {
 			_ = w.dir.Remove(w.name) // a crash could still remove it, so it must not be visible
 		}
 		return writeError(err)

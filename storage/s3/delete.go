@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,10 +31,40 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 	case lock != "":
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, lock)
 	}
+	return s.deleteOne(ctx, key)
+}
+
+func (s *Store) deleteOne(ctx context.Context, key string) error {
 	name := s.prefixed(key)
 	_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.Bucket, Key: &name})
 	if err = failed(ctx, err); err != nil && !errors.Is(err, storage.ErrNotExist) {
 		return fmt.Errorf("delete %s: %w", key, err)
+	}
+	return nil
+}
+
+// maxBatch is the limit of DeleteObjects.
+const maxBatch = 1000
+
+// DeleteAll implements [storage.BatchDeleter].
+func (s *Store) DeleteAll(ctx context.Context, keys []string) error {
+	for batch := range slices.Chunk(keys, maxBatch) {
+		request := new(types.Delete)
+		for _, key := range batch {
+			if err := storage.CheckKey(key); err != nil {
+				return err
+			}
+			request.Objects = append(request.Objects, types.ObjectIdentifier{Key: new(s.prefixed(key))})
+		}
+		out, err := s.client.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &s.Bucket, Delete: request})
+		if err == nil && len(out.Deleted) == len(batch) {
+			continue
+		}
+		for _, key := range batch { // some servers lack the request, or want another checksum of it
+			if err := s.deleteOne(ctx, key); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
@@ -58,6 +59,8 @@ var (
 type server struct {
 	mu    sync.Mutex
 	lacks lacks
+
+	exclusive atomic.Pointer[bool] // whether it has refused to replace an object; nil until that was tried
 }
 
 // servers maps endpoint and bucket to a [server].

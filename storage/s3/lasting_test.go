@@ -2,11 +2,14 @@ package s3_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
@@ -39,5 +42,27 @@ func TestLastingObjectStaysWhenInDoubt(t *testing.T) {
 				t.Errorf("object exists: %t (%v)", there, err)
 			}
 		})
+	}
+}
+
+type appended struct{ io.Reader }
+
+func (appended) Appended() {}
+
+// An entry of a log stays if its check fails. It is never replaced, whether or not the server has conditional writes.
+func TestAnAppendedObjectIsNeverTakenBack(t *testing.T) {
+	t.Parallel()
+	server := startServer(t)
+	for _, dialect := range s3test.Dialects {
+		proxy := server.NewProxy(t)
+		proxy.Speak(dialect)
+		store := open(t, proxy.URL(bucket, newPrefix()))
+		put := func(key string) error { return store.Put(t.Context(), key, appended{strings.NewReader("entry")}) }
+		proxy.Plan(s3test.Fault{Kind: s3test.SlowDown, Times: -1, Match: s3test.Matching(http.MethodHead, "")})
+		unchecked := put("1")
+		proxy.Plan()
+		if second, again := put("2"), put("1"); unchecked == nil || second != nil || !errors.Is(again, storage.ErrExist) {
+			t.Errorf("%s: %v, then %v, then %v", dialect.Name, unchecked, second, again)
+		}
 	}
 }

@@ -11,24 +11,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
 // List skips objects that no Put can have created.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		name := s.prefixed(prefix)
-		in := &s3.ListObjectsV2Input{Prefix: &name}
-		for more := true; more; {
-			page, err := s.listPage(ctx, in)
-			if err == nil {
-				more, err = nextPage(in, page)
-			}
+		for page, err := range s.pages(ctx, prefix, "") {
 			if err != nil {
-				failure := failed(ctx, err)
-				if !missing(err) { // without credentials, no listing was requested
-					failure = fmt.Errorf("list %q: %w", prefix, failure)
-				}
-				yield(storage.Object{}, failure)
+				yield(storage.Object{}, err)
 				return
 			}
 			for _, o := range page.Contents {
@@ -36,6 +27,50 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 				if ok && !yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
 					return
 				}
+			}
+		}
+	}
+}
+
+// ListDir implements [storage.DirLister].
+func (s *Store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for page, err := range s.pages(ctx, dir, "/") {
+			if err != nil {
+				yield("", err)
+				return
+			}
+			var names []string
+			for _, o := range page.Contents {
+				names = append(names, aws.ToString(o.Key))
+			}
+			for _, p := range page.CommonPrefixes {
+				names = append(names, aws.ToString(p.Prefix))
+			}
+			for _, entry := range bucket.Entries(s.Prefix, names) {
+				if entry != dir && !yield(entry, nil) { // consoles create an object for a directory
+					return
+				}
+			}
+		}
+	}
+}
+
+// pages yields the pages of a listing. delimiter may be "".
+func (s *Store) pages(ctx context.Context, prefix, delimiter string) iter.Seq2[*s3.ListObjectsV2Output, error] {
+	return func(yield func(*s3.ListObjectsV2Output, error) bool) {
+		in := &s3.ListObjectsV2Input{Prefix: new(s.prefixed(prefix)), Delimiter: given(delimiter)}
+		for more := true; more; {
+			page, err := s.listPage(ctx, in)
+			if err == nil {
+				more, err = nextPage(in, page)
+			}
+			failure := failed(ctx, err)
+			if err != nil && !missing(err) { // without credentials, no listing was requested
+				failure = fmt.Errorf("list %q: %w", prefix, failure)
+			}
+			if !yield(page, failure) || err != nil {
+				return
 			}
 		}
 	}

@@ -26,6 +26,9 @@ func (s *Store) Put(ctx context.Context, key string, r io.Reader) error {
 }
 
 func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
+	if _, ok := r.(storage.Appended); ok {
+		return s.putAppended(ctx, key, r)
+	}
 	if err := s.absent(ctx, key); err != nil {
 		return err
 	}

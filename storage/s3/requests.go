@@ -16,11 +16,11 @@ import (
 )
 
 // putWhole creates the object with one request.
-func (u *upload) putWhole(ctx context.Context, content []byte) error {
+func (u *upload) putWhole(ctx context.Context, content []byte) (*s3.PutObjectOutput, error) {
 	u.decided = true
 	later, cancel := bucket.Lingering(ctx)
 	defer cancel()
-	_, err := adapted(u.Store, putWithout, func(l lacks) (*s3.PutObjectOutput, error) {
+	return adapted(u.Store, putWithout, func(l lacks) (*s3.PutObjectOutput, error) {
 		in := &s3.PutObjectInput{
 			Bucket: &u.Bucket, Key: &u.name, Body: newBody(ctx, content), IfNoneMatch: l.ifNoneMatch(), Metadata: u.metadata(),
 			ServerSideEncryption: u.SSE, SSEKMSKeyId: given(u.SSEKMSKeyID), StorageClass: u.StorageClass,
@@ -31,7 +31,6 @@ func (u *upload) putWhole(ctx context.Context, content []byte) error {
 		}
 		return u.client.PutObject(later, in)
 	})
-	return err
 }
 
 // begin creates an upload in parts. It records whether the server may have created

@@ -60,12 +60,14 @@ type Store struct {
 }
 
 var (
-	_ storage.Store   = (*Store)(nil)
-	_ storage.Ranger  = (*Store)(nil)
-	_ storage.Locker  = (*Store)(nil)
-	_ storage.Sweeper = (*Store)(nil)
-	_ storage.Clock   = (*Store)(nil)
-	_ storage.Prober  = (*Store)(nil)
+	_ storage.Store        = (*Store)(nil)
+	_ storage.DirLister    = (*Store)(nil)
+	_ storage.BatchDeleter = (*Store)(nil)
+	_ storage.Ranger       = (*Store)(nil)
+	_ storage.Locker       = (*Store)(nil)
+	_ storage.Sweeper      = (*Store)(nil)
+	_ storage.Clock        = (*Store)(nil)
+	_ storage.Prober       = (*Store)(nil)
 )
 
 // String returns the URL of bucket and prefix, with the endpoint if it is not AWS.

@@ -52,7 +52,8 @@ func (u *upload) send(ctx context.Context) error {
 	case err != nil:
 		return err
 	case whole:
-		return u.putWhole(ctx, content)
+		_, err := u.putWhole(ctx, content)
+		return err
 	}
 	return u.putParts(ctx, content)
 }

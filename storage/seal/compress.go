@@ -2,6 +2,7 @@ package seal
 
 import (
 	"io"
+	"sync"
 
 	seekable "github.com/SaveTheRbtz/zstd-seekable-format-go/pkg"
 	"github.com/klauspost/compress/zstd"
@@ -14,6 +15,7 @@ import (
 // in their order.
 type compressor struct {
 	enc    *zstd.Encoder
+	pool   *sync.Pool // gets enc back
 	table  *seekable.Writer
 	frames []frame // a ring, in which next is the oldest
 	next   int
@@ -33,12 +35,18 @@ func framesAtOnce(level zstd.EncoderLevel) int {
 	return 2
 }
 
+// encoders has a pool for each level; see [decoders].
+var encoders sync.Map
+
 func newCompressor(w io.Writer, level int) (*compressor, error) {
 	speed := zstd.EncoderLevelFromZstd(max(level, 1))
-	c := &compressor{frames: make([]frame, framesAtOnce(speed))}
+	pool, _ := encoders.LoadOrStore(speed, new(sync.Pool))
+	c := &compressor{pool: pool.(*sync.Pool), frames: make([]frame, framesAtOnce(speed))}
 	var err error
-	c.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed),
-		zstd.WithEncoderConcurrency(len(c.frames)), zstd.WithEncoderCRC(true), zstd.WithWindowSize(frameSize))
+	if c.enc, _ = c.pool.Get().(*zstd.Encoder); c.enc == nil {
+		c.enc, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(speed),
+			zstd.WithEncoderConcurrency(len(c.frames)), zstd.WithEncoderCRC(true), zstd.WithWindowSize(frameSize))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +94,7 @@ func (c *compressor) Close() error {
 		}
 		c.next = (c.next + 1) % len(c.frames)
 	}
+	c.pool.Put(c.enc)
 	return c.table.Close()
 }
 

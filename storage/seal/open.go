@@ -1,10 +1,13 @@
 package seal
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"sync"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -87,12 +90,22 @@ func (o *Opened) start() error {
 		o.plain = o.packed
 		return nil
 	}
-	dec, err := zstd.NewReader(o.packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	dec, err := newDecoder(o.packed)
 	if err != nil {
 		return fmt.Errorf("open stored object: %w", err)
 	}
 	o.dec, o.plain = dec, dec
 	return nil
+}
+
+// decoders are reused, because a log has many objects that are far smaller than the buffers of a decoder.
+var decoders sync.Pool
+
+func newDecoder(r io.Reader) (*zstd.Decoder, error) {
+	if dec, ok := decoders.Get().(*zstd.Decoder); ok {
+		return dec, dec.Reset(r)
+	}
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 }
 
 // explain returns the cause of an error or end of the plain bytes. It checks the
@@ -123,9 +136,10 @@ func (o *Opened) Sum() (Sum, error) {
 
 // Close frees the decoder; it does not close the stored bytes.
 func (o *Opened) Close() {
-	if o.dec != nil {
-		o.dec.Close()
+	if o.dec != nil && o.dec.Reset(nil) == nil {
+		decoders.Put(o.dec)
 	}
+	o.dec, o.err = nil, cmp.Or(o.err, fs.ErrClosed)
 }
 
 // source remembers its error and the last bytes that it read.

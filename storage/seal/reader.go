@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"filippo.io/age"
@@ -57,10 +58,14 @@ func NewReader(ctx context.Context, plain io.Reader, maxPlain int64, o Options) 
 	return r, nil
 }
 
+var frames = sync.Pool{New: func() any { return new([frameSize]byte) }}
+
 // compress writes plain in frames, and closes to only if plain ends without an error.
 func compress(ctx context.Context, to io.WriteCloser, plain io.Reader) (err error) {
 	defer fail.Catch(&err)
-	frame := make([]byte, frameSize)
+	buffer := frames.Get().(*[frameSize]byte)
+	defer frames.Put(buffer)
+	frame := buffer[:]
 	for {
 		n, err := fill(plain, frame)
 		ended := err == io.EOF //nolint:errorlint // a wrapped one is a failure

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,8 @@ var optionalChecks = []check{
 	{"an object is not locked by default", notLocked},
 	{"a Put that returned leaves nothing to sweep", nothingLeftOver},
 	{"objects are dated by the clock of the store", datedByItsClock},
+	{"a directory is listed without what is below it", oneLevel},
+	{"entries of a log are created once, and deleted together", entriesOfALog},
 }
 
 func rangesOfAnObject(t testing.TB, s storage.Store) {
@@ -123,5 +126,44 @@ func datedByItsClock(t testing.TB, s storage.Store) {
 		if o.Modified.Before(before.Add(-time.Second)) || o.Modified.After(after.Add(time.Second)) {
 			t.Errorf("what was put between %v and %v is dated %v", before, after, o.Modified)
 		}
+	}
+}
+
+func oneLevel(t testing.TB, s storage.Store) {
+	for _, key := range []string{"a/b-c/d", "a/b/c/d", "a/b/e", "a/c", "ab/c"} {
+		put(t, s, key, content(1, 1))
+	}
+	for dir, want := range map[string][]string{"": {"a/", "ab/"}, "a/": {"a/b-c/", "a/b/", "a/c"}, "none/": nil} {
+		var got []string
+		for name, err := range storage.ListDir(t.Context(), s, dir) {
+			if err != nil {
+				t.Fatalf("list %q: %v", dir, err)
+			}
+			got = append(got, name)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%q has %q, want %q", dir, got, want)
+		}
+	}
+}
+
+type appended struct{ io.Reader }
+
+func (appended) Appended() {}
+
+func entriesOfALog(t testing.TB, s storage.Store) {
+	keys := []string{"log/1", "log/2", "log/3"}
+	for _, key := range keys {
+		put(t, s, key, appended{content(1, 100)})
+		if err := s.Put(t.Context(), key, appended{content(2, 100)}); !errors.Is(err, storage.ErrExist) {
+			t.Errorf("second put of %s: %v", key, err)
+		}
+		holds(t, s, key, content(1, 100))
+	}
+	if err := storage.DeleteAll(t.Context(), s, append(keys[1:], "log/missing")); err != nil {
+		t.Fatalf("delete: %v", err)
+	}
+	if left := list(t, s, ""); len(left) != 1 {
+		t.Errorf("%v are left, want %s", left, keys[0])
 	}
 }

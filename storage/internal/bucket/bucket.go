@@ -4,6 +4,7 @@ package bucket
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -36,6 +37,17 @@ func Name(prefix, key string) string {
 func Key(prefix, name string) (string, bool) {
 	key, ours := strings.CutPrefix(name, Name(prefix, ""))
 	return key, ours && storage.CheckKey(key) == nil
+}
+
+// Entries returns the keys and directories of the store among the names in a page of a listing, in order.
+func Entries(prefix string, names []string) (entries []string) {
+	for _, name := range names {
+		if _, ours := Key(prefix, strings.TrimSuffix(name, "/")); ours {
+			entries = append(entries, strings.TrimPrefix(name, Name(prefix, "")))
+		}
+	}
+	slices.Sort(entries)
+	return entries
 }
 
 // Ignored returns the error for a setting that a server has accepted, but not applied.
