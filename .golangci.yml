@@ -581,6 +581,7 @@ linters:
             - github.com/etcdha/etcdha/cronjobs/jobname$
             - github.com/etcdha/etcdha/cronjobs/schedule$
             - github.com/etcdha/etcdha/internal/
+            - github.com/etcdha/etcdha/snapshot/changelog$
             - github.com/etcdha/etcdha/snapshot/retention$
             - github.com/etcdha/etcdha/storage$
             - github.com/etcdha/etcdha/storage/kinds$

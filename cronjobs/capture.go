@@ -77,11 +77,12 @@ func (c *cluster) captured(state *status.Capture, complete time.Time, err, damag
 		state.Err, state.Hint = err.Error(), fail.Hint(err)
 	}
 	c.mu.Unlock()
-	switch {
-	case err != nil:
+	if err != nil {
 		c.trouble("capture", fmt.Errorf("store %s: %w", before.Store, err))
-	case before.Err != "" || before.Complete.IsZero() && !complete.IsZero():
-		signal(c.look) // the log may have a new period
+	}
+	hasBegun := before.Complete.IsZero() && !complete.IsZero()
+	if hasChanged := (err != nil) != (before.Err != ""); hasChanged || hasBegun {
+		signal(c.look) // the log may have a new period, or may have lost its backup
 	}
 }
 

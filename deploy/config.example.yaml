@@ -47,6 +47,7 @@ stores:
 defaults:
   stores: [s3]
   # capture: true                             # keep every change within a second, in all stores; or in some: [s3]
+  # captureInterval: 10s                      # a tenth of the requests, and up to 10 seconds are lost
   encryption:
     recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
     recipientsFiles: [secrets/keys/recipients.txt]

@@ -132,7 +132,7 @@ func isOurs(parts []string) bool {
 // of the keys.
 func (c *Catalog) entries(ctx context.Context, prefix string) ([]*entry, error) {
 	var all []*entry
-	for object, err := range c.Store.List(ctx, prefix) {
+	for object, err := range c.listBackups(ctx, prefix) {
 		if err != nil {
 			return nil, fmt.Errorf("list %s: %w", c.Store, err)
 		}
@@ -183,7 +183,7 @@ func byStart(a, b *Backup) int {
 func (c *Catalog) Clusters(ctx context.Context) ([]string, error) {
 	var names []string
 	foreign := 0
-	for object, err := range c.Store.List(ctx, "") {
+	for object, err := range c.listBackups(ctx, "") {
 		if err != nil {
 			return names, fmt.Errorf("list %s: %w", c.Store, err)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 
@@ -67,7 +66,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 // newestOf returns the newest trusted backup of a lineage, or nil if it does not count.
 func (c *Catalog) newestOf(ctx context.Context, own []Listing) (newest *Backup, _ error) {
 	suspicious := false
-	_, err := c.readNewest(ctx, own, func(group []*Backup) (bool, error) {
+	problems, err := c.readNewest(ctx, own, func(group []*Backup) (bool, error) {
 		for _, b := range slices.Backward(group) {
 			switch {
 			case !b.Trusted():
@@ -82,6 +81,9 @@ func (c *Catalog) newestOf(ctx context.Context, own []Listing) (newest *Backup, 
 		suspicious = false
 		return true, nil
 	})
+	if newest == nil { // a lineage that was not seen is not absent
+		err = cmp.Or(err, unavailable(problems))
+	}
 	if suspicious { // an emergency backup is never marked, and is of the same data
 		return nil, err
 	}
@@ -184,71 +186,4 @@ func (c *Catalog) Continued(ctx context.Context, s *pb.StatusResponse) (*Backup,
 		}
 	}
 	return nil, nil
-}
-
-// past is what a store has of a cluster before a new backup.
-type past struct {
-	lineage string  // that the new backup belongs to; "" if it begins a new one
-	before  *Backup // the newest trusted one, of this cluster id or else of any; nil if there is none
-	lost    bool    // the cluster continues a suspicious lineage
-}
-
-// carriedOn returns the past of the cluster with status s. An emergency backup
-// belongs to the newest lineage of the cluster, even though the survivor may be
-// behind its last backup.
-func (c *Catalog) carriedOn(ctx context.Context, s *pb.StatusResponse, emergency bool, log *slog.Logger) (p past, err error) {
-	everything := *c
-	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
-	listed, err := everything.Index(ctx)
-	if err != nil {
-		return p, err
-	}
-	recent, problems, err := everything.recent(ctx, listed, s.Header.ClusterId)
-	if err == nil && len(recent) == 0 && len(problems) > 0 { // is it this backup, or the whole store?
-		_, _, err = everything.readAll(ctx, listed)
-	}
-	if err != nil {
-		return p, err
-	}
-	var newest *Backup
-	if len(recent) > 0 {
-		newest = recent[len(recent)-1]
-	}
-	if emergency && newest != nil {
-		return past{lineage: newest.Cluster.Lineage}, nil
-	}
-	if p.before = lastTrusted(recent); p.before == nil {
-		p.before = everything.newestTrusted(ctx, listed)
-	}
-	p.lineage = continued(recent, s)
-	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
-	if damaged := newerProblem(problems, newest); damaged != nil {
-		log.Warn("a new lineage begins: the newest backup cannot be read and may belong to another lineage",
-			"id", damaged.ID, "lineage", damaged.Lineage, "error", damaged.Err)
-		p.lineage = ""
-	} else if p.lineage == "" && p.before != nil {
-		log.Warn("a new lineage begins: the store has backups of this name from before a restore, or of another cluster, which needs a name of its own",
-			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
-	}
-	return p, nil
-}
-
-// newestTrusted returns the newest trusted backup that can be read, or nil.
-func (c *Catalog) newestTrusted(ctx context.Context, listed []Listing) (found *Backup) {
-	_, _ = c.readNewest(ctx, listed, func(group []*Backup) (bool, error) {
-		found = lastTrusted(group)
-		return found != nil, nil
-	})
-	return found
-}
-
-// newerProblem returns an unreadable backup that is newer than all readable ones, or
-// nil. Its raft index is unknown, so that no lineage can be continued.
-func newerProblem(problems []Problem, newest *Backup) *Problem {
-	for _, p := range problems {
-		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {
-			return &p
-		}
-	}
-	return nil
 }

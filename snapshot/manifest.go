@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -52,6 +53,9 @@ type Manifest struct {
 	// Backups of earlier versions of etcdha have none.
 	Members []StoredMember `json:"members,omitempty"`
 
+	// Auth is nil for clusters before etcd 3.5, which cannot be asked for it, and in backups of earlier versions of etcdha.
+	Auth *Auth `json:"auth,omitempty"`
+
 	StatusHash uint32       `json:"statusHash"` // etcdutl's
 	HashKV     ManifestHash `json:"hashKV"`
 
@@ -70,6 +74,12 @@ type Manifest struct {
 	Missing string `json:"missing,omitempty"`
 
 	Etcdha string `json:"etcdha"` // version that wrote this
+}
+
+// Auth identifies the users and roles of a cluster, as Auth.AuthStatus of etcd does.
+type Auth struct {
+	Enabled  bool   `json:"enabled"`
+	Revision uint64 `json:"revision"`
 }
 
 // ClusterRef names the cluster and the lineage that a backup belongs to.
@@ -168,6 +178,10 @@ func newManifest(r *dbfile.Report) *Manifest {
 	if r.Events >= 0 {
 		events = new(r.Events)
 	}
+	var auth *Auth
+	if r.RaftTerm > 0 && !strings.HasPrefix(r.ClusterVersion, "3.4.") {
+		auth = &Auth{Enabled: r.AuthEnabled, Revision: r.AuthRevision}
+	}
 	return &Manifest{
 		Format:          Format,
 		Kind:            KindOrdinary,
@@ -181,6 +195,7 @@ func newManifest(r *dbfile.Report) *Manifest {
 		SizeInUse:       r.SizeInUse,
 		StorageVersion:  r.StorageVersion,
 		Members:         members,
+		Auth:            auth,
 		StatusHash:      r.Hash,
 		HashKV:          ManifestHash{Hash: r.HashKV, Revision: r.Revision, CompactRevision: r.CompactRevision},
 		Values:          r.Values,

@@ -49,7 +49,7 @@ func (s *save) openTargets(ctx context.Context) error {
 		s.targets = append(s.targets, t)
 		asking.Go(func() {
 			defer fail.Recover(s.Log, &t.Err)
-			t.past, t.Err = c.carriedOn(ctx, status, s.Emergency, s.Log)
+			t.past, t.Err = s.findPast(ctx, c)
 			if s.NewLineage {
 				t.lineage = ""
 			}

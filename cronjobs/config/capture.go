@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
 // capture returns the key for the stores that get every change: true for all stores of the cluster, or a list of some. It is
@@ -35,6 +37,19 @@ func (c *Cluster) capture() key {
 		c.Capture = r.capturedStores(c, from, r.list(e))
 		return true
 	}}
+}
+
+func (c *Cluster) captureInterval() key {
+	k := duration("captureInterval", &c.CaptureInterval)
+	read := k.read
+	k.read = func(r *reader, from section) bool {
+		given := read(r, from)
+		if err := changelog.CheckInterval(c.CaptureInterval); err != nil && c.CaptureInterval != 0 {
+			r.wrong(r.at(&c.CaptureInterval), err.Error(), "write captureInterval: 10s, or leave it out")
+		}
+		return given
+	}
+	return k
 }
 
 func (c *Cluster) storeNames() (names []string) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -27,9 +28,10 @@ type Cluster struct {
 	Password           Secret
 	Zones              map[string]string // failure zones by member name
 
-	Stores     []Store
-	Capture    []string // names of the stores that get every change
-	Encryption Encryption
+	Stores          []Store
+	Capture         []string      // names of the stores that get every change
+	CaptureInterval time.Duration // between two segments; 0 for the default
+	Encryption      Encryption
 	// WithFiles are files of this host to keep in each backup, as --with-files of snapshot save; "kubeadm" stands for several.
 	WithFiles []string
 	Keep      retention.Policy // what the job prune keeps
@@ -72,6 +74,7 @@ func (c *Cluster) shape() *shape {
 			return given
 		}},
 		c.capture(),
+		c.captureInterval(),
 		part("encryption", c.Encryption.shape()),
 		part("keep", keepShape(&c.Keep)),
 		part("rehearsal", c.Rehearsal.shape()),

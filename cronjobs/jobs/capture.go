@@ -73,13 +73,13 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	etcd.Endpoints = endpoints
 	store := &reopened{Stringer: v.Store, worker: c.Worker, shelf: c.shelf}
 	return capture.Run(ctx, capture.Options{
-		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Now: c.Now, Log: c.Log,
+		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Interval: c.cluster.CaptureInterval, Now: c.Now, Log: c.Log,
 		Save: func(ctx context.Context, newLineage bool) error {
 			asked := c.Now()
 			return c.run.InTurn(ctx, func(ctx context.Context) error { return c.save(ctx, asked, newLineage) })
 		},
 		Report: func(s capture.Status) {
-			if s.Err == nil && !working {
+			if changed := (s.Err == nil) != working; changed {
 				c.shelf.cache.forgetLog()
 			}
 			working = s.Err == nil && !s.Complete.IsZero()

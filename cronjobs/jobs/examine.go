@@ -12,9 +12,6 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 )
@@ -83,7 +80,7 @@ func (e *examination) damaged(ctx context.Context, b *snapshot.Backup, run cronj
 var _ = does(jobname.Verify, (*Worker).verify)
 
 // verify verifies every backup from end to end, except those that were verified since the slot by an earlier attempt
-// or by hand. It also reads the stored bytes of the captured changes.
+// or by hand. It also replays the captured changes.
 func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		e, all, err := w.examination(ctx, v)
@@ -99,33 +96,14 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 			good = fmt.Sprintf("%d sound, %d as they were stored and not opened, since no identity fits", e.done-e.sealed, e.sealed)
 		}
 		summary := e.summary(all, run.Slot, good)
-		if size := e.logs(ctx, all); size > 0 && len(e.failed) == 0 {
-			summary += fmt.Sprintf("; %s of changes as they were stored", humanize.IBytes(uint64(size)))
+		changes, err := w.verifyChanges(ctx, v, all)
+		if err != nil {
+			e.failed = append(e.failed, err)
+		} else if len(e.failed) == 0 {
+			summary += changes
 		}
 		return summary, e.err()
 	})
-}
-
-// logs verifies the log of each lineage of some backups, and returns the bytes that it has read.
-func (e *examination) logs(ctx context.Context, backups []*snapshot.Backup) (size int64) {
-	if !slices.Contains(e.cluster.Capture, e.vault.name) {
-		return 0
-	}
-	done := make(map[string]bool)
-	for _, b := range backups {
-		if done[b.Cluster.Lineage] || ctx.Err() != nil {
-			continue
-		}
-		done[b.Cluster.Lineage] = true
-		read, err := replay.VerifyLog(ctx, e.vault.Catalog, b.Cluster.Lineage)
-		if errors.Is(err, fail.ErrVerification) {
-			err = &kindError{err, status.KindChanges}
-		}
-		if size += read; err != nil {
-			e.failed = append(e.failed, fmt.Errorf("changes: %w", err))
-		}
-	}
-	return size
 }
 
 // climb verifies a backup from end to end, and then frees the spool.

@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// logPeriod is the time between two reads of a log that is up to date. Each takes a listing, and a request for each of up to 80
+// logPeriod is the time between two reads of a log that is up to date. Each takes a listing, and a request for each of up to 112
 // segments that were not merged yet.
 const logPeriod = 5 * time.Minute
 
@@ -68,7 +68,14 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 	}
 	k.periods = h.Periods()
 	k.Period, k.Holes = covered(k.periods, snapshot.Periods(append(all, k.periods...)))
-	return k, nil
+	if complete := h.Complete(); complete.Before(k.Until) {
+		k.Until = complete
+	}
+	reports, err := replay.Reports(ctx, v.Catalog)
+	for _, r := range reports {
+		k.Followers = append(k.Followers, status.Follower{Name: r.Name, Reported: r.Time, Complete: r.Complete, Revision: r.Revision, Problem: r.Problem})
+	}
+	return k, err
 }
 
 // covered returns the newest period of a log, and the holes before it. joined has the periods of the log and of the backups,

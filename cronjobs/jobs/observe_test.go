@@ -107,7 +107,7 @@ func TestObserve(t *testing.T) {
 
 // Refreshing an unchanged bucket takes one listing, and a new backup only the requests to read it. The
 // credentials come from the configuration, and are printed nowhere.
-func TestRefreshOfBucketIsOneListing(t *testing.T) {
+func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	server := s3test.Start(t, "../../bin/versitygw")
 	server.MakeBucket(t, "backups")
 	for _, pair := range s3test.Env() { // without the keys
@@ -124,7 +124,7 @@ func TestRefreshOfBucketIsOneListing(t *testing.T) {
 	w.mustDo(jobname.Verify, w.slot())
 	worker := w.worker()
 	var before []status.Backup
-	for i, want := range []int{1 + 3*2, 1, 1} { // the listing, and the manifest and the report of each backup
+	for i, want := range []int{2 + 3*2, 2, 2} { // the lineages, their backups, and the manifest and the report of each backup
 		from := len(proxy.Requests())
 		s := worker.Observe(t.Context()).Stores[0]
 		requests := proxy.Requests()[from:]
@@ -138,7 +138,7 @@ func TestRefreshOfBucketIsOneListing(t *testing.T) {
 	}
 	w.save(1)
 	from := len(proxy.Requests())
-	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 2 {
+	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 3 {
 		t.Errorf("after a new backup: %q; %+v", proxy.Requests()[from:], s)
 	}
 

@@ -19,7 +19,7 @@ import (
 
 var _ = does(jobname.Rehearse, (*Worker).rehearse)
 
-// rehearse restores the newest backup of every store. When this host is lost, only the remote ones are left.
+// rehearse restores the newest backup of every store, and then its newest moment. When this host is lost, only the remote ones are left.
 func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
 		if _, err := v.index(ctx); err != nil {
@@ -29,18 +29,28 @@ func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error)
 		if err != nil {
 			return "", err
 		}
-		switch id, err := w.rehearsed(ctx, v, b, run.Slot); {
-		case err != nil:
+		summary, err := w.rehearseOnce(ctx, v, b, run.Slot)
+		if err != nil {
 			return "", err
-		case id != "":
-			return id + " was restored by an earlier try", nil
 		}
-		began := w.Now()
-		if err := w.rehearseOne(ctx, v, b); err != nil {
-			return "", fmt.Errorf("backup %s: %w", b.ID, err)
-		}
-		return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
+		changes, err := w.rehearseNow(ctx, v, b)
+		return summary + changes, err
 	})
+}
+
+// rehearseOnce rehearses the latest backup, unless an earlier attempt has done so.
+func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup, slot time.Time) (string, error) {
+	switch id, err := w.rehearsed(ctx, v, b, slot); {
+	case err != nil:
+		return "", err
+	case id != "":
+		return id + " was restored by an earlier try", nil
+	}
+	began := w.Now()
+	if err := w.rehearseOne(ctx, v, b); err != nil {
+		return "", fmt.Errorf("backup %s: %w", b.ID, err)
+	}
+	return fmt.Sprintf("%s restored and compared in %.1f s", b.ID, w.Now().Sub(began).Seconds()), nil
 }
 
 // rehearsed returns the id of a backup that passed a rehearsal since the slot, or "". It considers the latest backup,

@@ -82,3 +82,21 @@ func (r *reopened) Delete(ctx context.Context, key string) error {
 	}
 	return s.Delete(ctx, key)
 }
+
+// ListDir implements [storage.DirLister].
+func (r *reopened) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	s, err := r.open(ctx)
+	if err != nil {
+		return func(yield func(string, error) bool) { yield("", err) }
+	}
+	return storage.ListDir(ctx, s, dir)
+}
+
+// DeleteAll implements [storage.BatchDeleter].
+func (r *reopened) DeleteAll(ctx context.Context, keys []string) error {
+	s, err := r.open(ctx)
+	if err != nil {
+		return err
+	}
+	return storage.DeleteAll(ctx, s, keys)
+}

@@ -149,7 +149,7 @@ func (s *Stores) openNow(ctx context.Context, c config.Store, o Options, k *call
 		if err != nil || !anew {
 			return store, err
 		}
-		for _, err := range store.List(ctx, "") {
+		for _, err := range storage.ListDir(ctx, store, "") {
 			return store, err
 		}
 		return store, nil

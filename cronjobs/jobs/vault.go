@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -24,16 +25,21 @@ type vault struct {
 func (v *vault) failed(err error) error { return inNamed(v.name, err) }
 
 // index lists the backups. It returns an error if the store is empty and had backups before: probably another file
-// system is mounted there.
+// system is mounted there. Captured changes show that it is the right one.
 func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	all, err := v.Index(ctx)
-	if err == nil && len(all) == 0 {
-		if _, seen := v.cache.last(); len(seen) > 0 {
-			return nil, fail.WithHint(fmt.Errorf("%w: it is empty, but had %d backups when it was last read", storage.ErrUnavailable, len(seen)),
-				"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
-		}
+	if err != nil || len(all) > 0 {
+		return all, err
 	}
-	return all, err
+	_, seen := v.cache.last()
+	if len(seen) == 0 {
+		return nil, nil
+	}
+	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
+		return nil, err
+	}
+	return nil, fail.WithHint(fmt.Errorf("%w: it is empty, but had %d backups when it was last read", storage.ErrUnavailable, len(seen)),
+		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 
 // checkMount refuses an empty disk in the place of the right one. It lists all backups only if the newest known one is gone.

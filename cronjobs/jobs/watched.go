@@ -37,11 +37,17 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 			return w.Store.Put(ctx, key, r)
 		}
 		var source io.Reader = &movingReader{r, one, w.calls.silence}
-		if lasting, ok := r.(storage.Lasting); ok {
+		switch kind := r.(type) {
+		case storage.Appended:
+			source = struct {
+				io.Reader
+				storage.Appended
+			}{source, kind}
+		case storage.Lasting:
 			source = struct {
 				io.Reader
 				storage.Lasting
-			}{source, lasting}
+			}{source, kind}
 		}
 		return w.Store.Put(ctx, key, source)
 	})
@@ -135,17 +141,28 @@ func (r *watchedReader) close() error {
 // listedAtOnce is how many objects of a list are one call. A call for each object would cost more than the list.
 const listedAtOnce = 100
 
-// List implements [storage.Store]. Each object shows progress. The time that the caller spends on objects does not count.
+// List implements [storage.Store].
 func (w *watched) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	return func(yield func(storage.Object, error) bool) {
+	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[storage.Object, error] { return w.Store.List(ctx, prefix) })
+}
+
+// ListDir implements [storage.DirLister].
+func (w *watched) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return watchList(ctx, w, func(ctx context.Context) iter.Seq2[string, error] { return storage.ListDir(ctx, w.Store, dir) })
+}
+
+// watchList watches a listing. Each entry shows progress. The time that the caller spends on entries does not count.
+func watchList[T any](ctx context.Context, w *watched, list func(context.Context) iter.Seq2[T, error]) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var none T
 		if since := w.calls.late(); !since.IsZero() {
-			yield(storage.Object{}, w.calls.hangs(since))
+			yield(none, w.calls.hangs(since))
 			return
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		// The store may hang before the first object.
-		next, stop := iter.Pull2(func(yield func(storage.Object, error) bool) { w.Store.List(ctx, prefix)(yield) })
+		next, stop := iter.Pull2(func(yield func(T, error) bool) { list(ctx)(yield) })
 		turn := make(chan struct{}, 1) // a call that hangs has to return before the list can be stopped
 		defer w.calls.later(func() error {
 			turn <- struct{}{}
@@ -153,7 +170,7 @@ func (w *watched) List(ctx context.Context, prefix string) iter.Seq2[storage.Obj
 			return nil
 		})
 		for {
-			some, err := attempt(ctx, w.calls, cancel, func(one *call) (some []storage.Object, err error) {
+			some, err := attempt(ctx, w.calls, cancel, func(one *call) (some []T, err error) {
 				turn <- struct{}{}
 				defer func() { <-turn }()
 				for len(some) < listedAtOnce {
@@ -172,7 +189,7 @@ func (w *watched) List(ctx context.Context, prefix string) iter.Seq2[storage.Obj
 				}
 			}
 			if err != nil {
-				yield(storage.Object{}, err)
+				yield(none, err)
 				return
 			}
 			if len(some) < listedAtOnce {
@@ -185,6 +202,16 @@ func (w *watched) List(ctx context.Context, prefix string) iter.Seq2[storage.Obj
 // Delete implements [storage.Store].
 func (w *watched) Delete(ctx context.Context, key string) error {
 	return w.run(ctx, func(ctx context.Context, _ *call) error { return w.Store.Delete(ctx, key) })
+}
+
+// DeleteAll implements [storage.BatchDeleter].
+func (w *watched) DeleteAll(ctx context.Context, keys []string) error {
+	return w.run(ctx, func(ctx context.Context, one *call) error {
+		if w.calls.silence > 0 {
+			one.quiet.Reset(wholeWalk * w.calls.silence)
+		}
+		return storage.DeleteAll(ctx, w.Store, keys)
+	})
 }
 
 // Lock implements [storage.Locker].

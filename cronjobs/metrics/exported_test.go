@@ -82,7 +82,7 @@ func TestTheDocumentation(t *testing.T) {
 		want = append(want, fmt.Sprintf("| `%s` | %s | %s |", name, f.typeName(), f.help))
 	}
 	for line := range strings.Lines(string(data)) {
-		if strings.HasPrefix(line, "| `etcdha_") {
+		if strings.HasPrefix(line, "| `etcdha_") && !strings.HasPrefix(line, "| `etcdha_standby_") { // those are of restore follow
 			got = append(got, strings.TrimSpace(line))
 		}
 	}

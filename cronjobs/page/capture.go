@@ -10,12 +10,34 @@ import (
 // captureRow is the capture into one store.
 type captureRow struct {
 	status.Coverage
-	State   audited
-	Loss    string // "" if it is not known
-	Read    moment // when Loss was true; zero: now
-	Since   moment // every moment can be restored from then on; zero: none
-	Holes   []captureHole
-	Earlier int // number of the holes that are not shown
+	State     audited
+	Loss      string // "" if it is not known
+	Read      moment // when Loss was true; zero: now
+	Since     moment // every moment can be restored from then on; zero: none
+	Holes     []captureHole
+	Earlier   int // number of the holes that are not shown
+	Followers []followerRow
+}
+
+// followerRow is the standby db of a second site.
+type followerRow struct {
+	status.Follower
+	State audited
+	When  moment
+}
+
+// silentAfter allows for a report that is missed, and for the time until the store is read.
+const silentAfter = 15 * time.Minute
+
+func newFollowerRow(f status.Follower, now time.Time) followerRow {
+	row := followerRow{Follower: f, When: moment{f.Reported, now}, State: audited{"warning", "warning", "not up to date"}}
+	switch {
+	case now.Sub(f.Reported) > silentAfter:
+		row.State = audited{"warning", "warning", "silent"}
+	case f.Problem == "":
+		row.State = audited{"safe", "safe", "at most " + status.AgeRoundedUp(f.Reported.Sub(f.Complete).Abs()) + " behind"}
+	}
+	return row
 }
 
 type captureHole struct {
@@ -38,6 +60,9 @@ func captureRows(c *status.Cluster, now time.Time) []captureRow {
 		}
 		for _, h := range slices.Backward(v.Log.Holes[row.Earlier:]) {
 			row.Holes = append(row.Holes, captureHole{moment{h.Since, now}, status.Age(h.Length())})
+		}
+		for _, f := range v.Log.Followers {
+			row.Followers = append(row.Followers, newFollowerRow(f, now))
 		}
 		rows = append(rows, row)
 	}

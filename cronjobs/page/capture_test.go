@@ -46,7 +46,7 @@ func TestHoleIsOnTheTimeline(t *testing.T) {
 
 func TestCaptureIsOffered(t *testing.T) {
 	said := text(get(t, statustest.Fleet(statustest.Healthy("production")), "/").region("Every change"))
-	for _, want := range []string{"capture: true", "moments: 7d", "one watch", "3.5 million PUT requests"} {
+	for _, want := range []string{"capture: true", "moments: 7d", "one watch", "$20 a month"} {
 		if !strings.Contains(said, want) {
 			t.Errorf("%q is not in %q", want, said)
 		}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 )
 
 // Capture is the capture of every change into one store. A standby knows only the name of the store.
@@ -23,6 +25,17 @@ type Log struct {
 	Damage string    // the newest damage, or ""
 	Broken bool      // the newest changes cannot be restored: no backup leads to them
 	Err    string    // why the last read failed; the other fields are those of an earlier read
+
+	Followers []Follower
+}
+
+// Follower is the last report of a host that keeps a standby db at a second site.
+type Follower struct {
+	Name     string
+	Reported time.Time
+	Complete time.Time // its db had everything that the cluster wrote before it
+	Revision int64
+	Problem  string // why the db was not up to date and proven, or ""
 }
 
 // maxLag is longer than a takeover, and than the minute between two segments of an idle cluster.
@@ -56,7 +69,7 @@ func (c *Cluster) Coverages(now time.Time) []Coverage {
 func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	v := Coverage{Capture: capture, Log: &s.Log}
 	v.Damage = cmp.Or(s.Log.Damage, capture.Damage)
-	if s.Log.Broken {
+	if isEmpty := !s.Log.Read.IsZero() && s.Log.Until.IsZero(); s.Log.Broken || isEmpty { // the capture may be in another lineage
 		v.Complete = time.Time{}
 	}
 	switch {
@@ -69,16 +82,39 @@ func (c *Cluster) coverage(capture Capture, s *Store, now time.Time) Coverage {
 	if v.Refused {
 		v.At, v.Behind = cmp.Or(v.At, now), true
 	}
-	if b := s.Latest(Listed); b != nil {
-		v.Restorable = b.Started
-		if c.Lost == nil && s.Suspicious() == nil { // else the changes may be those of an empty cluster
-			v.Restorable = later(b.Started, v.Complete)
-		}
-	}
-	if v.Restorable.After(v.At) && !v.At.IsZero() { // by the clock of another host
+	v.Restorable = c.restorable(s, v.Complete, now)
+	if v.Restorable.After(v.At) && !v.At.IsZero() {
 		v.Restorable = v.At
 	}
 	return v
+}
+
+// clockTolerance is the difference between clocks that NTP keeps. A date further in the future does not say what would be lost.
+const clockTolerance = time.Second
+
+// restorable returns the newest moment of a store whose changes are complete until a time, or zero if it is not known.
+func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Time) {
+	b := s.Latest(Listed)
+	if b == nil {
+		return newest
+	}
+	mayBeEmpty := c.Lost != nil || s.Suspicious() != nil // the changes may be those of an empty cluster
+	if mayBeEmpty || c.failedToRestoreChanges(b.Started) {
+		complete = time.Time{}
+	}
+	for _, t := range []time.Time{b.Started, complete} {
+		if t.Sub(now) <= clockTolerance {
+			newest = later(newest, t)
+		}
+	}
+	return newest
+}
+
+// failedToRestoreChanges reports whether a rehearsal since a time has failed because of the captured changes.
+func (c *Cluster) failedToRestoreChanges(since time.Time) bool {
+	return slices.ContainsFunc(c.Jobs, func(j Job) bool {
+		return j.Name == jobname.Rehearse && j.Last != nil && j.Last.Kind == KindChanges && j.Last.Finished.After(since)
+	})
 }
 
 // Restorable returns the newest moment that can be restored from a backup or from the changes after it, or zero.

@@ -108,6 +108,21 @@ tests:
           The moments from the damage to the next backup cannot be restored from this store. The alert ends when prune has removed
           that time. To check the newest moment: etcdha snapshot verify now --store URL --cluster production
 
+- name: 'the second site stops following'
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_standby_ready{cluster="production", instance="site-b"}', values: '1x5 0x15'}
+  alert_rule_test:
+  - {alertname: EtcdhaStandbyBehind, eval_time: 12m}
+  - alertname: EtcdhaStandbyBehind
+    eval_time: 18m
+    exp_alerts:
+    - exp_labels: {cluster: production, instance: site-b, severity: warning}
+      exp_annotations:
+        summary: The standby db on site-b is not up to date.
+        description: >-
+          A failover without the store would lose the changes since it stopped. The log of etcdha restore follow says why.
+
 - name: 'a new cluster has no backup at all'
   interval: 1m
   input_series:

@@ -113,6 +113,15 @@ groups:
         The moments from the damage to the next backup cannot be restored from this store. The alert ends when prune has removed
         that time. To check the newest moment: etcdha snapshot verify now --store URL --cluster {{ $labels.cluster }}
 
+  - alert: EtcdhaStandbyBehind
+    expr: etcdha_standby_ready == 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: The standby db on {{ $labels.instance }} is not up to date.
+      description: >-
+        A failover without the store would lose the changes since it stopped. The log of etcdha restore follow says why.
+
   - alert: EtcdhaStoreDown
     expr: |-
       max by (cluster, store) (etcdha_store_up) == 0

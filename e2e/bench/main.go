@@ -72,7 +72,7 @@ type options struct {
 func parseFlags(args []string) (*options, error) {
 	o := &options{started: time.Now()}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	keys := flags.Int("keys", 1_000_000, "live keys, and revisions of the log that is replayed")
+	keys := flags.Int("keys", 1_000_000, "live keys; the dbs and the log of the replay are scaled alike")
 	flags.IntVar(&o.usual.valueSize, "value-size", 1100, "bytes of each value: a million make a db of 1.5 GiB")
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")

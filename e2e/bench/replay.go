@@ -1,125 +1,129 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/url"
 	"os"
-	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/file"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// Names of the jobs of a replay.
-const (
-	replayPlain     = "etcdha restore now"
-	replayEncrypted = "etcdha restore now --identity"
-	replayNothing   = "etcdha restore latest"
-	replayCopy      = "cp && sync of the restored db"
-	replayEtcd      = "replay through etcd"
-)
+// keysOfADay is the value of -keys for which the log is a whole day, and the smaller db has 200 MiB.
+const keysOfADay = 1_000_000
 
-// etcdPart is the part of the changes that is replayed through etcd, which would need minutes for all.
-const etcdPart = 1000
-
-func (o *options) changesThroughEtcd() int { return max(o.usual.keys/etcdPart, 1) }
-
-// measureReplay measures how fast a log is applied to a small backup.
+// measureReplay measures how fast the encrypted log of a cluster with 100 nodes is restored and listed, from a remote store.
 func (t *tools) measureReplay(ctx context.Context, w io.Writer) (err error) {
-	m, err := startMember(ctx, t.o, t.dir, base)
+	dir, err := os.MkdirTemp(t.dir, "")
 	if err != nil {
-		return fmt.Errorf("start member: %w", err)
-	}
-	plain, encrypted, kept, restored, copied := t.path("plain"), t.path("encrypted"), t.path("kept.etcd"), t.path("now.etcd"), t.path("copy.db")
-	defer func() {
-		err = errors.Join(err, m.close(), os.RemoveAll(plain), os.RemoveAll(encrypted), os.RemoveAll(kept))
-	}()
-	restore := func(what, store, dataDir string) []pipeline {
-		return []pipeline{{{t.etcdha, "restore", what, "--store", store, "--identity", t.identity, "--data-dir", dataDir}}}
-	}
-	t.o.progress("writing two logs with %d revisions", t.o.usual.keys)
-	var making errgroup.Group
-	making.Go(func() error { return t.makeStore(ctx, m, plain, false) })
-	making.Go(func() error { return t.makeStore(ctx, m, encrypted, true) })
-	if err := making.Wait(); err != nil {
 		return err
 	}
-	if _, err := t.run(ctx, nil, job{steps: restore("now", plain, kept)}); err != nil {
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	near, err := startGateway(ctx, t.o, dir)
+	if err != nil {
 		return err
+	}
+	defer near.close()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	go forwardSlowly(l, strings.TrimPrefix(near.endpoint, "https://"))
+	far := *near
+	far.endpoint = "https://" + l.Addr().String()
+
+	var jobs []job
+	segments, keys := segmentsPerDay*t.o.usual.keys/keysOfADay, t.o.usual.keys/8
+	for _, keys := range []int{keys, 10 * keys} {
+		prefix := fmt.Sprint("keys-", keys)
+		b, err := t.makeStore(ctx, near, prefix, shape{keys: keys, valueSize: t.o.usual.valueSize}, segments)
+		if err != nil {
+			return err
+		}
+		jobs = append(jobs, t.replayJobs(&far, prefix, b)...)
 	}
 	rounds := t.o.newRounds()
-	err = t.measure(ctx, rounds, nil, []job{
-		{name: replayPlain, steps: restore("now", plain, restored), clear: []string{restored}},
-		{name: replayEncrypted, steps: restore("now", encrypted, restored), clear: []string{restored}},
-		{name: replayNothing, steps: restore("latest", plain, restored), clear: []string{restored}},
-		{name: replayCopy, steps: copyAndSync(filepath.Join(kept, "member", "snap", "db"), copied), clear: []string{copied}},
-		{name: replayEtcd, do: func(ctx context.Context) (usage, error) { return m.replay(ctx, t.o.changesThroughEtcd()) }},
-	})
-	if err == nil {
-		printReplay(w, t.o, rounds)
+	if err = t.measure(ctx, rounds, nil, jobs); err == nil {
+		printReplay(w, segments, jobs, rounds)
 	}
 	return err
 }
 
-// makeStore makes a store in dir with a backup of m, and a log that continues it.
-func (t *tools) makeStore(ctx context.Context, m *member, dir string, encrypted bool) error {
-	flags := []string{"--store", dir}
-	var sealing seal.Options
-	if encrypted {
-		flags, sealing.Recipients = append(flags, "--encrypt-to", t.recipient), new(seal.Recipients)
-		if err := sealing.Recipients.Add(t.recipient); err != nil {
-			return err
-		}
-	}
-	if _, err := t.run(ctx, nil, job{steps: append([]pipeline{{{"mkdir", dir}}}, t.save(m, "stream", flags...)...)}); err != nil {
-		return err
-	}
-	return writeLog(ctx, dir, t.o.usual.keys, sealing)
-}
-
-// replay sends the first changes to m, one transaction a revision. Each waits for the one before it, to keep their order.
-func (m *member) replay(ctx context.Context, changes int) (usage, error) {
-	start := time.Now()
-	for i := range changes {
-		if _, err := m.client.Txn(ctx).Then(clientv3.OpPut(string(changedKey(i)), string(changedValue(i)))).Commit(); err != nil {
-			return usage{}, fmt.Errorf("replay through etcd: %w", err)
-		}
-	}
-	return usage{wall: time.Since(start)}, nil
-}
-
-func printReplay(w io.Writer, o *options, rounds []round) {
-	fmt.Fprintf(w, "\n%d revisions of 1 KiB after a backup of %d keys; medians of %d rounds.\n\n", o.usual.keys, base.keys, len(rounds))
-	fmt.Fprint(w, "| replay | time | revisions a second | times the rate of etcd | peak of anonymous memory |\n|---|---|---|---|---|\n")
-	few := o.changesThroughEtcd()
-	for _, row := range []struct {
-		name, job string
-		revisions int
-		took      func(usage) float64
-		memory    bool
-	}{
-		{"`restore now`, the whole command", replayPlain, o.usual.keys, seconds.ours, true},
-		{"- of which the backup: `restore latest`", replayNothing, 0, seconds.ours, true},
-		{"- its limit: its CPU, spread over all cores", replayPlain, o.usual.keys, spreadCPU.ours, false},
-		{"- its limit: `cp` and `sync` of the restored db", replayCopy, o.usual.keys, seconds.ours, false},
-		{"`restore now` of an encrypted log", replayEncrypted, o.usual.keys, seconds.ours, true},
-		{fmt.Sprintf("the first %d revisions through a running etcd", few), replayEtcd, few, seconds.ours, false},
+func (t *tools) replayJobs(g *gateway, prefix string, b *snapshot.Backup) (jobs []job) {
+	restored := t.path("now.etcd")
+	for _, args := range [][]string{
+		{"restore", "now", "--data-dir", restored},
+		{"restore", "latest", "--data-dir", restored},
+		{"snapshot", "log", "--since", b.Finished.Format(time.RFC3339Nano)},
 	} {
-		took := func(r round) float64 { return row.took(r[row.job]) }
-		rate := func(r round) float64 { return float64(row.revisions) / took(r) }
-		ratio := func(r round) float64 { return rate(r) / (float64(few) / r[replayEtcd].wall.Seconds()) }
-		speed, memory := "|", ""
-		if row.revisions > 0 {
-			speed = fmt.Sprintf("%d | %d", int(median(each(rounds, rate))), int(median(each(rounds, ratio))))
-		}
-		if row.memory {
-			memory = fmt.Sprintf("%d MiB", peakMemory(rounds, row.job))
-		}
-		fmt.Fprintf(w, "| %s | %.2f s | %s | %s |\n", row.name, median(each(rounds, took)), speed, memory)
+		jobs = append(jobs, job{
+			name:  fmt.Sprintf("`%s %s`, db of %d MiB", args[0], args[1], b.DB.Size>>20),
+			steps: []pipeline{{slices.Concat([]string{t.etcdha}, args, []string{"--store", g.url(prefix), "--identity", t.identity})}},
+			env:   g.env(), clear: []string{restored},
+		})
+	}
+	return jobs
+}
+
+// makeStore puts a backup of some data below a prefix, and a log that continues it.
+func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data shape, segments int) (*snapshot.Backup, error) {
+	dir, sealing := t.path(prefix), seal.Options{Recipients: new(seal.Recipients)}
+	if err := cmp.Or(sealing.Recipients.Add(t.recipient), t.saveCompacted(ctx, data, dir)); err != nil {
+		return nil, err
+	}
+	store, err := file.Open(ctx, &url.URL{Scheme: "file", Path: dir}, false)
+	if err != nil {
+		return nil, err
+	}
+	b, err := (&snapshot.Catalog{Store: store, Cluster: "default"}).Resolve(ctx, snapshot.Latest, nil)
+	if err != nil {
+		return nil, err
+	}
+	t.o.progress("writing a log with %d segments", segments)
+	log := new(memoryStore)
+	if err := cmp.Or(writeLog(ctx, log, b, segments, sealing), log.copyTo(ctx, store)); err != nil {
+		return nil, err
+	}
+	_, err = t.run(ctx, nil, job{steps: []pipeline{{{t.s5cmd, "cp", dir + "/", "s3://" + bucket + "/" + prefix + "/"}}}, env: g.env(), clear: []string{dir}})
+	return b, err
+}
+
+// saveCompacted takes a backup without history into a directory.
+func (t *tools) saveCompacted(ctx context.Context, data shape, dir string) (err error) {
+	m, err := startMember(ctx, t.o, t.dir, data)
+	if err != nil {
+		return fmt.Errorf("start member: %w", err)
+	}
+	defer func() { err = errors.Join(err, m.close()) }()
+	last, err := m.client.Put(ctx, "compact_rev_key", "")
+	if err == nil {
+		_, err = m.client.Compact(ctx, last.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	if err == nil {
+		_, err = t.run(ctx, nil, job{steps: t.save(m, "stream", "--store", dir, "--encrypt-to", t.recipient)})
+	}
+	return err
+}
+
+func printReplay(w io.Writer, segments int, jobs []job, rounds []round) {
+	fmt.Fprintf(w, "\n%d revisions in %d segments; medians of %d rounds.\n\n", segments*revisionsPerSegment, segments, len(rounds))
+	fmt.Fprint(w, "| command | time | of the first row | CPU | peak of anonymous memory |\n|---|---|---|---|---|\n")
+	for _, j := range jobs {
+		took := func(r round) float64 { return r[j.name].wall.Seconds() }
+		ratio := func(r round) float64 { return took(r) / r[jobs[0].name].wall.Seconds() }
+		cpu := func(r round) float64 { return r[j.name].cpu.Seconds() }
+		fmt.Fprintf(w, "| %s | %.1f s | %.2f | %.1f s | %d MiB |\n", j.name, median(each(rounds, took)), median(each(rounds, ratio)), median(each(rounds, cpu)), peakMemory(rounds, j.name))
 	}
 }

@@ -23,7 +23,7 @@ func (t *tools) measureSalvage(ctx context.Context, w io.Writer) error {
 	s := t.o.usual
 	s.keys += s.keys * 2 / 5 // more than etcd's default quota of 2 GiB
 	return t.withMember(ctx, &s, func(m *member) error {
-		if _, err := m.replay(ctx, t.o.changesThroughEtcd()); err != nil {
+		if err := m.change(ctx, max(t.o.usual.keys/1000, 1)); err != nil {
 			return err
 		}
 		m.cluster.Kill()

@@ -106,7 +106,7 @@ func isEmpty(t *testing.T, client *clientv3.Client) func(context.Context) error 
 func TestAStandbyIsRestored_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
-	c.Start()
+	c.Start("--interval=100ms")
 	first, second := filepath.Join(t.TempDir(), "etcd"), filepath.Join(t.TempDir(), "etcd")
 	follow := func(dir string) *e2etest.Process {
 		return e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", dir)...)
@@ -119,7 +119,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 
 	// A new backup replaces the standby, and brings what is not in the log.
 	e2etest.MustRun(t, e2etest.Tool("etcd37/etcdctl"), e2etest.With(c.Flags(), "role", "add", "reader")...)
-	c.Save()
+	untilBackups(c, 2)
 	newest := e2etest.BackupIDs(t, c.Store)[1]
 	wait.Until(t, "the standby is made of the new backup", follower.Saying("the standby is ready", newest))
 	if _, err := c.Client.Compact(t.Context(), c.PutStored("/a", "3"), clientv3.WithCompactPhysical()); err != nil {
@@ -172,7 +172,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	server.MakeBucket(t, "changes")
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Store = server.URL("changes", "etcd").String()
-	c.Start()
+	c.Start("--interval=100ms")
 	site := filepath.Join(t.TempDir(), "etcd")
 	follower := e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	first := c.Put("/a", "the first")
@@ -186,7 +186,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 		found := slices.ContainsFunc(segments, func(segment string) bool { return strings.HasPrefix(segment, name) })
 		return wait.That(found == want, "the log has %q", segments)
 	}
-	for _, name := range []string{"000000000040", "000000000080", "000000000120", "000000000001-000000000064-"} {
+	for _, name := range []string{"000000000040", "000000000001-000000000064-"} {
 		wait.Until(t, name+" is in the log", func(context.Context) error {
 			c.Put("/a", "another one")
 			return has(name, true)

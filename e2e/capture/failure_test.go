@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -271,6 +272,33 @@ func TestCaptureWithKeys(t *testing.T) {
 	c.Put("/a", "forged")
 	c.Start()
 	c.ExpectFailure(10, []string{"snapshot", "verify", "now"}, "signed by none of the 1 keys", fmt.Sprintf("--rev %d\n", signed))
+
+	// The new keys alone are enough, and a capture without any is refused.
+	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")
+	c.PutStored("/a", "signed again")
+	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, and the changes after it would not be")
 	c.OpenFlags = nil
 	c.ExpectFailure(1, []string{"snapshot", "verify", "now"}, "give an identity")
+}
+
+// A segment that a follower has read is replaced, as by two writers on a server without conditional writes. The store is sound, and
+// both the follower and a restore leave the standby for it.
+func TestAStandbyThatDoesNotFit_long(t *testing.T) {
+	t.Parallel()
+	c, site := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1)), t.TempDir()
+	c.Start("--interval=100ms")
+	follow := c.ReadArgs("restore", "follow", "--data-dir", site)
+	follower, read := e2etest.StartEtcdha(t, follow...), c.Put("/a", "1")
+	standbyHas(t, site, read)
+	follower.Kill()
+	c.Stop()
+	e2etest.MustRun(t, "rm", c.Segments()[slices.Index(c.Segments(), c.SegmentOf(read)):]...)
+	c.Start("--interval=100ms")
+	last := c.PutStored("/a", "2")
+
+	copied := filepath.Join(t.TempDir(), "data")
+	e2etest.MustRun(t, "cp", "-a", site, copied)
+	c.ExpectFailure(0, []string{"restore", "now", "--data-dir", copied}, "the standby cannot be used: using the backup and the log")
+	e2etest.StartEtcdha(t, follow...)
+	standbyHas(t, site, last)
 }

@@ -52,9 +52,9 @@ func (c *Capture) ReadArgs(args ...string) []string {
 }
 
 // Start starts a capture, and waits until it works.
-func (c *Capture) Start() *Process {
+func (c *Capture) Start(flags ...string) *Process {
 	c.T.Helper()
-	c.Process = StartEtcdha(c.T, c.WriteArgs("snapshot", "capture")...)
+	c.Process = StartEtcdha(c.T, With(c.WriteArgs("snapshot", "capture"), flags...)...)
 	wait.Until(c.T, "the capture works", c.Process.Saying("msg=capturing"))
 	return c.Process
 }

@@ -42,7 +42,13 @@ func StartDaemon(t *testing.T, name, config string, flags ...string) *Process {
 // StartEtcdha starts etcdha with these arguments.
 func StartEtcdha(t *testing.T, args ...string) *Process {
 	t.Helper()
-	p := &Process{T: t, Name: args[0], log: filepath.Join(t.TempDir(), "log"), Cmd: exec.Command(Tool("etcdha"), args...), Ended: make(chan struct{})}
+	return StartProcess(t, exec.Command(Tool("etcdha"), args...))
+}
+
+// StartProcess starts a command, whose first argument names it.
+func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
+	t.Helper()
+	p := &Process{T: t, Name: cmd.Args[1], log: filepath.Join(t.TempDir(), "log"), Cmd: cmd, Ended: make(chan struct{})}
 	log, err := os.Create(p.log)
 	if err != nil {
 		t.Fatal(err)

@@ -5,17 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 var (
@@ -33,11 +34,11 @@ type db struct {
 	tx   *bolt.Tx // nil between transactions
 	size int      // bytes of the records in it
 
-	flushing errgroup.Group // of at most one
-
 	state, committed State
-	keepHistory      bool // compactions are not applied
-	lenient          bool // a HashKV that differs is only noted in the state
+	newest           *dbfile.KeyMap // revision of each key at the finished compaction, or 0; nil before the first one
+	target           time.Time      // HashKVs long before it are skipped; zero: none is
+	hashed           time.Time      // of the last HashKV in the log
+	lenient          bool           // a HashKV that differs is only noted in the state
 
 	// around is called with each commit, to add to its transaction and to run it. It may be nil.
 	around func(tx *bolt.Tx, commit func() error) error
@@ -46,7 +47,13 @@ type db struct {
 // fetch writes the db of a backup to a new file, and returns its state.
 func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, path string) (State, error) {
 	revision := b.Period().Last
-	state := State{Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, Backup: b.ID, Version: b.Member.Version, Base: revision, Revision: revision, Proven: revision, Time: b.Started}
+	state := State{Cluster: b.Cluster.Name, Lineage: b.Cluster.Lineage, Backup: b.ID, Version: b.Member.Version, Base: revision, Revision: revision, Proven: revision, Time: b.Started, Complete: b.Started}
+	if b.Encryption != nil { // a Fetch reads all of a backup that it cannot open
+		if opens, err := catalog.Decrypts(ctx, b); err == nil && !opens {
+			return state, fail.WithHint(fmt.Errorf("backup %s is encrypted: %w", b.ID, seal.ErrNoIdentity),
+				"give an identity: the private key of %s", strings.Join(b.Encryption.Recipients, " or "))
+		}
+	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, atomicfile.Mode)
 	if err != nil {
 		return state, err
@@ -55,6 +62,7 @@ func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, p
 	if err := catalog.Fetch(ctx, b, f); err != nil {
 		return state, err
 	}
+	atomicfile.StartFlush(f, 0, 0) // so that little is left for the caller's sync
 	return state, f.Truncate(b.DB.Size)
 }
 
@@ -64,7 +72,6 @@ const mapSize = 10 << 30
 // open checks the db at path, because bbolt does not, and opens it. Nothing is synced until the caller turns that on.
 func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	d := &db{state: state}
-	d.flushing.SetLimit(1)
 	if d.file, err = os.Open(path); err != nil {
 		return nil, err
 	}
@@ -95,15 +102,7 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 	return d, err
 }
 
-func (d *db) close() error { return errors.Join(d.flushing.Wait(), d.bolt.Close(), d.file.Close()) }
-
-// flush lets the disk store the file while it grows, so that little is left for the caller's sync.
-func (d *db) flush() {
-	d.flushing.TryGo(func() error {
-		atomicfile.StartFlush(d.file, 0, 0) // to its end
-		return nil
-	})
-}
+func (d *db) close() error { return errors.Join(d.bolt.Close(), d.file.Close()) }
 
 // read returns what was committed, for our own reader.
 func (d *db) read() (*dbfile.File, error) { return readFile(d.file) }
@@ -135,9 +134,6 @@ func (d *db) commit() (err error) {
 	if err != nil {
 		d.rollback()
 		return fmt.Errorf("write db: %w", err)
-	}
-	if d.size >= commitSize {
-		d.flush()
 	}
 	d.tx, d.size, d.committed = nil, 0, d.state
 	return nil

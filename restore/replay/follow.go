@@ -27,16 +27,21 @@ type FollowOptions struct {
 	// Open opens the backups. It is called again until it succeeds.
 	Open    func(ctx context.Context) (*snapshot.Catalog, error)
 	DataDir string
-	Report  func(State) // is called whenever the standby has changed
-	Now     func() time.Time
-	Log     *slog.Logger
+	Name    string // of this host, for its [Report] in the store
+	// Report is called after each look at the store, with why the standby is not up to date and proven, or nil. The state is zero
+	// while there is no standby.
+	Report func(State, error)
+	Now    func() time.Time
+	Log    *slog.Logger
 }
 
 const (
-	pollEvery = 250 * time.Millisecond // for the next segment
-	listEvery = 10 * time.Second       // for a new backup, and for segments that were merged before they were read
+	// pollsPerSegment is how often a follower asks for the next segment in an interval of the capture.
+	pollsPerSegment = 3
+	// retryEvery is the longest time between two attempts after a failure.
+	retryEvery = 10 * time.Second
 	// staleAfter is two heartbeats of an idle cluster.
-	staleAfter = 2 * time.Minute
+	staleAfter = 2 * changelog.Heartbeat
 )
 
 // ErrRestored means that a member was restored in the data directory, so that there is nothing left to follow.
@@ -48,7 +53,7 @@ var ErrRestored = errors.New("a member was restored")
 // It logs failures and tries again, until ctx is done or the error is [ErrRestored]. It returns errors that a retry cannot
 // cure: wrong usage, a missing identity, or a data directory that is in use.
 func Follow(ctx context.Context, o FollowOptions) error {
-	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[string]bool)}
+	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[string]error)}
 	if f.restored() {
 		return fail.WithHint(fail.Unsafef("data directory %s already has a member", o.DataDir), "give the directory in which a restore will make one")
 	}
@@ -72,13 +77,16 @@ func Follow(ctx context.Context, o FollowOptions) error {
 
 type follower struct {
 	FollowOptions
-	dir     standbyDir
-	catalog *snapshot.Catalog // nil until it was opened
-	db      *db               // nil until there is a standby
-	listed  []snapshot.Listing
-	newest  *snapshot.Backup // of listed
-	refused map[string]bool  // ids of backups of which no standby could be made
-	warned  string           // the last warning
+	dir         standbyDir
+	catalog     *snapshot.Catalog // nil until it was opened
+	db          *db               // nil until there is a standby
+	listed      []snapshot.Listing
+	newest      *snapshot.Backup // of listed
+	fork        error            // names a suspicious lineage after it; nil for none
+	refused     map[string]error // by id: why no standby can be made of a backup
+	stuckAt     int64            // segment that a new standby could not pass either
+	reportAfter time.Time        // when the next report is stored
+	warned      string           // the last warning
 }
 
 func (f *follower) restored() bool {
@@ -88,27 +96,28 @@ func (f *follower) restored() bool {
 
 func (f *follower) run(ctx context.Context) error {
 	var listed time.Time
-	var failure error
+	var ofLog, ofBackups error
 	for !f.restored() {
-		before := f.state()
-		switch since := f.Now().Sub(listed); {
-		case since >= listEvery || since < 0:
-			failure = f.refresh(ctx)
-			listed = f.Now()
-		case failure == nil && f.db != nil:
-			failure = f.advance(ctx, f.db, true)
+		period := changelog.ListingPeriod(f.state().interval)
+		if ofLog != nil || f.db == nil {
+			period = min(period, retryEvery)
 		}
+		switch {
+		case f.Now().Sub(listed).Abs() >= period:
+			ofLog, ofBackups = f.refresh(ctx)
+			listed = f.Now()
+		case ofLog == nil && f.db != nil:
+			ofLog = f.advance(ctx, f.db, true)
+		}
+		failure := cmp.Or(ofBackups, ofLog)
 		if ctx.Err() != nil {
 			break
 		}
 		if errors.Is(failure, fail.ErrUsage) || errors.Is(failure, seal.ErrNoIdentity) && f.db == nil {
 			return failure
 		}
-		if f.state() != before {
-			f.Report(f.state())
-		}
-		f.warn(failure)
-		_ = timer.Sleep(ctx, pollEvery)
+		f.report(ctx, failure)
+		_ = timer.Sleep(ctx, cmp.Or(f.state().interval, changelog.DefaultInterval)/pollsPerSegment)
 	}
 	return cmp.Or(ctx.Err(), ErrRestored)
 }
@@ -120,24 +129,38 @@ func (f *follower) state() State {
 	return f.db.state
 }
 
-// warn logs a failure, or that the log has stopped, once for as long as it lasts.
-func (f *follower) warn(err error) {
-	s := f.state()
-	if err = cmp.Or(err, s.check()); err == nil && f.Now().Sub(s.Time) > staleAfter {
-		err = fmt.Errorf("the log ends at revision %d, at %s: is the cluster still captured?", s.Revision, s.Time.UTC().Format(time.RFC3339))
+// refresh applies all that is new in the log. It makes the standby anew if there is a newer backup, or if the log does not
+// continue it. A problem of the backups does not keep the standby from following the log.
+func (f *follower) refresh(ctx context.Context) (ofLog, ofBackups error) {
+	if err := f.openCatalog(ctx); err != nil {
+		return err, nil
 	}
-	switch {
-	case err == nil && f.warned != "":
-		f.warned = ""
-		f.Log.Info("the standby follows again", "revision", f.state().Revision)
-	case err != nil && err.Error() != f.warned:
-		f.warned = err.Error()
-		f.Log.Warn("the standby is not up to date and proven", "error", err)
+	if f.db != nil {
+		ofLog = f.advance(ctx, f.db, false)
 	}
+	newest, err := f.findNewest(ctx)
+	if err != nil {
+		return ofLog, err
+	}
+	misfit := errors.Is(ofLog, fail.ErrVerification) && f.state().Next.Number != f.stuckAt
+	if newest.ID == f.state().Backup && !misfit || f.refused[newest.ID] != nil {
+		return ofLog, cmp.Or(f.refused[newest.ID], f.fork)
+	}
+	err = f.rebuild(ctx, newest)
+	isLasting := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
+	if newest.ID != f.state().Backup {
+		if isLasting {
+			f.refused[newest.ID] = err
+		}
+		return ofLog, err
+	}
+	if isLasting {
+		f.stuckAt = f.state().Next.Number
+	}
+	return err, f.fork
 }
 
-// refresh applies all that is new in the log, and makes the standby anew if there is a newer backup.
-func (f *follower) refresh(ctx context.Context) (err error) {
+func (f *follower) openCatalog(ctx context.Context) error {
 	if f.catalog == nil {
 		catalog, err := f.Open(ctx)
 		if err != nil {
@@ -148,17 +171,7 @@ func (f *follower) refresh(ctx context.Context) (err error) {
 	if s := f.state(); f.db != nil && s.Cluster != f.catalog.Cluster {
 		return fail.WithHint(fail.Usagef("%s is the standby of cluster %s, not of %s", f.dir, s.Cluster, f.catalog.Cluster), "give another --data-dir, or remove that directory")
 	}
-	if f.db != nil {
-		err = f.advance(ctx, f.db, false)
-	}
-	newest, findErr := f.findNewest(ctx)
-	if findErr != nil || newest.ID == f.state().Backup || f.refused[newest.ID] {
-		return cmp.Or(err, findErr)
-	}
-	if err = f.rebuild(ctx, newest); errors.Is(err, fail.ErrVerification) && newest.ID != f.state().Backup {
-		f.refused[newest.ID] = true
-	}
-	return err
+	return nil
 }
 
 // findNewest returns the newest trusted backup, of any lineage: the first site may have been restored. While there is no
@@ -168,8 +181,9 @@ func (f *follower) findNewest(ctx context.Context) (*snapshot.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
-	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return f.db == nil && f.refused[l.ID] })
-	if f.newest != nil && slices.EqualFunc(listed, f.listed, func(a, b snapshot.Listing) bool { return a.ID == b.ID && a.Records == b.Records }) {
+	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return f.db == nil && f.refused[l.ID] != nil })
+	unchanged := slices.EqualFunc(listed, f.listed, func(a, b snapshot.Listing) bool { return a.ID == b.ID && a.Records == b.Records })
+	if f.newest != nil && unchanged && !slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.ID > f.newest.ID }) { // a read may have failed
 		return f.newest, nil
 	}
 	backups, err := f.catalog.SinceTrusted(ctx)
@@ -180,8 +194,11 @@ func (f *follower) findNewest(ctx context.Context) (*snapshot.Backup, error) {
 		return nil, err
 	}
 	for _, b := range slices.Backward(backups) {
-		if b.Kind == snapshot.KindOrdinary && b.Trusted() && (f.db != nil || !f.refused[b.ID]) {
-			f.listed, f.newest = listed, b
+		if b.Kind == snapshot.KindOrdinary && b.Trusted() && (f.db != nil || f.refused[b.ID] == nil) {
+			f.listed, f.newest, f.fork = listed, b, nil
+			if last := backups[len(backups)-1]; last.Cluster.Lineage != b.Cluster.Lineage && !last.Trusted() {
+				f.fork = fail.WithHint(fmt.Errorf("the cluster goes on in a suspicious lineage: backup %s %s", last.ID, last.Suspicious), "if it is right: etcdha snapshot accept %s", last.ID)
+			}
 			return b, nil
 		}
 	}
@@ -200,12 +217,13 @@ func (f *follower) advance(ctx context.Context, d *db, poll bool) error {
 		d.state.Next = index.End.Next() // if the log has not reached the backup yet
 		for _, s := range index.Spans {
 			if s.Continues(d.state.Revision) {
-				d.state.Next = s.Position(d.state.Revision)
+				d.state.Next, d.target = s.Position(d.state.Revision), s.NotBefore(s.Last)
 			}
 		}
 		d.committed = d.state
 	}
-	from, read := d.state.Next, log.Read
+	defer func() { d.target = time.Time{} }()
+	from, read := d.state.Next.After(d.state.Base), log.Read
 	if poll {
 		read = log.Poll
 	}

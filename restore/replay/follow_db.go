@@ -25,7 +25,7 @@ func (f *follower) reopen(ctx context.Context) error {
 		return err
 	}
 	f.keep(ctx, d)
-	f.Report(d.state)
+	f.Report(d.state, nil)
 	return nil
 }
 

@@ -3,7 +3,6 @@ package replay
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,6 +22,7 @@ type History struct {
 	spans   []changelog.Span
 	damage  error              // the newest in the log
 	unread  []snapshot.Problem // backups that cannot be read
+	fork    *snapshot.Backup   // see Fork
 }
 
 // Load reads the history of the lineage that [snapshot.Catalog.Resolve] chooses. It returns nil if the cluster has no log, or
@@ -43,8 +43,11 @@ func Load(ctx context.Context, catalog *snapshot.Catalog, live func(context.Cont
 	listed, err := catalog.Index(ctx)
 	if len(listed) > 0 { // a lineage is not chosen if its only backup is damaged
 		newest := slices.MaxFunc(listed, func(a, b snapshot.Listing) int { return cmp.Compare(a.ID, b.ID) })
-		if _, err := catalog.Read(ctx, newest); err != nil {
+		switch b, err := catalog.Read(ctx, newest); {
+		case err != nil:
 			unread = append(unread, snapshot.Problem{ID: newest.ID, Lineage: newest.Lineage, Err: err})
+		case newest.Lineage != lineage:
+			h.fork = b
 		}
 	}
 	h.unread = unread
@@ -63,11 +66,6 @@ func Of(ctx context.Context, catalog *snapshot.Catalog, backups ...*snapshot.Bac
 	return h, nil
 }
 
-// VerifyLog reads the whole log of a lineage; see [changelog.Log.Verify].
-func VerifyLog(ctx context.Context, c *snapshot.Catalog, lineage string) (size int64, _ error) {
-	return logOf(c, lineage).Verify(ctx)
-}
-
 func logOf(c *snapshot.Catalog, lineage string) *changelog.Log {
 	return &changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: lineage, VerifyKeys: c.VerifyKeys, Identities: c.Identities}
 }
@@ -76,6 +74,9 @@ func revisionOf(b *snapshot.Backup) int64 { return b.Period().Last }
 
 // Lineage returns the name of the lineage.
 func (h *History) Lineage() string { return h.log.Lineage }
+
+// Fork returns the newest backup of the cluster if it belongs to another lineage, or nil. Only [Load] looks for it.
+func (h *History) Fork() *snapshot.Backup { return h.fork }
 
 // Damage returns the newest damage that a listing of the log shows, or nil.
 func (h *History) Damage() error { return h.damage }
@@ -116,10 +117,15 @@ func (h *History) At(revision int64) *Moment {
 func (h *History) Now() (*Moment, error) {
 	newest := h.backups[len(h.backups)-1]
 	revision, until := revisionOf(newest), newest.Started
+	var unsigned error
 	for _, s := range h.spans {
 		if s.Continues(revision) {
-			revision, until = s.Last, s.Until
+			until = s.Until
+			revision, unsigned = s.Signed(revision)
 		}
+	}
+	if unsigned != nil {
+		return nil, fail.WithHint(unsigned, provenHint, revision)
 	}
 	for _, p := range h.unread {
 		listed := snapshot.Listing{ID: p.ID}
@@ -132,6 +138,19 @@ func (h *History) Now() (*Moment, error) {
 		return nil, err
 	}
 	return h.At(revision), nil
+}
+
+// Complete returns the time before which [History.Now], or else the newest backup, has all that the cluster wrote.
+func (h *History) Complete() time.Time {
+	newest := h.backups[len(h.backups)-1]
+	for _, s := range slices.Backward(h.spans) {
+		// Revisions decide first, because a clock can go back.
+		isFurther := s.Last > revisionOf(newest) && !s.Complete.IsZero() || s.Complete.After(newest.Started)
+		if s.Continues(revisionOf(newest)) && isFurther {
+			return s.Complete
+		}
+	}
+	return newest.Started
 }
 
 // Lost returns a [fail.ErrVerification] if the log does not lead to a revision because a part of it is damaged or missing.
@@ -162,54 +181,4 @@ func (h *History) Lost(revision int64) error {
 		return nil
 	}
 	return fail.WithHint(damage, provenHint, reached)
-}
-
-// AtTime returns the moment of the newest revision that is known to have been written by a time. It returns nil if the log
-// does not have that time, or if it was not captured then and a backup has it in its history.
-func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
-	inBackup := slices.ContainsFunc(h.backups, func(b *snapshot.Backup) bool { return !at.Before(b.Period().Since) && !at.After(b.Started) })
-	for _, s := range slices.Backward(h.spans) {
-		bases := h.bases(s, s.Last)
-		switch {
-		case len(bases) == 0 || at.Before(bases[len(bases)-1].Started):
-			continue
-		case at.After(s.Until) && inBackup:
-			return nil, nil
-		case at.After(s.Until):
-			return nil, fail.WithHint(s.Damage, provenHint, s.Last)
-		}
-		revision, late, err := h.log.RevisionAt(ctx, s, at)
-		switch {
-		case errors.Is(err, fail.ErrVerification):
-			return nil, fail.WithHint(err, provenHint, max(revision, revisionOf(bases[len(bases)-1])))
-		case err != nil, !late.IsZero() && inBackup:
-			return nil, err
-		}
-		for i, b := range bases {
-			if i == len(bases)-1 || !b.Finished.After(at) {
-				revision = max(revision, revisionOf(b))
-			}
-		}
-		m := h.At(revision)
-		m.Uncaptured = late
-		return m, nil
-	}
-	return nil, nil
-}
-
-// Since returns moments that keep their history, oldest first. Together they have all changes in the log since a time.
-func (h *History) Since(since time.Time) (moments []*Moment) {
-	for _, s := range h.spans {
-		bases := h.bases(s, s.Last)
-		if len(bases) == 0 || s.Until.Before(since) {
-			continue
-		}
-		if i := slices.IndexFunc(bases, func(b *snapshot.Backup) bool { return b.Started.Before(since) }); i >= 0 {
-			bases = bases[i:]
-		} else {
-			bases = bases[len(bases)-1:]
-		}
-		moments = append(moments, &Moment{Revision: s.Last, Backup: bases[0], KeepHistory: true, history: h, span: s, bases: bases})
-	}
-	return moments
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // Moment is a revision that a backup and the log give together.
@@ -20,40 +22,91 @@ type Moment struct {
 	// Uncaptured is not zero if the cluster may have been further at the time that was asked for. Its next revisions were
 	// captured only at this time.
 	Uncaptured time.Time
+	// Others are the revisions at which the clock of the capture showed that time as well, because it was set back.
+	Others []int64
 
-	KeepHistory bool                    // compactions are not applied, so that the db has every change since the backup
-	Lenient     bool                    // a HashKV that differs is not an error; see [State.Mismatch]
-	Standby     *Standby                // is used in place of the backup if it was made from it; may be nil
-	Progress    func(done, total int64) // in stored bytes of the log; may be nil
+	Lenient  bool                    // a HashKV that differs is not an error; see [State.Mismatch]
+	Standby  *Standby                // is used in place of the backup if it was made from it; may be nil
+	Progress func(done, total int64) // in stored bytes of the log; may be nil
 
-	history *History
-	span    changelog.Span
-	bases   []*snapshot.Backup // the nearest first
+	history   *History
+	span      changelog.Span
+	bases     []*snapshot.Backup // the nearest first
+	everyHash bool               // is compared, and not only the last ones
 }
 
 // Size estimates the size of the db in bytes. Compactions keep it near that of the backup.
-func (m *Moment) Size() int64 {
-	const compression = 4 // about that of Kubernetes' objects
-	if !m.KeepHistory {
-		return m.Backup.DB.Size
-	}
-	return m.Backup.DB.Size + compression*m.span.Bytes(revisionOf(m.Backup), m.Revision)
-}
+func (m *Moment) Size() int64 { return m.Backup.DB.Size }
 
 // Build writes the db of the moment to a new file, without a digest trailer, and does not sync it. Damage is
 // [fail.ErrVerification], with a hint at the newest moment that can be proven.
 func (m *Moment) Build(ctx context.Context, path string) (State, error) {
-	d, err := m.open(ctx, path)
+	if s := m.Standby; s != nil && m.fits(s.State) {
+		state, err := m.buildFromStandby(ctx, path)
+		if err == nil || errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
+			return state, err
+		}
+		m.warn("the standby cannot be used: using the backup and the log", err)
+	}
+	state, err := m.buildFromBackup(ctx, path)
+	if err != nil && state.Mismatch != "" && !m.everyHash { // to find the last HashKV that matches
+		m.everyHash = true
+		return m.buildFromBackup(ctx, path)
+	}
+	return state, err
+}
+
+// fits reports whether a standby is on the way from the backup to the moment.
+func (m *Moment) fits(standby State) bool {
+	return standby.Backup == m.Backup.ID && standby.Revision <= m.Revision && standby.Mismatch == ""
+}
+
+func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, error) {
+	d, err := m.Standby.copyTo(ctx, path)
 	if err != nil {
 		return State{}, err
 	}
-	d.keepHistory, d.lenient = m.KeepHistory, m.Lenient
-	from := d.state.Next
+	if !m.fits(d.state) {
+		return State{}, errors.Join(fmt.Errorf("it has gone on to revision %d", d.state.Revision), d.close())
+	}
+	return m.replay(ctx, d)
+}
+
+// buildFromBackup begins with the nearest backup that is sound, and that an identity opens.
+func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error) {
+	var first error
+	for i, b := range m.bases {
+		state, err := fetch(ctx, m.history.catalog, b, path)
+		var d *db
+		if err == nil {
+			d, err = open(ctx, path, state)
+		}
+		if err == nil {
+			m.Backup = b
+			return m.replay(ctx, d)
+		}
+		if !errors.Is(err, fail.ErrVerification) && !errors.Is(err, seal.ErrNoIdentity) {
+			return State{}, err
+		}
+		if first = cmp.Or(first, err); i+1 < len(m.bases) && errors.Is(err, fail.ErrVerification) {
+			m.warn("a backup is damaged: using the one before it, and more of the log", err)
+		}
+	}
+	return State{}, fmt.Errorf("the log continues no other backup: %w", first)
+}
+
+// replay applies the log to a db up to the moment, and closes the db.
+func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
+	d.lenient = m.Lenient
+	if !m.everyHash {
+		d.target = m.span.NotBefore(m.Revision)
+	}
+	from := d.state.Next.After(d.state.Base)
 	if from.Number == 0 {
 		from = m.span.Position(d.state.Revision)
 	}
 	done, total := int64(0), m.span.Bytes(d.state.Revision, m.Revision)
-	err = d.apply(ctx, func(ctx context.Context, each func(*changelog.Segment) error) error {
+	err := d.apply(ctx, func(ctx context.Context, each func(*changelog.Segment) error) error {
 		return m.history.log.Read(ctx, from, func(s *changelog.Segment) error {
 			if done += s.Stored.Size; m.Progress != nil && total > 0 {
 				m.Progress(done, total)
@@ -70,35 +123,8 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 	return d.state, errors.Join(err, d.close())
 }
 
-// open returns the db that is nearest to the moment: that of the standby, or of the first backup that is not damaged.
-func (m *Moment) open(ctx context.Context, path string) (*db, error) {
-	catalog := m.history.catalog
-	if s := m.Standby; s != nil && s.Backup == m.Backup.ID && s.Mismatch == "" {
-		d, err := s.copyTo(ctx, path)
-		switch {
-		case err == nil && d.state.Backup == m.Backup.ID && d.state.Revision <= m.Revision && d.state.Mismatch == "":
-			return d, nil
-		case err == nil: // it has gone on
-			err = d.close()
-		}
-		if err != nil && catalog.Log != nil {
-			catalog.Log.Warn("the standby cannot be used", "error", err)
-		}
+func (m *Moment) warn(message string, err error) {
+	if log := m.history.catalog.Log; log != nil {
+		log.Warn(message, "error", err)
 	}
-	var first error
-	for _, b := range m.bases {
-		state, err := fetch(ctx, catalog, b, path)
-		var d *db
-		if err == nil {
-			d, err = open(ctx, path, state)
-		}
-		if !errors.Is(err, fail.ErrVerification) {
-			m.Backup = b
-			return d, err
-		}
-		if first = cmp.Or(first, err); b != m.bases[len(m.bases)-1] && catalog.Log != nil {
-			catalog.Log.Warn("a backup is damaged: using the one before it, and more of the log", "error", err)
-		}
-	}
-	return nil, fmt.Errorf("the log continues no other backup: %w", first)
 }

@@ -1,8 +1,8 @@
 // Package replay applies the log of a lineage to the db of a backup, without a running etcd.
 //
 // Records go into the db file as etcd would have written them. A transaction can therefore have any size, and no lease
-// expires meanwhile. Leases and compactions follow the notes of the log, and the db is compared with each HashKV in
-// it. Users, alarms and the cluster version stay those of the backup.
+// expires meanwhile. Leases and compactions follow the notes of the log, and the db is compared with its last HashKVs,
+// which cover the whole state. Users, alarms and the cluster version stay those of the backup.
 //
 // A [History] finds the [Moment] that a user means. [Follow] keeps a [Standby] at the end of the log.
 //
@@ -18,11 +18,11 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // State describes a db to which changes were applied.
@@ -34,14 +34,16 @@ type State struct {
 	Base     int64  `json:"base"`   // its revision
 	Revision int64  `json:"revision"`
 
-	Time   time.Time `json:"time"`   // at which the cluster was at Revision
-	Hashes int       `json:"hashes"` // HashKVs of live members that were compared
-	Proven int64     `json:"proven"` // revision of the last of them, or Base
+	Time     time.Time `json:"time"`              // at which the cluster was at Revision
+	Complete time.Time `json:"complete,omitzero"` // the db has all that the cluster wrote before it
+	Hashes   int       `json:"hashes"`            // HashKVs of live members that were compared
+	Proven   int64     `json:"proven"`            // revision of the last of them, or Base
 
 	Next     changelog.Position `json:"next"`               // zero before the first segment
 	Mismatch string             `json:"mismatch,omitempty"` // how the db differed from the last HashKV; "" if it did not
 
-	scheduled, finished int64 // compactions
+	scheduled, finished int64         // compactions
+	interval            time.Duration // of the capture
 }
 
 // reader is [changelog.Log.Read] or [changelog.Log.Poll] with its position.
@@ -56,42 +58,20 @@ const commitSize = 4 << 20
 // apply applies segments up to the revision until, or to their end. After damage in the log, the db is at the revision
 // before it.
 func (d *db) apply(ctx context.Context, read reader, until int64) error {
-	group, reading := errgroup.WithContext(ctx)
-	segments := make(chan *changelog.Segment)
-	var readErr error
-	group.Go(func() (err error) { // decrypts and decompresses on another processor
-		defer close(segments)
-		defer fail.Catch(&err)
-		readErr = read(reading, func(s *changelog.Segment) error {
-			select {
-			case segments <- s:
-				return nil
-			case <-reading.Done():
-				return context.Cause(reading)
-			}
-		})
-		return nil
+	defer d.rollback()
+	var applyErr error
+	err := read(ctx, func(s *changelog.Segment) error {
+		applyErr = d.applySegment(ctx, s, until)
+		return applyErr
 	})
-	group.Go(func() (err error) {
-		defer fail.Catch(&err)
-		defer d.rollback()
-		for s := range segments {
-			if err = d.applySegment(ctx, s, until); err != nil {
-				break
-			}
-		}
-		if err == nil || errors.Is(err, errReached) {
-			return cmp.Or(d.settle(ctx), err)
-		}
-		return err
-	})
-	switch err := group.Wait(); {
-	case errors.Is(err, errReached), err == nil && d.state.Revision == until && errors.Is(readErr, fail.ErrVerification):
-		return nil
-	case err != nil:
-		return err
+	isLater := d.state.Revision == until && (errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity))
+	switch {
+	case errors.Is(applyErr, errReached), applyErr == nil && isLater:
+		err = nil
+	case applyErr != nil:
+		return applyErr
 	}
-	return readErr
+	return cmp.Or(d.settle(ctx), err)
 }
 
 func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64) error {
@@ -112,15 +92,25 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 	}
 	d.state.Next = s.Next()
 	if s.Last == d.state.Revision {
-		d.state.Time = s.Until
+		d.state.Time, d.state.Complete, d.state.interval = s.Until, cmp.Or(s.CompleteAt(), d.state.Complete), s.Interval
 	}
-	if s.HashKV != nil {
+	if s.HashKV != nil && d.isNearTarget(s.Until) {
 		return d.checkHash(ctx, s.HashKV)
 	}
-	if d.size += len(s.Records); d.size >= commitSize {
-		return d.commit()
+	if d.size += len(s.Records); d.size >= commitSize || s.CompactRevision > 0 {
+		return d.settle(ctx)
 	}
 	return nil
+}
+
+// usualHashGap is the time between two HashKVs of a capture. It is longer for a large db.
+const usualHashGap = 5 * time.Minute
+
+// isNearTarget reports whether a HashKV of this time may be the last one of the replay. Each takes a pass over the db.
+func (d *db) isNearTarget(at time.Time) bool {
+	gap := max(at.Sub(cmp.Or(d.hashed, at)), usualHashGap)
+	d.hashed = at
+	return !at.Add(gap + gap/2).Before(d.target)
 }
 
 // hole returns the error of a log that does not continue a db.
@@ -139,9 +129,9 @@ func (d *db) putRecords(s *changelog.Segment, until int64) error {
 		case r.Revision <= had:
 			return d.compare(keys, r)
 		}
-		if ttl, ok := s.TTL[r.Lease]; ok {
-			delete(s.TTL, r.Lease)
-			if err := d.putLease(r.Lease, ttl); err != nil {
+		if ttl, ok := s.TTL[r.Parsed.Lease]; ok {
+			delete(s.TTL, r.Parsed.Lease)
+			if err := d.putLease(r.Parsed.Lease, ttl); err != nil {
 				return err
 			}
 		}
@@ -169,7 +159,7 @@ func (d *db) note(s *changelog.Segment) error {
 			return err
 		}
 	}
-	if s.CompactRevision > d.state.scheduled && s.CompactRevision <= s.Last && !d.keepHistory {
+	if s.CompactRevision > d.state.scheduled && s.CompactRevision <= s.Last {
 		d.state.scheduled = s.CompactRevision
 		return d.putRevision(scheduledKey, d.state.scheduled)
 	}

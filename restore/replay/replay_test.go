@@ -33,7 +33,7 @@ func segments(revisions []int64, end error) reader {
 	}
 }
 
-// One goroutine reads the log, and another one applies it. Whichever ends first, the file is at the revision of the state.
+// Whether the log or the replay ends first, the file is at the revision of the state.
 func TestReadingAndApplyingEndTogether(t *testing.T) {
 	damage := fail.Verificationf("the segment is damaged")
 	for _, c := range []struct {

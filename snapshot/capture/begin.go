@@ -16,18 +16,64 @@ type start struct {
 }
 
 // begin connects to a member, and finds where the log goes on. The error may be a *backupNeeded.
-func (c *capture) begin(ctx context.Context) (_ *session, err error) {
-	m, base, err := c.connect(ctx)
+func (c *capture) begin(ctx context.Context) (*session, error) {
+	if err := c.checkProtection(ctx); err != nil {
+		return nil, err
+	}
+	m, err := c.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			m.close()
-		}
-	}()
-	if c.log == nil || c.log.Lineage != base.Cluster.Lineage {
-		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: base.Cluster.Lineage, VerifyKeys: c.Catalog.VerifyKeys}
+	s := &session{capture: c, member: m}
+	if err := s.findStart(ctx); err != nil {
+		m.close()
+		return nil, err
+	}
+	c.accepts = false
+	return s, nil
+}
+
+// connect returns a member that is up to date.
+func (c *capture) connect(ctx context.Context) (*member, error) {
+	cluster, err := snapshot.Connect(ctx, c.Etcd, slog.New(slog.DiscardHandler)) // it would repeat itself at each attempt
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.Close()
+	chosen, err := cluster.Choose(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	return dial(c.Etcd, chosen)
+}
+
+func (s *session) findStart(ctx context.Context) error {
+	base, err := s.findBase(ctx)
+	if err != nil {
+		return err
+	}
+	s.base.Store(base)
+	index, err := s.openLog(ctx, base.Cluster.Lineage)
+	if err != nil {
+		return err
+	}
+	// After the listing: the cluster cannot be behind a log of its own.
+	if s.head, s.compacted, err = s.member.history(ctx, 0); err != nil {
+		return err
+	}
+	s.end = index.End
+	if s.start, err = plan(index, base.Period().Last, s.head, s.compacted); err != nil {
+		return err
+	}
+	if err := s.checkKeys(ctx, base, index); err != nil {
+		return err
+	}
+	return s.shortenBacklog(base.Period().Last)
+}
+
+func (c *capture) openLog(ctx context.Context, lineage string) (*changelog.Index, error) {
+	if c.log == nil || c.log.Lineage != lineage {
+		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: lineage, VerifyKeys: c.ownKey(), Cache: new(changelog.Cache)}
 		c.hashed, c.abandoned = 0, 0
 	}
 	if !c.removable {
@@ -36,47 +82,23 @@ func (c *capture) begin(ctx context.Context) (_ *session, err error) {
 		}
 		c.removable = true
 	}
-	index, err := c.log.Index(ctx)
-	if err != nil {
-		return nil, err
-	}
-	head, compacted, err := m.history(ctx, 0) // after the listing: the cluster cannot be behind a log of its own
-	if err != nil {
-		return nil, err
-	}
-	from, err := plan(index, base.Period().Last, head, compacted)
-	if err != nil {
-		return nil, err
-	}
-	if index.End.Number == c.abandoned && base.Period().Last > from.after {
-		from = start{after: base.Period().Last}
-	}
-	return &session{capture: c, member: m, start: from, end: index.End, base: base.Period().Last, head: head, compacted: compacted}, nil
+	return c.log.Index(ctx)
 }
 
-// connect returns a member that is up to date, and the newest backup of the cluster's lineage.
-func (c *capture) connect(ctx context.Context) (*member, *snapshot.Backup, error) {
-	cluster, err := snapshot.Connect(ctx, c.Etcd, slog.New(slog.DiscardHandler)) // it would repeat itself at each attempt
-	if err != nil {
-		return nil, nil, err
+// maxBacklog is in revisions. For each thousand that a member sends, it reads all that remain, and applies no writes meanwhile
+// (syncWatchers in server/storage/mvcc/watchable_store.go of etcd). A backup has the same revisions, and stops no write.
+const maxBacklog = 10_000
+
+// shortenBacklog goes on after the revision of the newest backup, if the member cannot send the ones before it cheaply.
+func (s *session) shortenBacklog(base int64) error {
+	isLong := func() bool { return s.head-s.start.after > maxBacklog }
+	if (isLong() || s.end.Number == s.abandoned) && base > s.start.after {
+		s.start = start{after: base}
 	}
-	defer cluster.Close()
-	var chosen *snapshot.Member
-	var base *snapshot.Backup
-	// The status can be older than a backup that ends meanwhile, which then looks like one of another lineage.
-	for range 2 {
-		if chosen, err = cluster.Choose(ctx, false); err != nil {
-			return nil, nil, err
-		}
-		if base, err = c.Catalog.Continued(ctx, chosen.Status); err != nil {
-			return nil, nil, err
-		}
-		if base != nil {
-			m, err := dial(c.Etcd, chosen)
-			return m, base, err
-		}
+	if isLong() && !s.accepts {
+		return &backupNeeded{reason: fmt.Sprintf("to send the %d revisions after %d would slow the member down", s.head-s.start.after, s.start.after)}
 	}
-	return nil, nil, &backupNeeded{reason: "the store has no backup that the cluster continues"}
+	return nil
 }
 
 // plan decides where a log goes on. base is the revision of the newest backup. The cluster is at revision head, and has
@@ -90,8 +112,8 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 		if head < end.Last {
 			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, and its log at %d", head, end.Last))
 		}
-		if last := index.Spans[len(index.Spans)-1]; base < last.First-1 {
-			return start{}, &backupNeeded{reason: fmt.Sprintf("the log has no changes from revision %d of the newest backup to %d", base, last.First-1), loss: true}
+		if err := checkReached(index, base); err != nil {
+			return start{}, err
 		}
 	}
 	switch {
@@ -103,6 +125,14 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 		return start{after: base}, nil
 	}
 	return start{}, &backupNeeded{reason: fmt.Sprintf("the cluster has compacted revisions %d to %d before they were captured", max(base, end.Last)+1, compacted), loss: end.Number > 0}
+}
+
+// checkReached returns a *backupNeeded unless the revision of the newest backup leads to the end of the log.
+func checkReached(index *changelog.Index, base int64) error {
+	if n := len(index.Spans); n > 0 && base < index.Spans[n-1].First-1 {
+		return &backupNeeded{reason: fmt.Sprintf("the log has no changes from revision %d of the newest backup to %d", base, index.Spans[n-1].First-1), loss: true}
+	}
+	return nil
 }
 
 // wentBack is for a cluster that has lost revisions, and gives their numbers to other changes: it was forced to go on with

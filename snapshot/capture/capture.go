@@ -2,13 +2,17 @@
 //
 // One watch over all keys gives the records as etcd stores them. Leases, compactions and hashes are not in a watch, and are
 // looked up beside it. The store is the only state: after any failure, a capture goes on where the log ends, and the history
-// in the cluster is its buffer. If the cluster no longer has the next revision, a new backup is taken, and the log has a
-// hole before it.
+// in the cluster is its buffer. If the cluster no longer has the next revision, or it would cost too much to send, a new backup
+// is taken, and the log has a hole before it.
+//
+// A log is worth nothing without its backup. A capture therefore follows the backups of the store, and takes one if none leads
+// to the log, if the newest one needs other keys, or if users and roles have changed.
 //
 // It is not offered to other programs: see docs/testing.md.
 package capture
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -27,15 +31,16 @@ import (
 
 // Options are the options of [Run].
 type Options struct {
-	Etcd    etcdclient.Config
-	Catalog *snapshot.Catalog // without a lineage
-	Seal    seal.Options
-	SignKey ed25519.PrivateKey // nil: segments are not signed
+	Etcd     etcdclient.Config
+	Catalog  *snapshot.Catalog // without a lineage
+	Seal     seal.Options
+	SignKey  ed25519.PrivateKey // nil: segments are not signed
+	Interval time.Duration      // between two segments; 0 for [changelog.DefaultInterval]
 
 	// Save adds a backup to the catalog, because the log cannot go on without one. It passes newLineage on to
 	// [snapshot.SaveOptions.NewLineage].
 	Save func(ctx context.Context, newLineage bool) error
-	// Report is called when the status has changed, about once a second, and never concurrently. It must not block.
+	// Report is called when the status has changed, about once an interval, and never concurrently. It must not block.
 	Report func(Status)
 
 	Now func() time.Time
@@ -61,7 +66,8 @@ type capture struct {
 	Options
 	status    Status
 	log       *changelog.Log        // of the lineage of the last session
-	abandoned int64                 // number of a segment after which a watch had a gap; 0 for none
+	abandoned int64                 // number of a segment after which a watch cannot go on; 0 for none
+	accepts   bool                  // any backlog is caught up, because a backup was just taken to shorten it
 	damage    atomic.Pointer[error] // for [Status.Damage]; a merge sets it beside the writer
 	removable bool                  // segments can be deleted, and are not locked
 	hashAfter time.Time             // when a member is asked for its next HashKV
@@ -73,6 +79,7 @@ type capture struct {
 // Run captures until ctx is done, then stores what it has received, and returns nil. It logs failures and tries again. It
 // returns an error only if the options have never worked: a [fail.ErrUsage].
 func Run(ctx context.Context, o Options) error {
+	o.Interval = cmp.Or(o.Interval, changelog.DefaultInterval)
 	c := &capture{Options: o}
 	pause := retryPause
 	for {
@@ -109,6 +116,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 		err = s.run(ctx)
 	}
 	if errors.Is(err, storage.ErrExist) {
+		c.log = nil // with its cache
 		return fail.WithHint(errors.New("another capture writes to the same log"), "one is enough: stop the other one")
 	}
 	if need, ok := errors.AsType[*backupNeeded](err); ok && ctx.Err() == nil {
@@ -156,6 +164,12 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 		c.status.Err = need
 		c.report()
 	}
+	c.accepts = true
+	return c.takeBackup(ctx, level, need)
+}
+
+// takeBackup waits the longer, the more backups it has taken lately.
+func (c *capture) takeBackup(ctx context.Context, level slog.Level, need *backupNeeded) error {
 	c.Log.Log(ctx, level, "taking a backup for the capture", "store", c.Catalog.Store.String(), "reason", need.reason)
 	since := c.Now().Sub(c.saved)
 	if since > 2*maxSavePause {

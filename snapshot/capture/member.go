@@ -26,7 +26,7 @@ type member struct {
 	timeout  time.Duration // of a short request
 }
 
-// maxReply is for a fragment of a watch, which is as large as the largest request, and for the list of three million leases.
+// maxReply is for the deletion of about 900,000 keys, and for the list of three million leases.
 const maxReply = 64 << 20
 
 func dial(config etcdclient.Config, chosen *snapshot.Member) (*member, error) {
@@ -92,6 +92,30 @@ func (m *member) oldest(ctx context.Context, low, high int64) (int64, error) {
 		}
 	}
 	return low, nil
+}
+
+// status returns that of the member, after it has applied all that was committed.
+func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
+	if _, err := m.read(ctx, 0); err != nil {
+		return nil, etcdclient.Explain(m.endpoint, err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	s, err := pb.NewMaintenanceClient(m.client.ActiveConnection()).Status(ctx, new(pb.StatusRequest))
+	if err != nil {
+		return nil, etcdclient.Explain(m.endpoint, rpctypes.Error(err))
+	}
+	return s, m.checkCluster(s.Header)
+}
+
+func (m *member) auth(ctx context.Context) (snapshot.Auth, error) {
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	s, err := m.client.AuthStatus(ctx)
+	if err != nil {
+		return snapshot.Auth{}, etcdclient.Explain(m.endpoint, err)
+	}
+	return snapshot.Auth{Enabled: s.Enabled, Revision: s.AuthRevision}, nil
 }
 
 // leases returns the ids of all leases.

@@ -13,8 +13,8 @@ import (
 
 // observation is what a watch does not say. It can be noted in the log once that has its revision.
 type observation struct {
-	began     time.Time
-	revision  int64 // has everything that was written before began
+	began     time.Time // with its monotonic reading
+	revision  int64     // has everything that was written before began
 	compacted int64
 	leases    map[int64]int64 // all leases, with the TTL of new ones; nil if they were not listed
 	hash      *changelog.Hash // may be nil
@@ -41,10 +41,10 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if err := timer.Sleep(ctx, interval*2/3); err != nil { // to be recent when the next segment is written
+		if err := timer.Sleep(ctx, s.Interval-min(s.Interval/3, time.Second)); err != nil { // to be recent when the next segment is written
 			return err
 		}
-		o := &observation{began: s.Now().UTC()}
+		o := &observation{began: s.Now()}
 		var err error
 		if !o.began.Before(listAfter) {
 			if o.leases, err = s.listLeases(ctx, known); err != nil {

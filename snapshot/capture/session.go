@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,16 +18,12 @@ import (
 )
 
 const (
-	// interval is the time between two segments. The rest of a second is for the store.
-	interval = 750 * time.Millisecond
 	// lookupTimeout is how long a segment waits for the TTLs of its leases. A cluster that dies does not answer.
 	lookupTimeout = time.Second
 	// putTimeout ends a session whose store hangs. A stop of the capture waits for the last segment that long at most.
 	putTimeout = 30 * time.Second
-	// heartbeat is the time between the segments of an idle cluster, which show that the log is complete.
-	heartbeat = time.Minute
-	// maxDelay is how late the time of a revision may be without a warning. Two intervals are normal for its proof.
-	maxDelay = 4 * interval
+	// maxDelay is how late the time of a revision may be without a warning, beyond the two intervals that its proof takes.
+	maxDelay = 1500 * time.Millisecond
 	// stallTimeout is how long a watch may send nothing although the cluster has newer revisions.
 	stallTimeout = 30 * time.Second
 )
@@ -36,9 +33,9 @@ type session struct {
 	*capture
 	member    *member
 	start     start
-	base      int64 // revision of the newest backup when the session began
-	head      int64 // of the cluster then
-	compacted int64 // likewise
+	base      atomic.Pointer[snapshot.Backup] // the newest one of the lineage
+	head      int64                           // of the cluster when the session began
+	compacted int64                           // likewise
 	buffer    *buffer
 
 	// Only write uses the rest.
@@ -57,13 +54,14 @@ func (s *session) close() { s.member.close() }
 func (s *session) run(ctx context.Context) error {
 	s.buffer, s.named, s.received = newBuffer(s.start), map[int64]int64{}, s.Now()
 	s.current = s.received
-	requests, observed, merges := make(chan struct{}, 1), make(chan *observation, 1), make(chan struct{}, 1)
+	requests, observed := make(chan struct{}, 1), make(chan *observation, 1)
 	group, ctx := errgroup.WithContext(ctx)
 	for _, part := range []func() error{
 		func() error { return s.watch(ctx) },
 		func() error { return s.observe(ctx, requests, observed) },
-		func() error { return s.write(ctx, requests, observed, merges) },
-		func() error { return s.merge(ctx, merges) },
+		func() error { return s.write(ctx, requests, observed) },
+		func() error { return s.maintain(ctx) },
+		func() error { return s.followAuth(ctx) },
 	} {
 		group.Go(func() (err error) {
 			defer fail.Catch(&err)
@@ -71,7 +69,7 @@ func (s *session) run(ctx context.Context) error {
 		})
 	}
 	err := group.Wait()
-	if errors.Is(err, errSkipped) { // this member would do it again
+	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) { // this member would do it again
 		s.abandoned = s.end.Number
 		return &backupNeeded{reason: err.Error(), loss: true}
 	}
@@ -79,10 +77,9 @@ func (s *session) run(ctx context.Context) error {
 }
 
 // write writes a segment in each interval, and whenever the buffer is full.
-func (s *session) write(ctx context.Context, requests chan struct{}, observed <-chan *observation, merges chan struct{}) error {
+func (s *session) write(ctx context.Context, requests chan struct{}, observed <-chan *observation) error {
 	signal(requests)
-	signal(merges)
-	tick := time.NewTicker(interval)
+	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
 	for {
 		select {
@@ -92,7 +89,7 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 		case <-s.buffer.full:
 		case <-ctx.Done():
 		}
-		last, number := ctx.Err() != nil, s.end.Number
+		last := ctx.Err() != nil
 		segment := s.buffer.take()
 		s.noteNamed(ctx, segment)
 		o := s.pending
@@ -105,9 +102,6 @@ func (s *session) write(ctx context.Context, requests chan struct{}, observed <-
 		}
 		if err := s.store(ctx, segment, o); err != nil || last {
 			return cmp.Or(err, context.Cause(ctx))
-		}
-		if s.end.Number != number && s.end.Number%changelog.MergeAtOnce == 0 {
-			signal(merges)
 		}
 	}
 }
@@ -144,12 +138,12 @@ func (s *session) note(segment *changelog.Segment, o *observation) {
 	if o.compacted > s.noted.CompactRevision {
 		segment.CompactRevision, s.noted.CompactRevision = o.compacted, o.compacted
 	}
-	segment.HashKV = o.hash
+	segment.HashKV, segment.Complete = o.hash, o.began.UTC()
 	if segment.Last < segment.First {
-		segment.Since = o.began
+		segment.Since = segment.Complete
 	}
 	if segment.Until.Before(o.began) {
-		segment.Until = o.began
+		segment.Until = segment.Complete
 	}
 }
 
@@ -158,14 +152,16 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	changed := segment.Last >= segment.First
 	if changed || s.pending == nil {
 		s.received = s.Now()
-	} else if s.Now().Sub(s.received) > stallTimeout {
+	} else if s.Now().Sub(s.received) > s.Interval+stallTimeout {
 		return fmt.Errorf("%s is at revision %d, and its watch has stopped at %d", s.member.name, s.pending.revision, segment.Last)
 	}
 	if !changed && o == nil {
 		return nil
 	}
-	if changed || segment.Leases != nil || segment.CompactRevision > 0 || segment.HashKV != nil || o.began.Sub(s.end.Until) >= heartbeat {
-		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.current) > maxDelay)
+	hasNotes := segment.Leases != nil || segment.CompactRevision > 0 || segment.HashKV != nil
+	if changed || hasNotes || o.began.Sub(s.end.CompleteAt()).Abs() >= changelog.Heartbeat {
+		segment.Interval, segment.Complete = s.Interval, cmp.Or(segment.Complete, s.end.CompleteAt())
+		segment.Late = changed && (segment.First <= s.head || segment.Until.Sub(s.current) > 2*s.Interval+maxDelay)
 		if err := s.append(ctx, segment); err != nil {
 			s.failed(err) // also if the session is ending for another reason
 			return err
@@ -191,32 +187,4 @@ func (s *session) append(ctx context.Context, segment *changelog.Segment) error 
 	}
 	s.end = segment.Header
 	return nil
-}
-
-// merge merges the log at each request. It ends the session if damage has separated the newest segments from all backups.
-func (s *session) merge(ctx context.Context, requests <-chan struct{}) error {
-	for {
-		select {
-		case <-requests:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-		index, err := s.log.Merge(ctx)
-		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("the log was not merged", "store", s.log.Store.String(), "error", err)
-		}
-		if index == nil || len(index.Spans) == 0 {
-			continue
-		}
-		if before := s.damage.Swap(&index.Damage); index.Damage != nil && (before == nil || fmt.Sprint(*before) != index.Damage.Error()) {
-			s.Log.Warn("the log is damaged", "error", index.Damage)
-		}
-		if first := index.Spans[len(index.Spans)-1].First; first > s.base+1 {
-			lineage := *s.Catalog
-			lineage.Lineage = s.log.Lineage
-			if listed, err := lineage.Index(ctx); err == nil && first > snapshot.HighestRevision(listed)+1 {
-				return fmt.Errorf("a part of the log before revision %d is damaged or missing", first)
-			}
-		}
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/snapshot/changelog"
@@ -45,6 +47,9 @@ func (b *buffer) add(ctx context.Context, received time.Time, events []byte, lea
 	s := b.segment
 	if s.Last++; s.Last == s.First {
 		s.Since = received
+	}
+	if received.Before(s.Until) { // a clock that goes back shows between two segments
+		received = s.Until
 	}
 	s.Until, s.Records = received, changelog.AppendRevision(s.Records, received, events)
 	b.last = len(s.Records) - len(events)
@@ -100,7 +105,8 @@ func drain(c chan struct{}) {
 // watch receives every revision after the start into the buffer, until an error.
 //
 // It does not use the watcher of clientv3, which buffers without a limit. If this stream is not read, the member stops
-// sending, and later goes on from its db.
+// sending, and later goes on from its db. It does not ask for fragments, whose cost for the member is quadratic in the
+// number of events (sendFragments in server/etcdserver/api/v3rpc/watch.go of etcd).
 func (s *session) watch(ctx context.Context) error {
 	r := &receiver{session: s, revision: s.start.after + 1}
 	if s.start.check != "" {
@@ -108,7 +114,7 @@ func (s *session) watch(ctx context.Context) error {
 	}
 	stream, err := pb.NewWatchClient(s.member.client.ActiveConnection()).Watch(clientv3.WithRequireLeader(ctx), grpc.MaxCallRecvMsgSize(maxReply))
 	if err == nil {
-		all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: r.revision, Fragment: true}
+		all := &pb.WatchCreateRequest{Key: []byte{0}, RangeEnd: []byte{0}, StartRevision: r.revision}
 		err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: all}})
 	}
 	for err == nil {
@@ -119,10 +125,16 @@ func (s *session) watch(ctx context.Context) error {
 			}
 		}
 	}
+	if status.Code(err) == codes.ResourceExhausted {
+		return fmt.Errorf("%w, from revision %d on", errTooLarge, r.revision)
+	}
 	return etcdclient.Explain(s.member.endpoint, err)
 }
 
-// receiver joins the events of a watch to revisions. A revision is split only between the fragments of a response.
+// errTooLarge means that a response of the watch exceeds maxReply.
+var errTooLarge = fmt.Errorf("the member sends more than %d MiB at once", maxReply>>20)
+
+// receiver joins the events of a watch to revisions. A response has only whole revisions.
 type receiver struct {
 	*session
 	revision int64 // of the next event
@@ -150,9 +162,6 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 		if err := r.add(e); err != nil {
 			return err
 		}
-	}
-	if response.Fragment {
-		return nil
 	}
 	return r.complete(ctx, received)
 }

@@ -37,22 +37,14 @@ func records(t *testing.T, s *changelog.Segment) (n int) {
 	return n
 }
 
-// A member that fails in the middle of a transaction leaves no valid segment with a part of it.
+// A watch that fails in the middle of a response leaves only whole revisions.
 func TestAPartOfARevisionIsNeverTaken(t *testing.T) {
 	r := newReceiver()
-	fragment := puts(1, 10, 11, 11)
-	fragment.Fragment = true
-	if err := r.receive(t.Context(), fragment); err != nil {
+	if err := r.receive(t.Context(), puts(1, 10, 11, 11, 13)); !errors.Is(err, errSkipped) {
 		t.Fatal(err)
 	}
-	if s := r.buffer.take(); s.Last != 10 || records(t, s) != 1 {
-		t.Errorf("revisions %d to %d after a fragment", s.First, s.Last)
-	}
-	if err := r.receive(t.Context(), puts(1, 11, 12)); err != nil {
-		t.Fatal(err)
-	}
-	if s := r.buffer.take(); s.First != 11 || s.Last != 12 || records(t, s) != 4 {
-		t.Errorf("revisions %d to %d after the rest", s.First, s.Last)
+	if s := r.buffer.take(); s.First != 10 || s.Last != 11 || records(t, s) != 3 {
+		t.Errorf("revisions %d to %d", s.First, s.Last)
 	}
 }
 

@@ -12,10 +12,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -31,8 +34,11 @@ type Log struct {
 	Store            storage.Store
 	Cluster, Lineage string
 
-	VerifyKeys []ed25519.PublicKey // one of them must have signed each segment; none: signatures are not checked
-	Identities *seal.Identities    // decrypt segments; only Read, Poll and RevisionAt need them
+	VerifyKeys []ed25519.PublicKey // one of them must have signed each segment that is used; none: signatures are not checked
+	Identities *seal.Identities    // decrypt segments; only Read, Poll and ReadingsAt need them
+
+	// Cache saves the requests for segments that were appended or indexed before. It may be nil.
+	Cache *Cache
 
 	damaged map[string]error // by key: what Merge has found in the bodies of segments
 }
@@ -41,11 +47,14 @@ func (l *Log) prefix() string { return path.Join(l.Cluster, l.Lineage, Dir) + "/
 
 // Exists reports whether any lineage of a cluster has a log.
 func Exists(ctx context.Context, store storage.Store, cluster string) (bool, error) {
-	for o, err := range store.List(ctx, cluster+"/") {
+	for lineage, err := range storage.ListDir(ctx, store, cluster+"/") {
 		if err != nil {
 			return false, fmt.Errorf("list %s: %w", store, err)
 		}
-		if parts := strings.Split(o.Key, "/"); len(parts) == 4 && parts[2] == Dir {
+		for _, err := range store.List(ctx, lineage+Dir+"/") {
+			if err != nil {
+				return false, fmt.Errorf("list %s: %w", store, err)
+			}
 			return true, nil
 		}
 	}
@@ -73,13 +82,38 @@ func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options
 	}
 	s.Format, s.Lineage, s.Number, s.Previous = format, l.Lineage, end.Number+1, end.hash
 	s.Compression, s.Encrypted, s.Size, s.Stored = o.Format().Compression, o.Format().Encrypted, size, sealing.Sum()
+	s.Keys = KeysOf(o, signKey)
 	if err := s.encode(signKey); err != nil {
 		return err
 	}
-	return l.Store.Put(ctx, l.key(s.Number), lasting{io.MultiReader(bytes.NewReader(s.lines), &sealed), int64(len(s.lines) + sealed.Len())})
+	stored := slices.Concat(s.lines, sealed.Bytes())
+	if err := l.Store.Put(ctx, l.key(s.Number), appended{bytes.NewReader(stored)}); err != nil {
+		return err
+	}
+	l.Cache.add(s.Header, stored)
+	return nil
 }
 
-// lasting reads an object of the log. A follower may rely on it before its writer knows that it exists.
+// KeysOf returns the [Header.Keys] of segments that are sealed and signed in this way. signKey may be nil.
+func KeysOf(o seal.Options, signKey ed25519.PrivateKey) string {
+	var keys []string
+	if o.Recipients != nil {
+		keys = slices.Sorted(slices.Values(o.Recipients.Fingerprints()))
+	}
+	if signKey != nil {
+		keys = append(keys, fmt.Sprintf("%x", signKey.Public()))
+	}
+	sum := sha256.Sum256([]byte(strings.Join(keys, " ")))
+	return hex.EncodeToString(sum[:4])
+}
+
+// appended reads a new segment. A follower may rely on it before its writer knows that it exists.
+type appended struct{ io.Reader }
+
+// Appended implements [storage.Appended].
+func (appended) Appended() {}
+
+// lasting reads a merged object.
 type lasting struct {
 	io.Reader
 	size int64
@@ -91,8 +125,8 @@ func (lasting) Lasting() {}
 // MaxSize implements [storage.Sized].
 func (l lasting) MaxSize() int64 { return l.size }
 
-// CheckDeletion puts an object into the log and deletes it. Segments that stay after a merge would add up to millions, and
-// every listing of the backups would take minutes. If the store locks the object, the error is a [fail.ErrUsage].
+// CheckDeletion puts an object into the log and deletes it. Segments that stay after a merge would add up to millions.
+// If the store locks the object, the error is a [fail.ErrUsage].
 func (l *Log) CheckDeletion(ctx context.Context) error {
 	key := l.prefix() + "check"
 	if err := l.Store.Put(ctx, key, strings.NewReader("\n")); err != nil && !errors.Is(err, storage.ErrExist) {

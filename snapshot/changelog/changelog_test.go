@@ -96,7 +96,7 @@ func (w *written) spans() (text string) {
 func (w *written) read(from Position) (last int64, _ error) {
 	err := w.Read(w.t.Context(), from, func(s *Segment) error {
 		return s.ForEach(func(r Record) error {
-			if deleted := len(r.Key) == 18; !deleted && (!bytes.Contains(r.Value, fmt.Append(nil, r.Revision)) || r.Lease != 7 || last > 0 && r.Revision != last+1) {
+			if deleted := len(r.Key) == 18; !deleted && (!bytes.Contains(r.Value, fmt.Append(nil, r.Revision)) || r.Parsed.Lease != 7 || last > 0 && r.Revision != last+1) {
 				w.t.Errorf("revision %d after %d is %q", r.Revision, last, r.Value)
 			}
 			last = r.Revision
@@ -202,9 +202,12 @@ func TestSegmentsOfAnotherLogAreRefused(t *testing.T) {
 	} {
 		w, other := newWritten(t), newWritten(t)
 		w.signKey, other.signKey, w.VerifyKeys = private, private, []ed25519.PublicKey{public}
+		if name == "no signature" { // on the same chain
+			other.add(1)
+		}
 		test.change(other)
 		w.add(3)
-		other.add(3)
+		other.add(2)
 		w.hasAll()
 		if err := os.Rename(filepath.Join(other.dir, other.key(2)), w.files()[1]); err != nil {
 			t.Fatal(err)
@@ -229,7 +232,7 @@ func TestSpansEndAtHolesAndDamage(t *testing.T) {
 	}
 }
 
-func TestRevisionAt(t *testing.T) {
+func TestReadingsAt(t *testing.T) {
 	w := newWritten(t)
 	w.add(MergeAtOnce + keptSingle)
 	w.merge()
@@ -241,9 +244,12 @@ func TestRevisionAt(t *testing.T) {
 	}
 	span := w.index().Spans[0]
 	for _, n := range []int64{0, 2, 3, 50, 129, 130, 131, last, 999} {
-		revision, uncaptured, err := w.RevisionAt(t.Context(), span, second(n).Add(time.Millisecond))
-		if revision != min(max(n, 1), last) || uncaptured.Equal(second(1000)) != (n >= last) || err != nil {
-			t.Errorf("second %d: revision %d, late %v, %v", n, revision, uncaptured, err)
+		got, err := w.ReadingsAt(t.Context(), span, second(n).Add(time.Millisecond))
+		if err != nil || len(got) != 1 {
+			t.Fatalf("second %d: %v, %v", n, got, err)
+		}
+		if r := got[0]; r.Revision != min(max(n, 1), last) || r.Late.Equal(second(1000)) != (n >= last) {
+			t.Errorf("second %d: %v", n, r)
 		}
 	}
 }

@@ -38,6 +38,11 @@ type Header struct {
 	Late  bool      `json:"late,omitempty"`  // the revisions may have been written seconds or more before they were received
 	Check string    `json:"check,omitempty"` // [Check] of revision Last; "" if it is not in the log
 
+	// Complete is a time before which the cluster wrote nothing that is after Last. Read it by [Header.CompleteAt].
+	Complete time.Time     `json:"complete,omitzero"`
+	Interval time.Duration `json:"interval,omitempty"` // of the capture; 0 for [DefaultInterval]
+
+	Keys        string           `json:"keys,omitempty"` // changes with the recipients and the signing key; "" in earlier versions
 	Compression seal.Compression `json:"compression"`
 	Encrypted   bool             `json:"encrypted,omitempty"`
 	Size        int64            `json:"size"`   // bytes of the plain body
@@ -49,6 +54,14 @@ type Header struct {
 
 // Next returns the position of the segment after h.
 func (h Header) Next() Position { return Position{Number: h.Number + 1, Previous: h.hash} }
+
+// CompleteAt returns the time before which the cluster wrote nothing that is in a later segment, or zero if that is not known.
+func (h Header) CompleteAt() time.Time {
+	if h.Keys == "" && !h.Late { // of an earlier version
+		return h.Until
+	}
+	return h.Complete
+}
 
 // encode sets the two lines of the header: its JSON, and then the hash and the signature of that line.
 func (h *Header) encode(signKey ed25519.PrivateKey) error {
@@ -66,7 +79,7 @@ func (h *Header) encode(signKey ed25519.PrivateKey) error {
 	return nil
 }
 
-// readHeader returns io.EOF at the end of an object. Damage is [fail.ErrVerification].
+// readHeader returns io.EOF at the end of an object. Damage is [fail.ErrVerification]. It does not check the signature.
 func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	if _, err := r.Peek(1); err != nil {
 		return nil, err
@@ -80,12 +93,9 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 		return nil, err
 	}
 	h := &Header{hash: fmt.Sprintf("%x", sha256.Sum256(line)), lines: slices.Concat(line, proof)}
-	hash, signature, _ := bytes.Cut(proof[:len(proof)-1], []byte(" "))
+	hash, _, _ := bytes.Cut(proof[:len(proof)-1], []byte(" "))
 	if string(hash) != h.hash {
 		return nil, fail.Verificationf("a header does not have its own SHA-256")
-	}
-	if err := l.checkSignature(line, signature); err != nil {
-		return nil, err
 	}
 	err = json.Unmarshal(line, h)
 	switch {
@@ -110,13 +120,15 @@ func readLine(r *bufio.Reader) ([]byte, error) {
 	return bytes.Clone(line), err
 }
 
-func (l *Log) checkSignature(line, signatureHex []byte) error {
+func (l *Log) checkSignature(h *Header) error {
 	if len(l.VerifyKeys) == 0 {
 		return nil
 	}
+	line := h.lines[:bytes.IndexByte(h.lines, '\n')+1]
+	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
 	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid one is verified by no key
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
-		return fail.Verificationf("a segment is signed by none of the %d keys given", len(l.VerifyKeys))
+		return fail.Verificationf("segment %d is signed by none of the %d keys given", h.Number, len(l.VerifyKeys))
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ type Index struct {
 type Span struct {
 	First, Last  int64 // revisions
 	Since, Until time.Time
-	Size         int64 // stored bytes
+	Complete     time.Time // see [Header.CompleteAt]
+	Size         int64     // stored bytes
 	// Damage is a [fail.ErrVerification] if the span ends because the next segment is damaged or missing.
 	Damage error
 
@@ -40,8 +41,27 @@ func (s Span) Continues(revision int64) bool { return s.First-1 <= revision && r
 
 // Position returns where to read the span for the records of a revision and all later ones.
 func (s Span) Position(revision int64) Position {
+	return Position{Number: s.objectOf(revision).from, revision: revision}
+}
+
+// objectOf returns the first object that has a revision of the span.
+func (s Span) objectOf(revision int64) *object {
 	i := slices.IndexFunc(s.objects, func(o *object) bool { return o.Last >= revision })
-	return Position{Number: s.objects[max(i, 0)].from, revision: revision}
+	return s.objects[max(i, 0)]
+}
+
+// NotBefore returns a time at which a revision of the span had not been received yet.
+func (s Span) NotBefore(revision int64) time.Time { return s.objectOf(revision).Since }
+
+// Signed returns how far the span leads from a revision before a segment lacks a valid signature, and that error. It knows
+// only the segments that were not merged.
+func (s Span) Signed(from int64) (until int64, _ error) {
+	for _, o := range s.objects {
+		if o.unsigned != nil && o.Last > from {
+			return max(from, o.First-1), o.unsigned
+		}
+	}
+	return s.Last, nil
 }
 
 // Bytes returns the stored size of the objects that lead from one revision to another.
@@ -123,18 +143,26 @@ func (l *Log) describe(ctx context.Context, objects []*object) (*Index, error) {
 }
 
 // firstHeader reads the header of a single segment, and completes its object.
-func (l *Log) firstHeader(ctx context.Context, o *object) (h *Header, _ error) {
-	err := l.scan(ctx, o.key, func(first *Header, _ io.Reader) error {
-		if first.Number != o.from {
-			return fail.Verificationf("it has segment %d", first.Number)
+func (l *Log) firstHeader(ctx context.Context, o *object) (*Header, error) {
+	known, ok := l.Cache.get(o)
+	h := &known.header
+	if !ok {
+		err := l.scan(ctx, o, func(_ *object, first *Header, _ io.Reader) error {
+			if h = first; h.Number != o.from {
+				return fail.Verificationf("it has segment %d", h.Number)
+			}
+			return errEnough
+		})
+		if !errors.Is(err, errEnough) {
+			return nil, err
 		}
-		h, o.First, o.Last, o.Since, o.Until = first, first.First, first.Last, first.Since, first.Until
-		return errEnough
-	})
-	if errors.Is(err, errEnough) {
-		err = nil
+		l.Cache.add(*h, nil)
 	}
-	return h, err
+	o.First, o.Last, o.Since, o.Until = h.First, h.Last, h.Since, h.Until
+	if o.unsigned = l.checkSignature(h); o.unsigned == nil {
+		o.Complete = h.CompleteAt()
+	}
+	return h, nil
 }
 
 func (l *Log) join(objects []*object) (spans []Span, newest error) {
@@ -155,6 +183,7 @@ func (l *Log) join(objects []*object) (spans []Span, newest error) {
 			open = &spans[len(spans)-1]
 		}
 		open.Last, open.Until, open.Size, open.objects = o.Last, o.Until, open.Size+o.Size, append(open.objects, o)
+		open.Complete = cmp.Or(o.Complete, open.Complete)
 	}
 	return spans, newest
 }

@@ -50,9 +50,11 @@ func (l *Log) merge(ctx context.Context, index *Index) error {
 				return err
 			}
 		}
-		for _, group := range groups(span.objects, index.End.Number-keptSingle) {
-			if err := l.mergeGroup(ctx, group); err != nil {
-				return err
+		for _, run := range span.runs() { // the name of an object must have all its times between its ends
+			for _, group := range groups(run, index.End.Number-keptSingle) {
+				if err := l.mergeGroup(ctx, group); err != nil {
+					return err
+				}
 			}
 		}
 	}
@@ -115,7 +117,7 @@ func (l *Log) mergeGroup(ctx context.Context, group []*object) error {
 func (l *Log) copyChecked(ctx context.Context, w io.Writer, objects []*object) error {
 	at := Position{Number: objects[0].from}
 	for _, o := range objects {
-		err := l.walkObject(ctx, o.key, &at, func(h *Header, sealed io.Reader) error {
+		err := l.walkObject(ctx, o, &at, func(_ *object, h *Header, sealed io.Reader) error {
 			if _, err := w.Write(h.lines); err != nil {
 				return err
 			}
@@ -136,7 +138,7 @@ func (l *Log) removeCovered(ctx context.Context, o *object) error {
 	}
 	err := l.copyChecked(ctx, io.Discard, []*object{o})
 	if err == nil {
-		return l.remove(ctx, o.covers)
+		return storage.DeleteAll(ctx, l.Store, o.covers)
 	}
 	next := o.from
 	for _, key := range o.covers {
@@ -148,15 +150,6 @@ func (l *Log) removeCovered(ctx context.Context, o *object) error {
 		return err
 	}
 	return errors.Join(fmt.Errorf("read back: %s", err.Error()), l.Store.Delete(ctx, o.key))
-}
-
-func (l *Log) remove(ctx context.Context, keys []string) error {
-	for _, key := range keys {
-		if err := l.Store.Delete(ctx, key); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // Before returns the objects that end before a revision, as one thing to remove, or nil. The newest object is never among
@@ -179,7 +172,7 @@ func (l *Log) Before(index *Index, revision int64) *storage.Leftover {
 			objects, err := l.objects(ctx) // also damaged ones, and what was merged since
 			for _, o := range objects {
 				if err == nil && o.to <= last.to {
-					err = l.remove(ctx, append(o.covers, o.key))
+					err = storage.DeleteAll(ctx, l.Store, append(o.covers, o.key))
 				}
 			}
 			return err

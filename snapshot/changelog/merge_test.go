@@ -1,6 +1,7 @@
 package changelog
 
 import (
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/storage/seal"
 	"github.com/etcdha/etcdha/storage/storagetest"
@@ -146,7 +148,7 @@ func TestVerifyReadsEveryBody(t *testing.T) {
 	w := newWritten(t)
 	w.add(MergeAtOnce + keptSingle)
 	w.merge()
-	if size, err := w.Verify(t.Context()); size == 0 || err != nil {
+	if size, err := w.Verify(t.Context(), 0); size == 0 || err != nil {
 		t.Fatalf("%d bytes: %v", size, err)
 	}
 	name := w.files()[0]
@@ -158,7 +160,7 @@ func TestVerifyReadsEveryBody(t *testing.T) {
 	if err := os.WriteFile(name, merged, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := w.Verify(t.Context()); w.index().Damage != nil || !strings.Contains(fmt.Sprint(err), filepath.Base(name)+" in ") {
+	if _, err := w.Verify(t.Context(), 0); w.index().Damage != nil || !strings.Contains(fmt.Sprint(err), filepath.Base(name)+" in ") {
 		t.Errorf("error %v", err)
 	}
 
@@ -167,7 +169,7 @@ func TestVerifyReadsEveryBody(t *testing.T) {
 	if err := errors.Join(os.Remove(files[3]), os.Truncate(files[6], w.index().Spans[1].objects[2].Size-1)); err != nil {
 		t.Fatal(err)
 	}
-	_, err = w.Verify(t.Context())
+	_, err = w.Verify(t.Context(), 0)
 	for _, name := range []string{name, files[3], files[6]} {
 		if strings.Count(fmt.Sprint(err), filepath.Base(name)+" ") != 1 {
 			t.Errorf("%s is not named once: %v", filepath.Base(name), err)
@@ -190,5 +192,25 @@ func TestTheOldEndIsRemoved(t *testing.T) {
 		if got := w.spans(); got != step.left {
 			t.Errorf("before revision %d: %s is left, want %s", step.revision, got, step.left)
 		}
+	}
+}
+
+// A reader whose backup was taken after a change of keys needs only the new ones, also from a merged object.
+func TestSigningIsTurnedOn(t *testing.T) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	w := newWritten(t)
+	w.add(10)
+	base := w.revision
+	w.signKey, w.VerifyKeys = private, []ed25519.PublicKey{public}
+	w.add(MergeAtOnce + keptSingle)
+	for range 2 {
+		index := w.index()
+		if last, err := w.read(index.Spans[0].Position(base)); last != w.revision || errors.Join(err, index.Damage) != nil {
+			t.Errorf("revision %d: %v, %v", last, err, index.Damage)
+		}
+		if _, err := w.read(index.Spans[0].Position(base - 1)); !errors.Is(err, fail.ErrVerification) {
+			t.Errorf("an unsigned revision: %v", err)
+		}
+		w.merge()
 	}
 }

@@ -16,6 +16,8 @@ type object struct {
 	from, to int64 // numbers of its segments
 	merged   bool
 	covers   []string // keys of objects whose segments it has as well
+	content  []byte   // if it was read ahead
+	unsigned error    // why the signature of a single segment does not count
 }
 
 const (
@@ -71,5 +73,6 @@ func (l *Log) objects(ctx context.Context) ([]*object, error) {
 			needed = append(needed, o)
 		}
 	}
+	l.Cache.trim(needed)
 	return needed, nil
 }

@@ -2,13 +2,12 @@ package changelog
 
 import (
 	"bufio"
-	"cmp"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"path"
-	"time"
+	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
@@ -19,70 +18,62 @@ type Position struct {
 	Number   int64  `json:"number"`             // of the next segment
 	Previous string `json:"previous,omitempty"` // hash of the one before it; "" if that was not read
 
-	revision int64 // segments that end before it are skipped
+	revision int64 // see After
+}
+
+// After returns the position for a reader that has a revision from a backup. It does not get the segments that end before
+// that revision. Those that end at it may have other keys than the backup, and are then skipped as well.
+func (p Position) After(revision int64) Position {
+	p.revision = revision
+	return p
 }
 
 // errEnough ends a scan.
 var errEnough = errors.New("enough was read")
 
-// Read calls each for the segments from a position on, until the next one does not exist. It returns an error of each
+// Read calls each for the segments from a position on, to the end of a listing or to a missing one. It returns an error of each
 // unchanged. Damage is [fail.ErrVerification], and names the object. The caller checks that no revision is missing.
 func (l *Log) Read(ctx context.Context, from Position, each func(*Segment) error) error {
-	return l.walk(ctx, from, true, l.opening(from, each))
+	return l.openAll(ctx, from, each, func(ctx context.Context, visit visitor) error { return l.walk(ctx, from, visit) })
 }
 
-// Poll is Read for a position near the end, where nothing is merged yet. Without new segments, it takes one request.
+// Poll is Read for a few segments near the end, where nothing is merged yet. Without new segments, it takes one request.
 func (l *Log) Poll(ctx context.Context, from Position, each func(*Segment) error) error {
-	return l.walk(ctx, from, false, l.opening(from, each))
+	return l.openAll(ctx, from, each, func(ctx context.Context, visit visitor) (err error) {
+		for at := from; err == nil && at.Number < from.Number+keptSingle; {
+			err = l.walkObject(ctx, &object{key: l.key(at.Number), from: at.Number, to: at.Number}, &at, visit)
+		}
+		if errors.Is(err, storage.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
 }
 
 // visitor gets a segment whose body was not checked yet. It need not read the body.
-type visitor func(h *Header, sealed io.Reader) error
+type visitor func(in *object, h *Header, sealed io.Reader) error
 
-// passed is an error of the caller, which says nothing about the object that is being read.
-type passed struct{ error }
-
-func (l *Log) opening(from Position, each func(*Segment) error) visitor {
-	return func(h *Header, sealed io.Reader) error {
-		if h.Last < from.revision {
-			return nil
-		}
-		s, err := l.open(h, sealed)
-		if err != nil {
-			return err
-		}
-		if err := each(s); err != nil {
-			return passed{err}
-		}
-		return nil
-	}
-}
-
-// walk visits the segments from a position on, and checks their chain. With merged, it also looks into merged objects.
-func (l *Log) walk(ctx context.Context, at Position, merged bool, visit visitor) error {
-	if !merged {
-		for {
-			if err := l.walkObject(ctx, l.key(at.Number), &at, visit); err != nil {
-				return ended(err)
-			}
-		}
-	}
+// walk visits the segments from a position on, and checks their chain.
+func (l *Log) walk(ctx context.Context, at Position, visit visitor) error {
 	for failures := 0; ; {
 		objects, err := l.objects(ctx)
-		if err != nil {
+		if err != nil || len(objects) == 0 {
 			return err
 		}
-		before := at.Number
-		for _, o := range objects {
-			if err == nil && o.from <= at.Number && at.Number <= o.to {
-				err = l.walkObject(ctx, o.key, &at, visit)
+		before, last := at.Number, objects[len(objects)-1].to
+		for o := range l.readAhead(ctx, slices.DeleteFunc(objects, func(o *object) bool { return o.to < before })) {
+			if o.from > at.Number {
+				break
+			}
+			if err = l.walkObject(ctx, o, &at, visit); err != nil {
+				break
 			}
 		}
 		switch {
-		case err == nil && at.Number == before:
+		case err == nil && (at.Number == before || at.Number > last):
 			return nil
 		case err != nil && !errors.Is(err, storage.ErrNotExist):
-			return ended(err)
+			return err
 		case at.Number == before: // the object was merged after the listing
 			if failures++; failures == attempts {
 				return err
@@ -91,21 +82,10 @@ func (l *Log) walk(ctx context.Context, at Position, merged bool, visit visitor)
 	}
 }
 
-// ended returns the result of a walk that err has ended.
-func ended(err error) error {
-	if own, ok := errors.AsType[passed](err); ok {
-		return own.error
-	}
-	if errors.Is(err, storage.ErrNotExist) {
-		return nil
-	}
-	return err
-}
-
 // walkObject visits the segments of an object from a position on, and moves the position.
-func (l *Log) walkObject(ctx context.Context, key string, at *Position, visit visitor) error {
+func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit visitor) error {
 	first := at.Number
-	err := l.scan(ctx, key, func(h *Header, sealed io.Reader) error {
+	err := l.scan(ctx, o, func(_ *object, h *Header, sealed io.Reader) error {
 		switch {
 		case h.Number < first:
 			return nil
@@ -114,26 +94,26 @@ func (l *Log) walkObject(ctx context.Context, key string, at *Position, visit vi
 		case h.Previous != at.Previous && h.Previous != "" && at.Previous != "":
 			return fail.Verificationf("segment %d does not have the hash of the one before it", h.Number)
 		}
-		if err := visit(h, sealed); err != nil {
+		if err := visit(o, h, sealed); err != nil {
 			return err
 		}
 		at.Number, at.Previous = h.Number+1, h.hash
 		return nil
 	})
-	if o, _ := parseName(path.Base(key)); err == nil && at.Number <= o.to {
-		err = l.damage(key, fail.Verificationf("it ends before segment %d", at.Number))
+	if err == nil && at.Number <= o.to {
+		err = l.inObject(o.key, fail.Verificationf("it ends before segment %d", at.Number))
 	}
 	return err
 }
 
 // scan visits the segments of one object. It has at least one.
-func (l *Log) scan(ctx context.Context, key string, visit visitor) error {
-	object, err := l.Store.Open(ctx, key)
+func (l *Log) scan(ctx context.Context, o *object, visit visitor) error {
+	content, err := l.openObject(ctx, o)
 	if err != nil {
 		return err
 	}
-	defer object.Close()
-	r := bufio.NewReader(object)
+	defer content.Close()
+	r := bufio.NewReaderSize(content, 64<<10)
 	for n := 0; ; n++ {
 		h, err := l.readHeader(r)
 		if err == io.EOF { //nolint:errorlint // a wrapped one is a failure of the store
@@ -144,17 +124,25 @@ func (l *Log) scan(ctx context.Context, key string, visit visitor) error {
 		}
 		if err == nil {
 			sealed := io.LimitReader(r, h.Stored.Size)
-			if err = visit(h, sealed); err == nil {
+			if err = visit(o, h, sealed); err == nil {
 				_, err = io.Copy(io.Discard, sealed)
 			}
 		}
-		if errors.Is(err, fail.ErrVerification) {
-			return l.damage(key, err)
-		}
 		if err != nil {
-			return fmt.Errorf("read %s: %w", key, err)
+			return l.inObject(o.key, err)
 		}
 	}
+}
+
+func (l *Log) openObject(ctx context.Context, o *object) (io.ReadCloser, error) {
+	content := o.content
+	if known, ok := l.Cache.get(o); ok {
+		content = known.stored
+	}
+	if content != nil {
+		return io.NopCloser(bytes.NewReader(content)), nil
+	}
+	return l.Store.Open(ctx, o.key)
 }
 
 // damageError is damage in an object.
@@ -165,49 +153,10 @@ type damageError struct {
 
 func (e *damageError) Unwrap() error { return e.error }
 
-func (l *Log) damage(key string, err error) error {
+// inObject adds the key of an object to an error of reading it.
+func (l *Log) inObject(key string, err error) error {
+	if !errors.Is(err, fail.ErrVerification) {
+		return fmt.Errorf("read %s: %w", key, err)
+	}
 	return &damageError{key, fmt.Errorf("%s in %s is damaged: %w", key, l.Store, err)}
-}
-
-// RevisionAt returns the newest revision of a span that was received by a time, or the one before the span. If late is not
-// zero, the next revision may have been written before that time, too: the capture was stopped or slow until late.
-func (l *Log) RevisionAt(ctx context.Context, span Span, at time.Time) (revision int64, late time.Time, err error) {
-	from := span.objects[0]
-	for _, o := range span.objects {
-		if !o.Since.After(at) {
-			from = o
-		}
-	}
-	revision = from.First - 1
-	err = l.walk(ctx, Position{Number: from.from}, true, func(h *Header, sealed io.Reader) error {
-		switch {
-		case h.Number > span.objects[len(span.objects)-1].to:
-			return passed{errEnough}
-		case !h.Until.After(at):
-			revision = h.Last
-			return nil
-		case h.Since.After(at):
-			if revision = h.First - 1; h.Late {
-				late = h.Since
-			}
-			return passed{errEnough}
-		}
-		s, err := l.open(h, sealed)
-		if err != nil {
-			return err
-		}
-		if revision = h.First - 1; h.Late {
-			late = h.Until
-		}
-		return cmp.Or(s.ForEach(func(r Record) error {
-			if !r.Received.After(at) {
-				revision = r.Revision
-			}
-			return nil
-		}), error(passed{errEnough}))
-	})
-	if errors.Is(err, errEnough) {
-		err = nil
-	}
-	return revision, late, err
 }

@@ -82,7 +82,7 @@ type Record struct {
 	Key      []byte // valid only during the call
 	Value    []byte
 	Revision int64
-	Lease    int64
+	Parsed   dbfile.Record
 	Received time.Time
 }
 
@@ -111,7 +111,7 @@ func (s *Segment) ForEach(fn func(Record) error) error {
 		if err != nil {
 			return s.malformed(err)
 		}
-		r.Lease, sub = parsed.Lease, sub+1
+		r.Parsed, sub = parsed, sub+1
 		if err := fn(r); err != nil {
 			return err
 		}

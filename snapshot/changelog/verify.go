@@ -13,8 +13,9 @@ import (
 )
 
 // Verify checks the chain and the stored bytes of all segments that exist when it begins, and returns the size of their bodies. It
-// needs no identity. It goes on after damage, and returns all of it as [fail.ErrVerification].
-func (l *Log) Verify(ctx context.Context) (size int64, _ error) {
+// needs no identity. It goes on after damage, and returns all of it as [fail.ErrVerification]. It checks signatures after the revision
+// base, which is that of the oldest backup with a valid one.
+func (l *Log) Verify(ctx context.Context, base int64) (size int64, _ error) {
 	var found []error
 	for next, last := int64(0), int64(math.MaxInt64); ; { // a walk ends with its span, at damage, or when a prune overtakes it
 		index, err := l.Index(ctx)
@@ -28,12 +29,15 @@ func (l *Log) Verify(ctx context.Context) (size int64, _ error) {
 		}
 		objects := index.Spans[i].objects
 		next = max(next, objects[0].from)
-		err = l.walk(ctx, Position{Number: next}, true, func(h *Header, sealed io.Reader) error {
+		err = l.walk(ctx, Position{Number: next}, func(_ *object, h *Header, sealed io.Reader) error {
 			if h.Number > min(last, objects[len(objects)-1].to) {
-				return passed{errEnough}
+				return errEnough
 			}
 			next, size = h.Number+1, size+h.Stored.Size
-			return h.copyBody(io.Discard, sealed)
+			if err := h.copyBody(io.Discard, sealed); err != nil || h.Last <= base {
+				return err
+			}
+			return l.checkSignature(h)
 		})
 		if damage, ok := errors.AsType[*damageError](err); ok {
 			o, _ := parseName(path.Base(damage.key))

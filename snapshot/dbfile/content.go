@@ -41,7 +41,8 @@ type Content struct {
 	Leases  int
 	Alarms  []Alarm
 
-	AuthEnabled bool
+	AuthEnabled  bool
+	AuthRevision uint64 // rises with each change of users and roles
 }
 
 // Member is an entry of the members bucket.
@@ -193,6 +194,9 @@ func (c *Content) addAlarm(key, _ []byte) error {
 func (c *Content) addAuth(key, value []byte) error {
 	if string(key) == "authEnabled" {
 		c.AuthEnabled = len(value) == 1 && value[0] == 1
+	}
+	if string(key) == "authRevision" && len(value) == 8 {
+		c.AuthRevision = binary.BigEndian.Uint64(value)
 	}
 	return nil
 }

@@ -37,7 +37,6 @@ type LogOptions struct {
 	Prefix    string
 	Selector  objects.Selector
 	Since     time.Time // zero for the whole history
-	After     int64     // only changes after this revision
 	All       bool      // also reports of state, what controllers own, and each object of a deleted namespace
 	Decrypter *Decrypter
 }
@@ -45,67 +44,99 @@ type LogOptions struct {
 // quiet are the types that change all the time without anybody having asked for it.
 var quiet = slices.Concat(madeAnew, madeByOwner, []string{"endpoints"})
 
-// Log has the changes in the history of a db, which is its end. It keeps none of them in memory.
+// Log turns the records of a cluster into changes, in one pass. The records can come from several dbs and from a capture.
 type Log struct {
-	First, Last time.Time // the times that are known in the history
-	Compacted   bool      // changes before First were removed
-
-	db       *dbfile.File
 	options  LogOptions
-	timeline *objects.Timeline
-	first    int64     // revision of the history
-	from     int64     // revision of the first change that is meant
-	cascades []cascade // of the deleted namespaces, in order
+	emit     func([]Change) error
+	revision int64 // of the last record
+
+	seen   *dbfile.KeyMap // the last known version of each object: see version
+	recent recent
+	held   []*heldChange
+	ending map[string]*heldChange // deletions of namespaces, by name, while they are held
 }
 
-// cascade is what was deleted with a namespace.
-type cascade struct {
-	objects int
-	last    int64 // revision at which the last of them was deleted
+// heldChange is a change that was not emitted yet.
+type heldChange struct {
+	Change
+	wanted bool // it has ended after [LogOptions.Since]
 }
 
-// ReadLog reads the times of the history, and counts what was deleted with each namespace.
-func ReadLog(ctx context.Context, db *dbfile.File, o LogOptions) (*Log, error) {
+// maxHeld limits the memory. The deletion of a namespace counts its objects for at least half as many changes.
+const maxHeld = 4096
+
+// NewLog returns a log that passes its changes to emit, oldest first, some thousand at a time. An error from emit is
+// returned as it is.
+func NewLog(o LogOptions, emit func([]Change) error) *Log {
+	return &Log{options: o, emit: emit, seen: dbfile.NewKeyMap(), ending: make(map[string]*heldChange)}
+}
+
+// Revision returns that of the last record which was added.
+func (l *Log) Revision() int64 { return l.revision }
+
+// Extent describes the history of a db.
+type Extent struct {
+	First, Last time.Time // the times that are known in it
+	Compacted   bool      // changes before First were removed
+}
+
+// AddDB adds the history of a db, after [Log.Revision] and up to a revision. Its leases give the times.
+func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent, _ error) {
 	content, err := db.Content(ctx)
 	if err != nil {
-		return nil, err
+		return e, err
 	}
-	l := &Log{Compacted: content.CompactRevision > 0, db: db, options: o, first: content.CompactRevision + 1}
-	if l.timeline, err = objects.ReadTimeline(ctx, db, o.Decrypter.Decrypt); err != nil {
-		return nil, err
+	timeline, err := objects.ReadTimeline(ctx, db, l.options.Decrypter.Decrypt)
+	if err != nil {
+		return e, err
 	}
-	_, l.First = l.timeline.Time(0)
-	l.Last, _ = l.timeline.Time(math.MaxInt64)
-	if !o.Since.IsZero() {
-		if revision, ok := l.timeline.Revision(o.Since); ok {
-			l.from = revision + 1
+	e.Compacted = content.CompactRevision > 0
+	_, e.First = timeline.Time(0)
+	e.Last, _ = timeline.Time(math.MaxInt64)
+	return e, db.ForEachRecord(ctx, max(content.CompactRevision, l.revision)+1, func(r dbfile.Record) error {
+		if r.Main > until {
+			return nil
+		}
+		from, to := timeline.Time(r.Main)
+		return l.Add(r, from, to)
+	})
+}
+
+// Add adds the next record, which was written between two times. A time is zero if it is not known. Records from before
+// [LogOptions.Since] show which deletions had begun.
+func (l *Log) Add(r dbfile.Record, from, to time.Time) error {
+	l.revision = r.Main
+	id, ok := objects.ParseKey(l.options.Prefix, r.Key)
+	if !ok || !l.options.Selector.Selects(id) {
+		return nil
+	}
+	c := Change{Revision: r.Main, From: from, To: to, Type: id.Type.String(), Namespace: id.Namespace, Name: id.Name}
+	if !l.options.All && slices.Contains(quiet, c.Type) {
+		return nil
+	}
+	l.add(r, &heldChange{c, to.IsZero() || to.After(l.options.Since)})
+	if len(l.held) < maxHeld {
+		return nil
+	}
+	return l.release(maxHeld / 2)
+}
+
+// Flush emits all changes that were added.
+func (l *Log) Flush() error { return l.release(len(l.held)) }
+
+// release emits the oldest n changes.
+func (l *Log) release(n int) error {
+	changes := make([]Change, 0, n)
+	for _, c := range l.held[:n] {
+		if c.wanted {
+			changes = append(changes, c.Change)
+		}
+		if l.ending[c.Name] == c {
+			delete(l.ending, c.Name)
 		}
 	}
-	l.from = max(l.from, o.After+1)
-	if !o.All {
-		err = db.ForEachRecord(ctx, l.first, l.newPass(nil).add)
-	}
-	return l, err
-}
-
-// ForEach calls fn for every change, oldest first. An error from fn ends the iteration and is returned as it is.
-func (l *Log) ForEach(ctx context.Context, fn func(Change) error) error {
-	// The whole history is read, because a deletion may have begun before --since.
-	return l.db.ForEachRecord(ctx, l.first, l.newPass(fn).add)
-}
-
-// pass reads the history once.
-type pass struct {
-	*Log
-	emit   func(Change) error // nil for the first pass, which only counts what was deleted with namespaces
-	seen   *dbfile.KeyMap     // the last known version of each object: see version
-	recent recent
-	ending map[string]int // deleted namespaces, and their places in cascades
-	ended  int            // number of namespaces that were deleted so far
-}
-
-func (l *Log) newPass(emit func(Change) error) *pass {
-	return &pass{Log: l, emit: emit, seen: dbfile.NewKeyMap(), ending: make(map[string]int)}
+	l.held = slices.Delete(l.held, 0, n)
+	return l.emit(changes)
 }
 
 // version is what is remembered of every object. Its number is 0 if the object does not exist.
@@ -127,73 +158,66 @@ func (v version) number() uint64 {
 	return number
 }
 
-func (p *pass) add(r dbfile.Record) error {
-	id, ok := objects.ParseKey(p.options.Prefix, r.Key)
-	if !ok || !p.options.Selector.Selects(id) || !p.options.All && slices.Contains(quiet, id.Type.String()) {
-		return nil
-	}
-	number, _ := p.seen.Get(r.Key)
+const namespaces = "namespaces"
+
+func (l *Log) add(r dbfile.Record, c *heldChange) {
+	number, _ := l.seen.Get(r.Key)
 	before := versionOf(number)
 	if r.Tombstone {
-		p.seen.Set(r.Key, 0)
-		if before.marked {
-			return nil
+		if l.seen.Set(r.Key, 0); !before.marked {
+			l.deleted(c)
 		}
-		return p.deleted(r, id)
+		return
 	}
-	value, err := p.options.Decrypter.Decrypt(r.Key, r.Value)
+	value, err := l.options.Decrypter.Decrypt(r.Key, r.Value)
 	var o metav1.Object = new(metav1.ObjectMeta)
 	if err == nil {
 		o = metadata(value) // otherwise the key alone tells that it changed
 	}
 	now := version{true, o.GetDeletionTimestamp() != nil, o.GetGeneration()}
-	p.seen.Set(r.Key, now.number())
+	l.seen.Set(r.Key, now.number())
 	switch {
-	case now.marked && before.marked:
-		return nil
-	case now.marked:
-		return p.deleted(r, id)
-	case r.Version == 1 && id.Type == objects.Type{Resource: "namespaces"}:
-		delete(p.ending, id.Name)
+	case !now.marked:
+		l.written(r, c, o, before, now)
+	case !before.marked:
+		l.deleted(c)
 	}
-	if p.emit == nil {
-		return nil
-	}
-	return p.written(r, id, o, before, now)
 }
 
-// written emits the change of an object that exists, unless a controller has only noted what it did.
-func (p *pass) written(r dbfile.Record, id objects.ID, o metav1.Object, before, now version) error {
+// written holds the change of an object that exists, unless a controller has only noted what it did.
+func (l *Log) written(r dbfile.Record, c *heldChange, o metav1.Object, before, now version) {
 	var earlier authors
 	if before.known {
-		earlier = p.recent.get(r.Key)
+		earlier = l.recent.get(r.Key)
 	}
-	c := p.change(r, id, Changed)
 	after := c.From
 	if r.Version == 1 {
 		after = time.Time{} // a new object has no older entries
 	}
 	authors := authorsOf(o, earlier, after)
-	p.recent.set(r.Key, authors)
-	author := authors.last
-	c.By = author.manager
-	if r.Version == 1 {
+	l.recent.set(r.Key, authors)
+	c.By = authors.last.manager
+	switch {
+	case r.Version == 1:
 		c.Kind = Created
 		c.setTime(o.GetCreationTimestamp().Time)
-		return p.emitFrom(c, c.Revision)
+		if c.Type == namespaces {
+			delete(l.ending, c.Name)
+		}
+	case l.options.All || !l.isReport(c.Namespace, authors.last, before, now):
+		c.Kind = Changed
+		c.setTime(authors.last.time)
+	default:
+		return
 	}
-	if !p.options.All && p.isReport(id, author, before, now) {
-		return nil
-	}
-	c.setTime(author.time)
-	return p.emitFrom(c, c.Revision)
+	l.held = append(l.held, c)
 }
 
 // isReport reports whether a controller has only noted what it did. Edits can have an unknown author, too, but in a deleted
 // namespace, only controllers are at work.
-func (p *pass) isReport(id objects.ID, author writer, before, now version) bool {
+func (l *Log) isReport(namespace string, author writer, before, now version) bool {
 	if author == (writer{}) {
-		_, ending := p.ending[id.Namespace]
+		_, ending := l.ending[namespace]
 		return ending
 	}
 	isStatus := author.subresource == "status"
@@ -203,52 +227,22 @@ func (p *pass) isReport(id objects.ID, author writer, before, now version) bool 
 	return now.generation == before.generation && (isStatus || author.manager == "kube-controller-manager")
 }
 
-// deleted emits a deletion, or counts it if the whole namespace is deleted.
-func (p *pass) deleted(r dbfile.Record, id objects.ID) error {
-	if p.options.All {
-		return p.emitFrom(p.change(r, id, Deleted), r.Main)
+// deleted holds a deletion, or counts it if the whole namespace is deleted.
+func (l *Log) deleted(c *heldChange) {
+	if whole, ok := l.ending[c.Namespace]; ok {
+		whole.Objects, whole.wanted = whole.Objects+1, whole.wanted || c.wanted
+		return
 	}
-	if i, ok := p.ending[id.Namespace]; ok {
-		if p.emit == nil {
-			p.cascades[i].objects++
-			p.cascades[i].last = r.Main
-		}
-		return nil
+	if c.Type == namespaces && !l.options.All {
+		l.ending[c.Name] = c
 	}
-	var with cascade
-	if id.Type == (objects.Type{Resource: "namespaces"}) {
-		if p.emit == nil {
-			p.cascades = append(p.cascades, with)
-		}
-		with = p.cascades[p.ended]
-		p.ending[id.Name] = p.ended
-		p.ended++
-	}
-	if p.emit == nil {
-		return nil
-	}
-	c := p.change(r, id, Deleted)
-	c.Objects = with.objects
-	return p.emitFrom(c, max(c.Revision, with.last))
-}
-
-func (p *pass) change(r dbfile.Record, id objects.ID, kind string) Change {
-	c := Change{Revision: r.Main, Kind: kind, Type: id.Type.String(), Namespace: id.Namespace, Name: id.Name}
-	c.From, c.To = p.timeline.Time(r.Main)
-	return c
-}
-
-// emitFrom emits a change that ended at a revision, unless that is too long ago.
-func (p *pass) emitFrom(c Change, end int64) error {
-	if end < p.from {
-		return nil
-	}
-	return p.emit(c)
+	c.Kind, l.held = Deleted, append(l.held, c)
 }
 
 // setTime sets the time that an object has, if it agrees with the leases. It has seconds.
 func (c *Change) setTime(at time.Time) {
-	if !at.IsZero() && !at.Before(c.From.Add(-time.Second)) && (c.To.IsZero() || !at.After(c.To.Add(time.Second))) {
+	agrees := !at.Before(c.From.Add(-time.Second)) && (c.To.IsZero() || !at.After(c.To.Add(time.Second)))
+	if !at.IsZero() && agrees && !c.From.Equal(c.To) {
 		c.From, c.To = at, at
 	}
 }

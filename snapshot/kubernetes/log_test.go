@@ -1,7 +1,9 @@
 package kubernetes_test
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -25,13 +27,15 @@ func (s *store) renew(at time.Time) {
 func (s *store) log(o kubernetes.LogOptions) string {
 	s.t.Helper()
 	o.Prefix, o.Decrypter = objects.DefaultPrefix, new(kubernetes.Decrypter)
-	changes, err := kubernetes.ReadLog(s.t.Context(), s.db(), o)
-	must(s.t, err)
 	lines := ""
-	must(s.t, changes.ForEach(s.t.Context(), func(c kubernetes.Change) error {
-		lines += fmt.Sprintf("%s-%s %s %s/%s %d %s\n", c.From.UTC().Format("05"), c.To.UTC().Format("05"), c.Kind, c.Type, c.Name, c.Objects, c.By)
+	log := kubernetes.NewLog(o, func(changes []kubernetes.Change) error {
+		for _, c := range changes {
+			lines += fmt.Sprintf("%s-%s %s %s/%s %d %s\n", c.From.UTC().Format("05"), c.To.UTC().Format("05"), c.Kind, c.Type, c.Name, c.Objects, c.By)
+		}
 		return nil
-	}))
+	})
+	_, err := log.AddDB(s.t.Context(), s.db(), math.MaxInt64)
+	must(s.t, errors.Join(err, log.Flush()))
 	return lines
 }
 

@@ -3,6 +3,7 @@ package kubernetes_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"testing"
 	"time"
@@ -49,10 +50,10 @@ func TestMemoryOfManyObjects(t *testing.T) {
 		at   int // which call is made when most is remembered
 		run  func(called func() error) error
 	}{
-		{"log", many, func(called func() error) error {
-			log, err := kubernetes.ReadLog(t.Context(), db, kubernetes.LogOptions{Prefix: prefix, Decrypter: decrypter})
-			must(t, err)
-			return log.ForEach(t.Context(), func(kubernetes.Change) error { return called() })
+		{"log", 13, func(called func() error) error {
+			log := kubernetes.NewLog(kubernetes.LogOptions{Prefix: prefix, Decrypter: decrypter}, func([]kubernetes.Change) error { return called() })
+			_, err := log.AddDB(t.Context(), db, math.MaxInt64)
+			return err
 		}},
 		{"extract", 1, func(called func() error) error {
 			_, err := kubernetes.Extract(t.Context(), db, kubernetes.ExtractOptions{Prefix: prefix, Decrypter: decrypter, Revision: s.KV.Rev()}, func([]byte) error { return called() })

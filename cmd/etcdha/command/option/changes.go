@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -32,6 +35,7 @@ func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot
 	var m *replay.Moment
 	if h != nil {
 		m, err = h.Now()
+		warnOfFork(c, h)
 	}
 	if err != nil {
 		return nil, err
@@ -46,10 +50,78 @@ func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot
 	return src, err
 }
 
+// warnOfFork warns that the cluster has left a history.
+func warnOfFork(c *cmdline.Call, h *replay.History) {
+	fork := h.Fork()
+	if fork == nil {
+		return
+	}
+	attributes := []any{"until", InUTC(h.Complete()), "newer", fork.ID}
+	if !fork.Trusted() {
+		attributes = append(attributes, "suspicious", fork.Suspicious)
+	}
+	c.Log.Warn("now is NOT the newest state: the cluster was restored or created again, and went on in another lineage",
+		append(attributes, "hint", "for that state, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
+}
+
+// chooseLineage limits a catalog with several lineages to the one that has the moment. If several have it, the live cluster may choose.
+func (o *Moment) chooseLineage(ctx context.Context, c *cmdline.Call, from *Source, catalog *snapshot.Catalog) error {
+	having, err := o.lineagesWith(ctx, catalog)
+	if len(having) == 0 {
+		return err
+	}
+	trusted := slices.DeleteFunc(slices.Clone(having), func(h *replay.History) bool { return !h.Trusted() })
+	if len(trusted) > 1 {
+		line, _, _ := catalog.Line(ctx, from.Live(c)) // without an answer, the user chooses
+		trusted = slices.DeleteFunc(trusted, func(h *replay.History) bool { return len(line) == 0 || h.Lineage() != line[0].Cluster.Lineage })
+	}
+	var flags []string
+	for _, h := range slices.Backward(having) {
+		flags = append(flags, "--cluster "+catalog.Cluster+"/"+h.Lineage())
+	}
+	choose := "choose one, the newest first: " + strings.Join(flags, ", ")
+	switch {
+	case len(trusted) == 0 && len(having) == 1:
+		return fail.WithHint(fail.Usagef("only a suspicious lineage has that moment"), "to use it all the same, add %s", flags[0])
+	case len(trusted) == 0:
+		return fail.WithHint(fail.Usagef("several lineages have that moment"), "%s", choose)
+	case len(having) > 1:
+		c.Log.Warn("several lineages have that moment", "using", trusted[0].Lineage(), "hint", choose)
+	default:
+		c.Log.Info("using the lineage that has that moment", "lineage", trusted[0].Lineage())
+	}
+	catalog.Lineage = trusted[0].Lineage()
+	return nil
+}
+
+// lineagesWith returns the lineages that have the moment, or none if the catalog has only one.
+func (o *Moment) lineagesWith(ctx context.Context, catalog *snapshot.Catalog) ([]*replay.History, error) {
+	listed, err := catalog.Index(ctx)
+	if !slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != listed[0].Lineage }) {
+		return nil, err
+	}
+	backups, _, err := catalog.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	lineages, err := replay.Lineages(ctx, catalog, backups)
+	return slices.DeleteFunc(lineages, func(h *replay.History) bool { return !slices.ContainsFunc(h.Restorable(), o.isIn) }), err
+}
+
+func (o *Moment) isIn(p snapshot.Period) bool {
+	if o.at != "" {
+		return !o.time.Before(p.Since) && !o.time.After(p.Until)
+	}
+	return p.First <= o.Revision && o.Revision <= p.Last
+}
+
 // FromMoment returns the source that replays the log up to a moment.
 func (o *Source) FromMoment(c *cmdline.Call, catalog *snapshot.Catalog, m *replay.Moment) *source.Source {
 	if !m.Uncaptured.IsZero() {
 		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", InUTC(m.Uncaptured))
+	}
+	if len(m.Others) > 0 {
+		c.Log.Warn("the clock of the capture was set back, and showed that time more than once: --rev chooses another revision", "revision", m.Revision, "others", m.Others)
 	}
 	m.Standby, m.Lenient, m.Progress = o.Standby, o.Lenient, c.Progress("changes")
 	return source.FromMoment(catalog, m, cmdline.Now)

@@ -108,6 +108,9 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 		return nil, err
 	}
 	catalog.Progress = c.Progress("fetch")
+	if err := o.chooseLineage(ctx, c, from, catalog); err != nil {
+		return nil, err
+	}
 	h, err := from.History(ctx, c, catalog)
 	if err != nil {
 		return nil, err

@@ -3,9 +3,9 @@ package restorecmd
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -21,8 +21,8 @@ import (
 
 // standbyOptions are the flags of restore follow.
 type standbyOptions struct {
-	dataDir string
-	store   option.Store
+	dataDir, listen string
+	store           option.Store
 }
 
 func standbyCommand() *cli.Command {
@@ -31,17 +31,15 @@ func standbyCommand() *cli.Command {
 		Name:      "follow",
 		Usage:     "keep a db at the newest change of a store, ready for a restore on this host",
 		UsageText: "etcdha restore follow --store s3://bucket/prefix --identity key.txt --data-dir /var/lib/etcd",
-		Description: `It runs at a second site, and only reads the store. When the first site is gone,
+		Description: `It runs at a second site, and needs only to read the store. When the first site is gone,
 etcdha restore now with the same --data-dir takes this db, also without the store.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
+			&cli.StringFlag{Name: "listen", Destination: &o.listen, Usage: "`[IP]:PORT` for /healthz, /readyz and /metrics over HTTP, or unix:///PATH"},
 		}, o.store.Flags()),
 		Action: cmdline.Action(followStore, o),
 	}
 }
-
-// reportEvery is how often a follower says where it is.
-const reportEvery = time.Minute
 
 func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error {
 	if err := c.NoArgs(); err != nil {
@@ -53,19 +51,18 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	if o.dataDir == "" {
 		return fail.WithHint(fail.Usagef("--data-dir is missing"), "give the data directory of this host's etcd, such as /var/lib/etcd")
 	}
-	var state replay.State
-	var reported time.Time
-	err := replay.Follow(ctx, replay.FollowOptions{
-		DataDir: o.dataDir, Now: cmdline.Now, Log: c.Log,
+	monitor := &standbyMonitor{log: c.Log}
+	stop, err := monitor.serve(ctx, o.listen)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	host, _ := os.Hostname() // a report without a name is still shown
+	err = replay.Follow(ctx, replay.FollowOptions{
+		DataDir: o.dataDir, Name: host, Report: monitor.report, Now: cmdline.Now, Log: c.Log,
 		Open: func(ctx context.Context) (*snapshot.Catalog, error) { return o.store.OpenCatalogToRead(ctx, c) },
-		Report: func(s replay.State) {
-			if s.Backup != state.Backup || cmdline.Now().Sub(reported) >= reportEvery {
-				reported = cmdline.Now()
-				c.Log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
-			}
-			state = s
-		},
 	})
+	state, _ := monitor.current()
 	switch {
 	case errors.Is(err, replay.ErrRestored):
 		console.Printf(c.Stdout, "A member was restored in %s. Once it serves, remove the standby:\n  rm -r %s\n", o.dataDir, text.Quote(filepath.Join(o.dataDir, datadir.Standby)))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -12,14 +13,17 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/capture"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 )
 
 // captureOptions are the flags of snapshot capture.
 type captureOptions struct {
 	spoolDir string
+	interval time.Duration
 	files    cli.StringSlice
 	seal     option.Seal
 	store    option.Store
@@ -36,7 +40,10 @@ etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.
 		Description: `It goes on where the log in the store ends, and takes a backup if that is not possible.
 After a failure of the cluster or the store it tries again. Afterwards, etcdha restore now
 restores the newest moment, and --at and --rev any other.`,
-		Flags:  slices.Concat([]cli.Flag{option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir)}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the changes"), o.etcd.Flags()),
+		Flags: slices.Concat([]cli.Flag{
+			&cli.DurationFlag{Name: "interval", Destination: &o.interval, Value: changelog.DefaultInterval, Usage: "`TIME` between two writes to the store: longer is cheaper, and loses more"},
+			option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the changes"), o.etcd.Flags()),
 		Action: cmdline.Action(captureChanges, o),
 	}
 }
@@ -47,6 +54,9 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	}
 	if _, err := o.store.URL(c); err != nil {
 		return err
+	}
+	if err := changelog.CheckInterval(o.interval); err != nil {
+		return fail.Usagef("--interval %v", err)
 	}
 	s := snapshot.SaveOptions{SpoolDir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version}
 	if err := o.seal.Apply(&s); err != nil {
@@ -64,7 +74,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	}
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
-		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Now: cmdline.Now, Log: c.Log,
+		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Interval: o.interval, Now: cmdline.Now, Log: c.Log,
 		Save:   func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
 		Report: func(s capture.Status) { status = s },
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -33,7 +34,7 @@ func copyCommand() *cli.Command {
 etcdha snapshot copy --all --store /var/backups/etcd --to /mnt/backups`,
 		ArgsUsage: "ID|--all",
 		Description: `Existing copies are skipped. Repeat the command to continue after an interruption,
-or to keep two stores in sync.
+or to keep two stores in sync. Captured changes are not copied.
 
 With --encrypt-to, backups are encrypted on their way. Those that are encrypted to other
 recipients need an --identity. --sign-key signs the copy of a signed backup again.`,
@@ -87,6 +88,9 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	}
 	if copyErr := copyBackups(ctx, c, catalog, backups, to, seal); copyErr != nil {
 		return copyErr
+	}
+	if captured, _ := changelog.Exists(ctx, catalog.Store, catalog.Cluster); captured { // the copies do not depend on it
+		c.Log.Warn("the captured changes were not copied, only backups", "hint", "to have them in both stores, capture into both")
 	}
 	if err == nil {
 		console.PrintNext(c.Stdout, "etcdha snapshot list%s", store.RepeatFor(c, o.to))

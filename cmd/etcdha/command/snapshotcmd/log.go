@@ -13,11 +13,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/restore/replay"
-	"github.com/etcdha/etcdha/restore/source"
-	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -72,145 +70,17 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 		}
 	}
 	out := newChangeList(c, o.format)
-	if err := o.print(ctx, c, from, l, out); err != nil {
+	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since, out: out}
+	if err := r.read(ctx, from); err != nil {
+		if r.log.Revision() > 0 {
+			_ = r.log.Flush() // the changes before the error are true
+		}
+		return err
+	}
+	if err := r.log.Flush(); err != nil {
 		return err
 	}
 	return out.end()
-}
-
-// print prints the changes in the snapshot that from names, or in a snapshot of now, or in all backups since a time.
-func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions, out *changeList) error {
-	if o.moment.IsGiven(c) && o.look.Now {
-		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
-	}
-	if o.look.Now || option.IsDir(from) && !o.moment.IsGiven(c) {
-		in, err := o.look.Open(ctx, c, from, new(option.State))
-		if err != nil {
-			return err
-		}
-		return printChanges(ctx, c, in, l, out)
-	}
-	sources, err := o.span(ctx, c, from, l.Since)
-	if err != nil {
-		return err
-	}
-	if newest := sources[len(sources)-1]; from == "" && newest.IsBackup() {
-		sayEnd(c, newest.Backup, l.Since)
-	}
-	if len(sources) > 1 {
-		out.layout = time.DateTime
-	}
-	for _, src := range sources {
-		in, err := o.look.OpenHistory(ctx, c, src)
-		if err != nil {
-			return err
-		}
-		if err := printChanges(ctx, c, in, l, out); err != nil {
-			return err
-		}
-		if src.Backup != nil {
-			l.Since, l.After = time.Time{}, src.LastRevision()
-		}
-	}
-	return nil
-}
-
-// span returns the snapshots whose histories have the changes since a time. Without a time, or with a snapshot or a moment
-// on the command line, that is a single one.
-func (o *logOptions) span(ctx context.Context, c *cmdline.Call, from string, since time.Time) ([]*source.Source, error) {
-	if o.moment.IsGiven(c) {
-		src, err := o.moment.Open(ctx, c, &o.look.Source, from)
-		return []*source.Source{src}, err
-	}
-	if from != "" && from != source.Now || since.IsZero() || len(o.look.Source.Store.URLs.Value()) == 0 {
-		src, err := o.look.Find(ctx, c, from, new(option.State))
-		return []*source.Source{src}, err
-	}
-	catalog, err := o.look.Source.Store.OpenCatalogToRead(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	history, err := o.look.Source.History(ctx, c, catalog)
-	if err != nil {
-		return nil, err
-	}
-	backups, unreadable, err := catalog.ResolveSince(ctx, since, o.look.Source.Live(c))
-	for _, p := range unreadable {
-		c.Log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var moments []*replay.Moment
-	if history != nil {
-		moments = history.Since(since)
-	}
-	if len(backups)+len(moments) == 0 {
-		src, err := o.look.Source.OpenBackup(ctx, c, catalog, snapshot.Latest)
-		return []*source.Source{src}, err
-	}
-	return o.join(c, catalog, backups, moments), nil
-}
-
-// join returns the sources of backups and of parts of the log, in order. It leaves out the backups that add nothing to the log.
-func (o *logOptions) join(c *cmdline.Call, catalog *snapshot.Catalog, backups []*snapshot.Backup, moments []*replay.Moment) []*source.Source {
-	var all []*source.Source
-	for _, m := range moments {
-		all = append(all, o.look.Source.FromMoment(c, catalog, m))
-	}
-	for _, b := range backups {
-		if !slices.ContainsFunc(moments, func(m *replay.Moment) bool { return m.Backup.Revision <= b.Revision && b.Revision <= m.Revision }) {
-			own := *catalog // all have the same keys, so that a passphrase is asked for once
-			own.Progress = c.Progress("fetch")
-			all = append(all, source.FromBackup(&own, b, cmdline.Now))
-		}
-	}
-	slices.SortStableFunc(all, func(a, b *source.Source) int { return cmp.Compare(a.LastRevision(), b.LastRevision()) })
-	for i := 1; i < len(all); i++ {
-		switch before, p := all[i-1], all[i].Backup.Period(); {
-		case p.First <= before.LastRevision():
-		case before.IsBackup():
-			c.Log.Warn("no backup has the changes in between", "from", option.InUTC(before.Backup.Period().Until), "to", option.InUTC(p.Since))
-		default:
-			c.Log.Warn("no backup has the changes in between", "revision", before.LastRevision(), "to", option.InUTC(p.Since))
-		}
-	}
-	return all
-}
-
-// printChanges prints the changes in one snapshot, and closes it.
-func printChanges(ctx context.Context, c *cmdline.Call, in *option.OpenDB, l kubernetes.LogOptions, out *changeList) error {
-	defer in.Close()
-	changes, err := kubernetes.ReadLog(ctx, in.DB, l)
-	if err != nil {
-		return err
-	}
-	if !l.Since.IsZero() {
-		warnOfMissing(c, changes, l.Since)
-	}
-	return out.print(ctx, changes)
-}
-
-// warnOfMissing warns of changes since a time that a snapshot does not have.
-func warnOfMissing(c *cmdline.Call, changes *kubernetes.Log, since time.Time) {
-	if since.After(changes.Last.Add(option.LeaseGap)) {
-		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
-	}
-	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
-		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", option.InUTC(since), "to", option.InUTC(changes.First))
-	}
-}
-
-// leaseRenewal is how often a kubelet renews its lease. The first time in a history can be so much later than its first change.
-const leaseRenewal = 10 * time.Second
-
-// sayEnd says which changes are too new for a log of backups.
-func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
-	if newest.Started.Before(since) {
-		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", option.InUTC(since), "newest", newest.ID)
-		return
-	}
-	c.Log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
 }
 
 // changeList prints changes. It keeps none of them, because there can be more than fit into memory.
@@ -219,7 +89,8 @@ type changeList struct {
 	form    option.Format
 	long    *option.LongList // for programs
 	widths  []int
-	layout  string // of the times: with the date if the log has more than one day, or several backups
+	layout  string    // of the times: with the date if the log has more than one day, or several backups
+	day     time.Time // of the first change
 	started bool
 }
 
@@ -229,30 +100,34 @@ func newChangeList(c *cmdline.Call, form option.Format) *changeList {
 
 var changeHeading = console.Heading("time", "revision", "change", "object", "by")
 
-// print reads the changes of a snapshot twice for people: for the widths of the columns, and to print them.
-func (l *changeList) print(ctx context.Context, changes *kubernetes.Log) error {
+// print prints the next changes. Columns can become wider than they were for earlier ones.
+func (l *changeList) print(changes []kubernetes.Change) error {
 	if !l.form.ForPeople() {
-		return changes.ForEach(ctx, func(change kubernetes.Change) error { return l.long.Add(change) })
-	}
-	if changes.First.UTC().Format(time.DateOnly) != changes.Last.UTC().Format(time.DateOnly) {
-		l.layout = time.DateTime
-	}
-	l.measure(changeHeading)
-	err := changes.ForEach(ctx, func(change kubernetes.Change) error {
-		l.measure(l.row(change))
+		for _, change := range changes {
+			if err := l.long.Add(change); err != nil {
+				return err
+			}
+		}
 		return nil
-	})
-	if err != nil {
-		return err
 	}
+	for _, change := range changes {
+		day := cmp.Or(change.From, change.To).Truncate(duration.Day)
+		if l.day = cmp.Or(l.day, day); !day.Equal(l.day) {
+			l.layout = time.DateTime
+		}
+	}
+	var rows console.Grid
 	if !l.started {
-		console.Grid{changeHeading}.Print(l.Stdout, l.widths)
-		l.started = true
+		rows, l.started = append(rows, changeHeading), true
 	}
-	return changes.ForEach(ctx, func(change kubernetes.Change) error {
-		console.Grid{l.row(change)}.Print(l.Stdout, l.widths)
-		return nil
-	})
+	for _, change := range changes {
+		rows = append(rows, l.row(change))
+	}
+	for _, row := range rows {
+		l.measure(row)
+	}
+	rows.Print(l.Stdout, l.widths)
+	return nil
 }
 
 func (l *changeList) measure(row []console.Cell) {

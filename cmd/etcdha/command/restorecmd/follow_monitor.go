@@ -1,0 +1,104 @@
+package restorecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/listen"
+	"github.com/etcdha/etcdha/restore/replay"
+)
+
+// standbyMonitor shows the state of a follower in the log, to probes and to Prometheus.
+type standbyMonitor struct {
+	log *slog.Logger
+
+	mu      sync.Mutex
+	state   replay.State
+	problem error
+	logged  time.Time
+}
+
+// logEvery is how often a follower says where it is.
+const logEvery = time.Minute
+
+func (m *standbyMonitor) report(s replay.State, problem error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if isDue := s != m.state && cmdline.Now().Sub(m.logged) >= logEvery; isDue || s.Backup != m.state.Backup {
+		m.logged = cmdline.Now()
+		m.log.Info("the standby is ready", "revision", s.Revision, "of", s.Time.UTC().Format(time.RFC3339), "proven", s.Proven, "backup", s.Backup)
+	}
+	m.state, m.problem = s, problem
+}
+
+// current judges the state again, because a follower that hangs reports nothing.
+func (m *standbyMonitor) current() (replay.State, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.state, cmp.Or(m.problem, m.state.Problem(cmdline.Now()))
+}
+
+// serve answers at an address until stop is called. The address may be empty.
+func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func(), err error) {
+	var l net.Listener
+	switch path, isSocket := strings.CutPrefix(address, listen.UnixScheme); {
+	case address == "":
+		return func() {}, nil
+	case isSocket:
+		l, err = listen.Unix(path)
+	default:
+		l, err = net.Listen("tcp", address)
+	}
+	if err != nil {
+		return nil, fail.WithHint(fail.Usagef("--listen: %v", err), "give a free port, such as --listen 127.0.0.1:9381")
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(m.collect))
+	health := listen.Health{Alive: func() (string, error) { return "ok", nil }, Ready: m.ready, Metrics: promhttp.HandlerFor(registry, promhttp.HandlerOpts{})}
+	ctx, cancel := context.WithCancel(ctx)
+	var serving fail.Group
+	serving.Go(func() {
+		if err := listen.Serve(ctx, l, health.Routes(), m.log); err != nil {
+			m.log.Warn("the metrics are no longer served", "error", err)
+		}
+	})
+	return func() { cancel(); serving.Wait() }, nil
+}
+
+// ready does not repeat the problem, which can name the store: anybody may ask.
+func (m *standbyMonitor) ready() (string, error) {
+	s, problem := m.current()
+	if problem != nil {
+		return "", errors.New("the standby is not up to date and proven: see the log")
+	}
+	return fmt.Sprint("the standby is at revision ", s.Revision), nil
+}
+
+// collect sends the metrics of docs/metrics.md.
+func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
+	s, problem := m.current()
+	gauge := func(name, help string, value float64) {
+		metrics <- prometheus.MustNewConstMetric(prometheus.NewDesc("etcdha_standby_"+name, help, []string{"cluster"}, nil), prometheus.GaugeValue, value, s.Cluster)
+	}
+	ready := 0.0
+	if problem == nil {
+		ready = 1
+	}
+	gauge("ready", "1 if the standby is less than 2 minutes behind, and the follower has no problem.", ready)
+	if !s.Complete.IsZero() {
+		gauge("revision", "Revision of the standby.", float64(s.Revision))
+		gauge("complete_timestamp_seconds", "Time up to which the standby has every change, in seconds since 1970.", float64(s.Complete.UnixMilli())/1000)
+	}
+}

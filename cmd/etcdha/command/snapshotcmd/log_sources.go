@@ -1,0 +1,193 @@
+package snapshotcmd
+
+import (
+	"context"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/replay"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
+)
+
+// logReader adds the snapshots and the captured changes that a user means to a log.
+type logReader struct {
+	*logOptions
+	*cmdline.Call
+	log     *kubernetes.Log
+	since   time.Time
+	out     *changeList
+	reached snapshot.Period // the last one that was read
+}
+
+// read adds the snapshot that from names, or a snapshot of now, or all that the store has since a time.
+func (r *logReader) read(ctx context.Context, from string) (err error) {
+	hasMoment := r.moment.IsGiven(r.Call)
+	meansStore := (from == "" || from == source.Now) && len(r.look.Source.Store.URLs.Value()) > 0
+	var src *source.Source
+	switch {
+	case hasMoment && r.look.Now:
+		return fail.Usagef("--now shows the latest changes: omit --at and --rev")
+	case hasMoment:
+		src, err = r.moment.Open(ctx, r.Call, &r.look.Source, from)
+	case r.look.Now || option.IsDir(from):
+		in, err := r.look.Open(ctx, r.Call, from, new(option.State))
+		if err != nil {
+			return err
+		}
+		return r.addDB(ctx, in, math.MaxInt64)
+	case meansStore && !r.since.IsZero():
+		return r.readStore(ctx)
+	default:
+		src, err = r.look.Find(ctx, r.Call, from, new(option.State))
+	}
+	if err != nil {
+		return err
+	}
+	if from == "" && src.IsBackup() {
+		sayEnd(r.Call, src.Backup, r.since)
+	}
+	return r.addSnapshot(ctx, src, math.MaxInt64)
+}
+
+func (r *logReader) readStore(ctx context.Context) error {
+	catalog, err := r.look.Source.Store.OpenCatalogToRead(ctx, r.Call)
+	if err != nil {
+		return err
+	}
+	history, err := r.look.Source.History(ctx, r.Call, catalog)
+	if err != nil {
+		return err
+	}
+	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
+	for _, p := range unreadable {
+		r.Log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
+	}
+	if err != nil {
+		return err
+	}
+	var spans []changelog.Span
+	if history != nil {
+		spans = history.Spans(r.since)
+	}
+	if len(backups)+len(spans) == 0 {
+		latest, err := r.look.Source.Resolve(ctx, r.Call, catalog, snapshot.Latest)
+		if err != nil {
+			return err
+		}
+		backups = append(backups, latest)
+	}
+	if len(backups) > 1 || len(spans) > 0 {
+		r.out.layout = time.DateTime
+	}
+	return r.addInOrder(ctx, catalog, backups, history, spans)
+}
+
+// addInOrder adds the parts of a captured log, and from the backups what lies between them.
+func (r *logReader) addInOrder(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, h *replay.History, spans []changelog.Span) error {
+	for _, s := range spans {
+		if s.Since.After(r.since) {
+			if err := r.addBackups(ctx, catalog, backups, s.First-1); err != nil {
+				return err
+			}
+		}
+		r.advance(snapshot.Period{First: s.First - 1, Last: s.Last, Since: s.Since, Until: s.Until})
+		if err := r.addSpan(ctx, h, s); err != nil {
+			return err
+		}
+	}
+	if n := len(backups); n > 0 && backups[n-1].Period().Last > r.reached.Last {
+		sayEnd(r.Call, backups[n-1], r.since)
+	}
+	return r.addBackups(ctx, catalog, backups, math.MaxInt64)
+}
+
+// lookBack is how long before --since a captured log is read, for the deletions that had begun.
+const lookBack = 10 * time.Minute
+
+func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.Span) error {
+	if s.Damage != nil {
+		r.Log.Warn("the log is damaged", "error", s.Damage)
+	}
+	before := r.log.Revision()
+	err := h.ForEachChange(ctx, s, r.since.Add(-lookBack), r.log.Add)
+	if err != nil && r.log.Revision() == before { // the time before may have other keys
+		return h.ForEachChange(ctx, s, r.since, r.log.Add)
+	}
+	return err
+}
+
+// addBackups adds the revisions up to until that were not read yet.
+func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup, until int64) error {
+	for _, b := range backups {
+		p := b.Period()
+		if p.Last = min(p.Last, until); p.Last <= r.reached.Last || p.First >= until {
+			continue
+		}
+		own := *catalog // all have the same keys, so that a passphrase is asked for once
+		own.Progress = r.Progress("fetch")
+		r.advance(p)
+		err := r.addSnapshot(ctx, source.FromBackup(&own, b, cmdline.Now), until)
+		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes after it have their own times
+			r.Log.Warn("the changes in a backup are left out", "id", b.ID, "error", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// advance notes the next period, and warns of a hole before it.
+func (r *logReader) advance(next snapshot.Period) {
+	if r.reached.Last > 0 && next.First > r.reached.Last {
+		r.Log.Warn("no backup has the changes in between", "from", option.InUTC(r.reached.Until), "to", option.InUTC(next.Since))
+	}
+	r.reached = next
+}
+
+func (r *logReader) addSnapshot(ctx context.Context, src *source.Source, until int64) error {
+	in, err := r.look.OpenHistory(ctx, r.Call, src)
+	if err != nil {
+		return err
+	}
+	return r.addDB(ctx, in, until)
+}
+
+// addDB closes the db.
+func (r *logReader) addDB(ctx context.Context, in *option.OpenDB, until int64) error {
+	defer in.Close()
+	isFirst := r.log.Revision() == 0
+	extent, err := r.log.AddDB(ctx, in.DB, until)
+	if err == nil && isFirst && !r.since.IsZero() {
+		warnOfMissing(r.Call, extent, r.since)
+	}
+	return err
+}
+
+// warnOfMissing warns of changes since a time that a snapshot does not have.
+func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) {
+	if since.After(changes.Last.Add(option.LeaseGap)) {
+		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
+	}
+	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
+		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", option.InUTC(since), "to", option.InUTC(changes.First))
+	}
+}
+
+// leaseRenewal is how often a kubelet renews its lease. The first time in a history can be so much later than its first change.
+const leaseRenewal = 10 * time.Second
+
+// sayEnd says which changes are too new for a log of backups.
+func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
+	if newest.Started.Before(since) {
+		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", option.InUTC(since), "newest", newest.ID)
+		return
+	}
+	c.Log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
+}

@@ -1,0 +1,93 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/replay"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// verifyChanges reads the log of each lineage, and replays it as far as an identity opens its backups. It returns the end of a summary.
+func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapshot.Backup) (string, error) {
+	if !slices.Contains(w.cluster.Capture, v.name) {
+		return "", nil
+	}
+	lineages, failed := replay.Lineages(ctx, v.Catalog, backups)
+	var size, revisions int64
+	for _, h := range lineages {
+		read, err := h.VerifyStored(ctx)
+		replayed := int64(0)
+		if canOpen := w.identities != nil || w.seal.Recipients == nil; err == nil && canOpen {
+			replayed, err = w.replayAll(ctx, v, h)
+		}
+		size, revisions, failed = size+read, revisions+replayed, errors.Join(failed, err)
+	}
+	if failed != nil || size == 0 {
+		return "", ofChanges(failed)
+	}
+	return fmt.Sprintf("; %s of changes as they were stored, %s replayed", humanize.IBytes(uint64(size)), english.Plural(int(revisions), "revision", "")), nil
+}
+
+func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (revisions int64, _ error) {
+	moments, err := h.Proofs(ctx)
+	for _, m := range moments {
+		src := source.FromMoment(v.Catalog, m, w.Now)
+		in, err := src.Verify(ctx, w.SpoolDir)
+		if err == nil {
+			err = errors.Join(in.Checks.Err(), in.Close())
+		}
+		if err == nil {
+			revisions += src.Replayed.Revision - src.Replayed.Base
+		} else if !h.WasPruned(ctx, m) {
+			return revisions, err
+		}
+	}
+	return revisions, err
+}
+
+// rehearseNow restores the newest moment of the lineage of a backup, if changes were captured after it. It returns the end of a summary.
+func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Backup) (string, error) {
+	if !slices.Contains(w.cluster.Capture, v.name) {
+		return "", nil
+	}
+	own := *v.Catalog
+	own.Lineage = latest.Cluster.Lineage
+	h, err := replay.Load(ctx, &own, nil)
+	if h == nil || err != nil {
+		return "", ofChanges(err)
+	}
+	m, err := h.Now()
+	if m == nil || m.Revision == latest.Period().Last {
+		return "", ofChanges(err)
+	}
+	o := w.rehearsalOptions()
+	o.Keys = m.Backup.TotalKeys
+	checks, logs, err := source.FromMoment(&own, m, w.Now).Rehearse(ctx, o)
+	w.keepLogs(v, logs)
+	if err := cmp.Or(err, checks.Err()); err != nil {
+		return "", ofChanges(err)
+	}
+	return fmt.Sprintf("; so was now, at revision %d", m.Revision), nil
+}
+
+// ofChanges marks an error of the captured changes. err may be nil.
+func ofChanges(err error) error {
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity) {
+		err = &kindError{err, status.KindChanges}
+	}
+	return fmt.Errorf("changes: %w", err)
+}

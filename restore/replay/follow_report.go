@@ -1,0 +1,109 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// Report is what a follower tells the first site through the store.
+type Report struct {
+	Format   int       `json:"format"`
+	Name     string    `json:"name"` // of its host
+	Time     time.Time `json:"time"`
+	Revision int64     `json:"revision"`
+	Complete time.Time `json:"complete"` // see [State]
+	Problem  string    `json:"problem,omitempty"`
+}
+
+const (
+	// reportJob is the name under which reports are stored, beside the records of jobs.
+	reportJob   = "follow"
+	reportEvery = 5 * time.Minute
+	// reportTimeout limits how long a report keeps the follower from the log.
+	reportTimeout = 10 * time.Second
+	// maxReports limits the reports in a store that deletes none.
+	maxReports = 16
+)
+
+// Reports returns the newest report of each follower of a cluster. It skips damaged ones.
+func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, _ error) {
+	records, err := catalog.JobRecords(ctx, reportJob)
+	for _, record := range slices.Backward(records[max(len(records)-maxReports, 0):]) {
+		var r Report
+		switch err := catalog.ReadJobRecord(ctx, record, &r); {
+		case errors.Is(err, storage.ErrUnavailable):
+			return nil, err
+		case err == nil && !slices.ContainsFunc(reports, func(newer Report) bool { return newer.Name == r.Name }):
+			reports = append(reports, r)
+		}
+	}
+	slices.SortFunc(reports, func(a, b Report) int { return cmp.Compare(a.Name, b.Name) })
+	return reports, err
+}
+
+// Problem returns why a standby is not up to date and proven, as far as its state shows, or nil.
+func (s State) Problem(now time.Time) error {
+	switch {
+	case s.Revision == 0:
+		return errors.New("the standby is not made yet")
+	case now.Sub(s.Complete) > staleAfter:
+		return fmt.Errorf("the log ends at revision %d, at %s: is the cluster still captured?", s.Revision, s.Time.UTC().Format(time.RFC3339))
+	}
+	return s.check()
+}
+
+// report passes the state on to the caller, to the log and to the store. A problem is logged once for as long as it lasts.
+func (f *follower) report(ctx context.Context, failure error) {
+	s, problem := f.state(), ""
+	failure = cmp.Or(failure, s.check(), s.Problem(f.Now()))
+	f.Report(s, failure)
+	if failure != nil {
+		problem = failure.Error()
+	}
+	switch {
+	case problem == f.warned:
+	case failure == nil:
+		f.Log.Info("the standby follows again", "revision", s.Revision)
+	default:
+		f.Log.Warn("the standby is not up to date and proven", "error", failure, "hint", fail.Hint(failure))
+	}
+	f.warned = problem
+	if f.newest == nil || f.Now().Before(f.reportAfter) || errors.Is(failure, storage.ErrUnavailable) {
+		return
+	}
+	isFirst := f.reportAfter.IsZero()
+	f.reportAfter = f.Now().Add(reportEvery)
+	err := f.store(ctx, Report{Format: snapshot.Format, Name: f.Name, Time: f.Now().UTC(), Revision: s.Revision, Complete: s.Complete, Problem: problem})
+	if err != nil && isFirst {
+		f.Log.Info("the page of the first site does not show this standby: its report cannot be stored", "error", err)
+	}
+}
+
+// store adds a report, and removes the earlier ones of this follower.
+func (f *follower) store(ctx context.Context, r Report) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	earlier, err := f.catalog.JobRecords(ctx, reportJob)
+	if err == nil && len(earlier) < maxReports {
+		err = f.catalog.AddJobRecord(ctx, snapshot.JobRecord{Job: reportJob, Slot: r.Time}, r)
+	}
+	if errors.Is(err, storage.ErrExist) { // another follower has reported in the same second
+		f.reportAfter = f.Now().Add(time.Second)
+		return nil
+	}
+	for _, record := range earlier {
+		var old Report
+		if err == nil && f.catalog.ReadJobRecord(ctx, record, &old) == nil && old.Name == r.Name {
+			err = f.catalog.RemoveJobRecord(ctx, record)
+		}
+	}
+	return err
+}

@@ -1,0 +1,103 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// AtTime returns the moment of the newest revision that is known to have been written by a time. It returns nil if the log
+// does not have that time, or if it was not captured then and a backup has it in its history. If the clock of the capture has
+// shown the time more than once, the moment is the first one at which it was capturing.
+func (h *History) AtTime(ctx context.Context, at time.Time) (*Moment, error) {
+	inBackup := slices.ContainsFunc(h.backups, func(b *snapshot.Backup) bool { return !at.Before(b.Period().Since) && !at.After(b.Started) })
+	readings, damage, err := h.readingsAt(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(readings, func(r changelog.Reading) bool { return r.Late.IsZero() })
+	switch {
+	case i < 0 && inBackup:
+		return nil, nil
+	case len(readings) == 0:
+		return nil, damage
+	}
+	chosen := readings[max(i, 0)]
+	m := h.At(chosen.Revision)
+	m.Uncaptured = chosen.Late
+	for _, r := range readings {
+		if r.Revision != chosen.Revision {
+			m.Others = append(m.Others, r.Revision)
+		}
+	}
+	return m, nil
+}
+
+// readingsAt returns the readings of a time to which a backup leads. damage has ended the last span before that time.
+func (h *History) readingsAt(ctx context.Context, at time.Time) (all []changelog.Reading, damage, _ error) {
+	for _, s := range h.spans {
+		bases := h.bases(s, s.Last)
+		if len(bases) == 0 || at.Before(bases[len(bases)-1].Started) {
+			continue
+		}
+		readings, err := h.log.ReadingsAt(ctx, s, at)
+		for _, r := range readings {
+			r.Revision = max(r.Revision, revisionOf(bases[len(bases)-1]))
+			i := slices.IndexFunc(bases, func(b *snapshot.Backup) bool { return !b.Finished.After(at) })
+			if i >= 0 && !r.Late.IsZero() && len(readings) == 1 { // a backup knows more than a capture that was stopped
+				r.Revision = max(r.Revision, revisionOf(bases[i]))
+			}
+			all = append(all, r)
+		}
+		if errors.Is(err, fail.ErrVerification) {
+			err = fail.WithHint(err, provenHint, all[len(all)-1].Revision)
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		damage = fail.WithHint(s.Damage, provenHint, s.Last)
+	}
+	return all, damage, nil
+}
+
+// Spans returns the parts of the log that have changes since a time, oldest first.
+func (h *History) Spans(since time.Time) []changelog.Span {
+	return slices.DeleteFunc(slices.Clone(h.spans), func(s changelog.Span) bool { return !s.Reaches(since) })
+}
+
+// ForEachChange calls fn for the records of a span from about a time on, with the times between which each was written. It
+// needs no backup. from is zero if it is not known.
+func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since time.Time, fn func(r dbfile.Record, from, to time.Time) error) error {
+	before := s.First - 1
+	if readings, _ := h.log.ReadingsAt(ctx, s, since); len(readings) > 0 { // an error that matters comes again
+		before = readings[0].Revision
+	}
+	if before >= s.Last {
+		return nil
+	}
+	var complete time.Time
+	err := h.log.Read(ctx, s.Position(before), func(segment *changelog.Segment) error {
+		err := segment.ForEach(func(r changelog.Record) error {
+			if segment.Late {
+				return fn(r.Parsed, complete, r.Received)
+			}
+			return fn(r.Parsed, r.Received, r.Received)
+		})
+		complete, before = cmp.Or(segment.CompleteAt(), complete), segment.Last
+		if err == nil && before >= s.Last {
+			return errReached
+		}
+		return err
+	})
+	if errors.Is(err, errReached) {
+		return nil
+	}
+	return cmp.Or(err, hole(before+1, s.Last))
+}

@@ -1,0 +1,43 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/etcdha/etcdha/storage"
+)
+
+// VerifyStored reads the whole log without an identity; see [changelog.Log.Verify].
+func (h *History) VerifyStored(ctx context.Context) (size int64, _ error) {
+	return h.log.Verify(ctx, revisionOf(h.backups[0]))
+}
+
+// Proofs returns moments that together apply all of the log, and compare each HashKV in it. Each begins at the oldest backup
+// of a span that an identity opens: the changes before that have keys which were given up.
+func (h *History) Proofs(ctx context.Context) (moments []*Moment, _ error) {
+	for _, s := range h.spans {
+		bases := h.bases(s, s.Last-1)
+		slices.Reverse(bases)
+		for i, b := range bases {
+			opens, err := h.catalog.Decrypts(ctx, b)
+			if errors.Is(err, storage.ErrUnavailable) {
+				return nil, err
+			}
+			if opens {
+				moments = append(moments, &Moment{Revision: s.Last, Backup: b, history: h, span: s, bases: bases[i:], everyHash: true})
+				break
+			}
+		}
+	}
+	return moments, nil
+}
+
+// WasPruned reports whether the backup of a moment, or the beginning of its span, has been removed since the history was read.
+func (h *History) WasPruned(ctx context.Context, m *Moment) bool {
+	if gone, _ := h.catalog.Gone(ctx, m.Backup); gone {
+		return true
+	}
+	index, err := h.log.Index(ctx)
+	return err == nil && len(index.Spans) > 0 && index.Spans[0].First > revisionOf(m.Backup)+1
+}

@@ -1,0 +1,161 @@
+package capture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
+)
+
+func (c *capture) catalogOf(lineage string) *snapshot.Catalog {
+	own := *c.Catalog
+	own.Lineage = lineage
+	return &own
+}
+
+// findBase returns the newest backup of the cluster's lineage. The error may be a *backupNeeded.
+func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
+	// The status can be older than a backup that ends meanwhile, which then looks like one of another lineage.
+	for range 2 {
+		status, err := s.member.status(ctx)
+		if err != nil {
+			return nil, err
+		}
+		base, err := s.Catalog.Continued(ctx, status)
+		if err != nil {
+			return nil, err
+		}
+		if base != nil {
+			return s.furthest(ctx, base)
+		}
+	}
+	return nil, &backupNeeded{reason: "the store has no backup that the cluster continues", loss: s.log != nil}
+}
+
+// furthest returns the backup of a lineage that has the highest revision. After a clock went back, it is not the one with the
+// latest date.
+func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snapshot.Backup, error) {
+	own := c.catalogOf(latest.Cluster.Lineage)
+	listed, err := own.Index(ctx)
+	for _, l := range slices.Backward(listed) {
+		if snapshot.HighestRevision([]snapshot.Listing{l}) <= latest.Period().Last {
+			continue
+		}
+		switch b, err := own.Read(ctx, l); {
+		case errors.Is(err, storage.ErrUnavailable):
+			return nil, err
+		case err == nil && b.Kind == snapshot.KindOrdinary:
+			latest = b
+		}
+	}
+	return latest, err
+}
+
+// errOtherLineage ends a session whose log no longer belongs to the newest backups.
+var errOtherLineage = errors.New("the backups of the cluster go on in another lineage")
+
+// maintain merges the log, and ends the session if the backups no longer lead to its end. Failures of the store are only
+// logged: the next segment may still get through.
+func (s *session) maintain(ctx context.Context) error {
+	seen := []string{s.base.Load().ID}
+	for {
+		index := s.merge(ctx)
+		names, err := s.backupNames(ctx)
+		if err == nil && !slices.Equal(names, seen) {
+			err = s.updateBase(ctx)
+		}
+		if err == nil && index != nil {
+			seen, err = names, checkReached(index, s.base.Load().Period().Last)
+		}
+		if _, needed := errors.AsType[*backupNeeded](err); needed || errors.Is(err, errOtherLineage) {
+			return err
+		}
+		if err != nil && ctx.Err() == nil {
+			s.Log.Warn("the capture cannot check that the store still has its backup", "error", err)
+		}
+		if err := timer.Sleep(ctx, changelog.ListingPeriod(s.Interval)); err != nil {
+			return err
+		}
+	}
+}
+
+// merge returns the index of the log, or nil if it cannot be read.
+func (s *session) merge(ctx context.Context) *changelog.Index {
+	index, err := s.log.Merge(ctx)
+	if err != nil && ctx.Err() == nil {
+		s.Log.Warn("the log was not merged", "store", s.log.Store.String(), "error", err)
+	}
+	if index == nil {
+		return nil
+	}
+	before := s.damage.Swap(&index.Damage)
+	if isNew := before == nil || fmt.Sprint(*before) != fmt.Sprint(index.Damage); isNew && index.Damage != nil {
+		s.Log.Warn("the log is damaged", "error", index.Damage)
+	}
+	return index
+}
+
+// backupNames returns the backups that have the id of the cluster. Only those can be of its lineage.
+func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
+	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
+		var listed []snapshot.Listing
+		if lineage := path.Base(dir); strings.HasPrefix(lineage, fmt.Sprintf("%x-", s.member.cluster)) {
+			listed, err = s.catalogOf(lineage).Index(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, l := range listed {
+			names = append(names, l.ID)
+		}
+	}
+	return names, nil
+}
+
+func (s *session) updateBase(ctx context.Context) error {
+	base, err := s.findBase(ctx)
+	if err != nil {
+		return err
+	}
+	if base.Cluster.Lineage != s.log.Lineage {
+		return errOtherLineage
+	}
+	s.base.Store(base)
+	return nil
+}
+
+// authEvery is how often a member is asked for the revision of its users and roles. Each request is an entry of the raft log.
+const authEvery = 5 * time.Second
+
+// followAuth takes a backup whenever users or roles have changed, because no watch shows them. The capture goes on meanwhile.
+func (s *session) followAuth(ctx context.Context) error {
+	var saved snapshot.Auth // by this function
+	for warned := false; ; {
+		if err := timer.Sleep(ctx, authEvery); err != nil {
+			return err
+		}
+		stored := s.base.Load().Auth
+		if stored == nil { // a member of etcd 3.4 would crash when it applies the request
+			continue
+		}
+		live, err := s.member.auth(ctx)
+		if err == nil && live != *stored && live != saved {
+			if err = s.takeBackup(ctx, slog.LevelInfo, &backupNeeded{reason: "users or roles have changed"}); err == nil {
+				saved = live
+			}
+		}
+		if err != nil && !warned && ctx.Err() == nil {
+			s.Log.Warn("the users and roles in the newest backup may be old", "error", err)
+		}
+		warned = err != nil
+	}
+}

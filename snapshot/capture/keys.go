@@ -1,0 +1,84 @@
+package capture
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// ownKey returns the public key that verifies the segments of this capture, or none.
+func (c *capture) ownKey() []ed25519.PublicKey {
+	if c.SignKey == nil {
+		return nil
+	}
+	return []ed25519.PublicKey{c.SignKey.Public().(ed25519.PublicKey)}
+}
+
+// checkProtection refuses to begin a plain log beside encrypted backups, and warns of an unsigned one beside signed backups.
+func (c *capture) checkProtection(ctx context.Context) error {
+	if hasBoth := c.Seal.Recipients != nil && c.SignKey != nil; hasBoth || c.status.Revision > 0 {
+		return nil
+	}
+	listed, err := c.Catalog.Index(ctx)
+	if len(listed) == 0 {
+		return err
+	}
+	newest := slices.MaxFunc(listed, func(a, b snapshot.Listing) int { return cmp.Compare(a.ID, b.ID) })
+	switch b, err := c.Catalog.Read(ctx, newest); {
+	case errors.Is(err, storage.ErrUnavailable):
+		return err
+	case err == nil && b.Encryption != nil && c.Seal.Recipients == nil:
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, and the changes after it would not be", b.ID),
+			"give the recipients of the backups: --encrypt-to, or encryption in the configuration. To stop encrypting, take a plain backup first")
+	case newest.Signed && c.SignKey == nil && c.status.Err == nil:
+		c.Log.Warn("the backups are signed, and the changes will not be: a restore with --verify-key refuses them", "hint", "give the signing key of the backups")
+	}
+	return nil
+}
+
+// checkKeys returns a *backupNeeded unless the keys that open and verify new segments are enough to restore them.
+func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *changelog.Index) error {
+	signed, err := c.hasSigned(ctx, base)
+	switch {
+	case err != nil:
+		return err
+	case !signed || !c.sharesRecipients(base):
+		return &backupNeeded{reason: "the newest backup has other keys"}
+	case index.End.Last <= base.Period().Last:
+		return nil
+	}
+	_, unsigned := index.Spans[len(index.Spans)-1].Signed(base.Period().Last)
+	if keys := index.End.Keys; unsigned != nil || keys != "" && keys != changelog.KeysOf(c.Seal, c.SignKey) {
+		return &backupNeeded{reason: "the changes after the newest backup have other keys"}
+	}
+	return nil
+}
+
+// sharesRecipients reports whether each recipient of the capture can open a backup.
+func (c *capture) sharesRecipients(b *snapshot.Backup) bool {
+	if b.Encryption == nil || c.Seal.Recipients == nil {
+		return true
+	}
+	return !slices.ContainsFunc(c.Seal.Recipients.Fingerprints(), func(key string) bool { return !slices.Contains(b.Encryption.Recipients, key) })
+}
+
+// hasSigned reports whether the signing key of the capture, if it has one, has signed a backup.
+func (c *capture) hasSigned(ctx context.Context, b *snapshot.Backup) (bool, error) {
+	if c.SignKey == nil {
+		return true, nil
+	}
+	own := c.catalogOf(b.Cluster.Lineage)
+	own.VerifyKeys = c.ownKey()
+	_, err := own.Resolve(ctx, b.ID, nil)
+	if errors.Is(err, fail.ErrVerification) || errors.Is(err, fail.ErrUsage) { // or it was just pruned
+		return false, nil
+	}
+	return err == nil, err
+}

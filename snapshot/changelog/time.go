@@ -1,0 +1,91 @@
+package changelog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+)
+
+// maxJitter is how far the times of two segments can overlap without a step of the clock.
+const maxJitter = time.Second
+
+// runs splits the objects of a span wherever the clock went back.
+func (s Span) runs() (runs [][]*object) {
+	first := 0
+	for i := 1; i < len(s.objects); i++ {
+		if s.objects[i-1].Until.Sub(s.objects[i].Since) > maxJitter {
+			runs, first = append(runs, s.objects[first:i]), i
+		}
+	}
+	return append(runs, s.objects[first:])
+}
+
+// Reaches reports whether a part of the span is dated at a time or later.
+func (s Span) Reaches(at time.Time) bool {
+	return slices.ContainsFunc(s.objects, func(o *object) bool { return !o.Until.Before(at) })
+}
+
+// Reading is where a log was when the clock of its capture showed a time.
+type Reading struct {
+	Revision int64 // the newest one that was received
+	// Late is not zero if the next revision may have been written before that time, too. The capture was stopped or slow until
+	// Late, or its clock jumped there.
+	Late time.Time
+}
+
+// ReadingsAt returns a reading for each occasion on which the clock showed a time during a span, in order. There are several
+// if the clock went back, and none if the span ends before. A time before the span has the revision before it.
+func (l *Log) ReadingsAt(ctx context.Context, span Span, at time.Time) (readings []Reading, _ error) {
+	for n, run := range span.runs() {
+		i := slices.IndexFunc(run, func(o *object) bool { return o.Until.After(at) })
+		switch last := run[len(run)-1]; {
+		case n > 0 && at.Before(run[0].Since):
+		case i >= 0:
+			r, err := l.readingIn(ctx, run[i], at)
+			if readings = append(readings, r); err != nil {
+				return readings, err
+			}
+		case at.Equal(last.Until):
+			readings = append(readings, Reading{Revision: last.Last})
+		}
+	}
+	return readings, nil
+}
+
+// readingIn reads an object that ends after a time, up to the first revision that was received later.
+func (l *Log) readingIn(ctx context.Context, o *object, at time.Time) (Reading, error) {
+	r := Reading{Revision: o.First - 1}
+	err := l.walk(ctx, Position{Number: o.from}, func(_ *object, h *Header, sealed io.Reader) error {
+		if !h.Until.After(at) && !h.Since.After(at) {
+			r.Revision = h.Last
+			return nil
+		}
+		if err := l.checkSignature(h); err != nil {
+			return err
+		}
+		if h.Late {
+			r.Late = h.Until
+		}
+		if h.Since.After(at) {
+			return errEnough
+		}
+		s, err := l.open(h, sealed)
+		if err != nil {
+			return err
+		}
+		return cmp.Or(s.ForEach(func(record Record) error {
+			if record.Received.After(at) {
+				return errEnough
+			}
+			r.Revision = record.Revision
+			return nil
+		}), errEnough)
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return r, err
+}

@@ -1,0 +1,124 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// past is what a store has of a cluster before a new backup.
+type past struct {
+	lineage string   // that the new backup belongs to; "" if it begins a new one
+	before  *Backup  // the newest trusted one, of this cluster id or else of any; nil if there is none
+	lost    bool     // the cluster continues a suspicious lineage
+	damaged *Problem // newer than all readable backups; nil for none
+	unread  error    // why the store did not return a backup; nil if it returned all
+}
+
+// carriedOn returns the past of the cluster with status s. An emergency backup
+// belongs to the newest lineage of the cluster, even though the survivor may be
+// behind its last backup.
+func (c *Catalog) carriedOn(ctx context.Context, s *pb.StatusResponse, emergency bool) (p past, err error) {
+	everything := *c
+	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
+	listed, err := everything.Index(ctx)
+	if err != nil {
+		return p, err
+	}
+	recent, problems, err := everything.recent(ctx, listed, s.Header.ClusterId)
+	if err == nil && len(recent) == 0 && len(problems) > 0 { // is it this backup, or the whole store?
+		_, _, err = everything.readAll(ctx, listed)
+	}
+	if err != nil {
+		return p, err
+	}
+	var newest *Backup
+	if len(recent) > 0 {
+		newest = recent[len(recent)-1]
+	}
+	if emergency && newest != nil {
+		return past{lineage: newest.Cluster.Lineage}, nil
+	}
+	if p.before = lastTrusted(recent); p.before == nil {
+		var others []Problem
+		p.before, others = everything.newestTrusted(ctx, listed)
+		p.unread = storeFailure(others)
+	}
+	p.lineage, p.unread = continued(recent, s), cmp.Or(storeFailure(problems), p.unread)
+	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
+	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.fits(p.lineage, s) })
+	if p.damaged = newerProblem(problems, newest); p.damaged != nil {
+		p.lineage = ""
+	}
+	return p, nil
+}
+
+// fits reports whether a backup that the store did not return is no reason to doubt that the cluster with status s continues a lineage.
+func (p Problem) fits(lineage string, s *pb.StatusResponse) bool {
+	pruned := errors.Is(p.Err, storage.ErrNotExist)
+	passed := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision
+	return pruned || passed && p.ofStore()
+}
+
+// ofStore reports whether the store has failed, so that nothing is known about the backup.
+func (p Problem) ofStore() bool {
+	return !errors.Is(p.Err, fail.ErrVerification) && !errors.Is(p.Err, ErrNewerFormat) && !errors.Is(p.Err, storage.ErrNotExist)
+}
+
+// storeFailure returns the first problem that is a failure of the store, or nil.
+func storeFailure(problems []Problem) error {
+	if i := slices.IndexFunc(problems, Problem.ofStore); i >= 0 {
+		return fmt.Errorf("read backup %s, which the cluster may continue: %w", problems[i].ID, problems[i].Err)
+	}
+	return nil
+}
+
+// findPast is carriedOn for the member of a save. A store that fails begins no lineage, unless it is an emergency.
+func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
+	p, err := c.carriedOn(ctx, s.Member.Status, s.Emergency)
+	leavesLineage := err == nil && p.lineage == "" && p.before != nil
+	if leavesLineage && s.Member.client != nil { // the backup of another save can be newer than the status
+		if status, statusErr := s.Member.status(ctx); statusErr == nil {
+			p, err = c.carriedOn(ctx, status, s.Emergency)
+		}
+	}
+	switch {
+	case err != nil || p.lineage != "":
+	case p.unread != nil && !s.Emergency:
+		err = p.unread
+	case p.damaged != nil:
+		s.Log.Warn("a new lineage begins: the newest backup cannot be read and may belong to another lineage",
+			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
+	case p.before != nil:
+		s.Log.Warn("a new lineage begins: the store has backups of this name from before a restore, or of another cluster, which needs a name of its own",
+			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
+	}
+	return p, err
+}
+
+// newestTrusted returns the newest trusted backup that can be read, or nil, and the backups that it could not read on the way.
+func (c *Catalog) newestTrusted(ctx context.Context, listed []Listing) (found *Backup, problems []Problem) {
+	problems, _ = c.readNewest(ctx, listed, func(group []*Backup) (bool, error) { // only ctx ends it
+		found = lastTrusted(group)
+		return found != nil, nil
+	})
+	return found, problems
+}
+
+// newerProblem returns an unreadable backup that is newer than all readable ones, or
+// nil. Its raft index is unknown, so that no lineage can be continued.
+func newerProblem(problems []Problem, newest *Backup) *Problem {
+	for _, p := range problems {
+		if at, ok := idTime(p.ID); ok && (newest == nil || at.After(newest.Started)) {
+			return &p
+		}
+	}
+	return nil
+}
