@@ -189,3 +189,12 @@ func (b *Backup) owns(key, id, name string) error {
 	}
 	return nil
 }
+
+// FoundDamaged reports whether the report that counts has found a backup damaged. A damaged report says nothing.
+func (c *Catalog) FoundDamaged(ctx context.Context, b *Backup) (bool, error) {
+	r, err := c.LatestReport(ctx, b, ReportVerification, ReportRehearsal)
+	if errors.Is(err, storage.ErrUnavailable) {
+		return false, err
+	}
+	return r != nil && !r.Sound(), nil
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -102,5 +103,22 @@ func TestListReadsSeveralManifestsAtOnce(t *testing.T) {
 	}}}
 	if backups, _ := list(t, c); len(backups) != 4 {
 		t.Errorf("%q", ids(backups))
+	}
+}
+
+// A save that cannot read the newest manifest continues the lineage that the older ones show, or fails.
+func TestAStoreThatFailsBeginsNoLineage(t *testing.T) {
+	for backups, passes := range map[int]bool{1: false, 3: true} {
+		store := hourly(backups)
+		s := newSaving(t, newSource(t, newKubernetes(t)), "store")
+		s.options.Catalogs = []*snapshot.Catalog{{Cluster: "prod", Store: &faulty{Store: store, open: func(ctx context.Context, key string) (io.ReadCloser, error) {
+			if strings.Contains(key, today.Format(idTime)+"-r8-beef") {
+				return nil, storage.ErrUnavailable
+			}
+			return store.Open(ctx, key)
+		}}}}
+		if saved, err := s.save(); (err == nil) != passes || passes && saved.Stores[0].Backup.Cluster.Lineage != life {
+			t.Errorf("beside %d backups: %+v, %v", backups, saved, err)
+		}
 	}
 }

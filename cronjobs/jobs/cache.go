@@ -30,6 +30,7 @@ type cache struct {
 
 	log        atomic.Pointer[knownLog] // nil: not read yet, or the store gets no changes
 	logChanged atomic.Bool
+	logFailed  atomic.Pointer[time.Time] // when a job last found the log damaged; nil: never
 }
 
 // known is a cached backup.

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -74,6 +75,7 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	store := &reopened{Stringer: v.Store, worker: c.Worker, shelf: c.shelf}
 	return capture.Run(ctx, capture.Options{
 		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Interval: c.cluster.CaptureInterval, Now: c.Now, Log: c.Log,
+		FoundDamage: func() time.Time { return *cmp.Or(c.shelf.cache.logFailed.Load(), new(time.Time)) },
 		Save: func(ctx context.Context, newLineage bool) error {
 			asked := c.Now()
 			return c.run.InTurn(ctx, func(ctx context.Context) error { return c.save(ctx, asked, newLineage) })

@@ -34,7 +34,7 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 		size, revisions, failed = size+read, revisions+replayed, errors.Join(failed, err)
 	}
 	if failed != nil || size == 0 {
-		return "", ofChanges(failed)
+		return "", w.ofChanges(v, failed)
 	}
 	return fmt.Sprintf("; %s of changes as they were stored, %s replayed", humanize.IBytes(uint64(size)), english.Plural(int(revisions), "revision", "")), nil
 }
@@ -65,28 +65,29 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	own.Lineage = latest.Cluster.Lineage
 	h, err := replay.Load(ctx, &own, nil)
 	if h == nil || err != nil {
-		return "", ofChanges(err)
+		return "", w.ofChanges(v, err)
 	}
 	m, err := h.Now()
 	if m == nil || m.Revision == latest.Period().Last {
-		return "", ofChanges(err)
+		return "", w.ofChanges(v, err)
 	}
 	o := w.rehearsalOptions()
 	o.Keys = m.Backup.TotalKeys
 	checks, logs, err := source.FromMoment(&own, m, w.Now).Rehearse(ctx, o)
 	w.keepLogs(v, logs)
 	if err := cmp.Or(err, checks.Err()); err != nil {
-		return "", ofChanges(err)
+		return "", w.ofChanges(v, err)
 	}
 	return fmt.Sprintf("; so was now, at revision %d", m.Revision), nil
 }
 
-// ofChanges marks an error of the captured changes. err may be nil.
-func ofChanges(err error) error {
+// ofChanges marks an error of the captured changes. After damage, the capture takes a backup. err may be nil.
+func (w *Worker) ofChanges(v *vault, err error) error {
 	if err == nil {
 		return nil
 	}
 	if errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity) {
+		v.cache.logFailed.Store(new(w.Now()))
 		err = &kindError{err, status.KindChanges}
 	}
 	return fmt.Errorf("changes: %w", err)

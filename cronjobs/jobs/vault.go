@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // vault is an open store with the catalog of its backups.
@@ -82,6 +83,9 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 	for i, v := range vaults {
 		share, cancel := w.share(ctx, len(vaults)-i)
 		summary, err := contained(w.Log, func() (string, error) { return do(share, v) })
+		if errors.Is(err, seal.ErrNoIdentity) { // another attempt has the same keys
+			err = fail.As(fail.ErrUsage, err)
+		}
 		late := share.Err() != nil
 		cancel()
 		if err == nil || summary != "" {

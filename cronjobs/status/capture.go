@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-
-	"github.com/etcdha/etcdha/cronjobs/jobname"
 )
 
 // Capture is the capture of every change into one store. A standby knows only the name of the store.
@@ -110,10 +108,10 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 	return newest
 }
 
-// failedToRestoreChanges reports whether a rehearsal since a time has failed because of the captured changes.
+// failedToRestoreChanges reports whether a job since a time has failed because of the captured changes.
 func (c *Cluster) failedToRestoreChanges(since time.Time) bool {
 	return slices.ContainsFunc(c.Jobs, func(j Job) bool {
-		return j.Name == jobname.Rehearse && j.Last != nil && j.Last.Kind == KindChanges && j.Last.Finished.After(since)
+		return j.Last != nil && j.Last.Kind == KindChanges && j.Last.Finished.After(since)
 	})
 }
 

@@ -47,7 +47,7 @@ func TestAFork_long(t *testing.T) {
 	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "verify", "--rev", fmt.Sprint(shared)), "several lineages have that moment", "first: --cluster default/"+fork)
 }
 
-// A capture takes a backup when a role is added, and moves to the lineage that a save begins after a damaged manifest.
+// A capture takes a backup when a role is added or its backup is found damaged, and moves to the lineage that a save begins after a damaged manifest.
 func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -61,10 +61,16 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 		t.Errorf("roles: %v, %v", roles, err)
 	}
 
-	manifests, _ := filepath.Glob(filepath.Join(c.Store, "*", "*", "snapshots", "*", "manifest.json"))
-	if err := e2etest.FlipByte(manifests[1], 300); err != nil {
-		t.Fatal(err)
+	damageNewest := func(name string) {
+		files, _ := filepath.Glob(filepath.Join(c.Store, "*", "*", "snapshots", "*", name))
+		if err := e2etest.FlipByte(files[len(files)-1], 300); err != nil {
+			t.Fatal(err)
+		}
 	}
+	damageNewest("db.zst.age")
+	c.ExpectFailure(10, []string{"snapshot", "verify", "latest"})
+	untilBackups(c, 3)
+	damageNewest("manifest.json")
 	c.Save()
 	c.PutStored("/a", "in the new lineage")
 	e2etest.ExpectAll(t, c.Process.Log(), "go on in another lineage")

@@ -96,7 +96,7 @@ func (d *disaster) checkEnd(done result) {
 		if d.isMajority(healthy, rebooted, stopped, cutOff, refusing) && id != d.id {
 			d.t.Errorf("a majority had its data, and %s serves a restored cluster", n.name)
 		}
-		if len(lost) > 0 {
+		if len(lost) > 0 && !d.etcdHasLost(lost[0], id == d.id) {
 			d.checkDeclared(lost[0])
 		}
 		if old, _ := filepath.Glob(n.disk("/var/lib/etcd/member.*")); d.fates[n] == damaged && len(old) == 0 {
@@ -106,6 +106,12 @@ func (d *disaster) checkEnd(done result) {
 	if len(d.with(off)) > 0 && strings.Contains(done.stdout, "Nothing to do") && !strings.Contains(d.flags, "--gone") {
 		d.t.Error("a host is off, and there is nothing to do")
 	}
+}
+
+// etcdHasLost reports whether an empty voter can have elected the member that fell behind, without any step of the recovery.
+func (d *disaster) etcdHasLost(w acknowledged, sameCluster bool) bool {
+	missed := !d.fellBehind.IsZero() && w.at.After(d.fellBehind)
+	return sameCluster && missed && d.emptyVoter && !regexp.MustCompile(`ok .*: start etcd`).MatchString(d.printed)
 }
 
 // checkDeclared fails unless the last plan with a loss has declared that of a write.

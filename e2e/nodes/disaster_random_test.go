@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 var (
@@ -72,6 +73,9 @@ type disaster struct {
 	store  string
 	flags  string // that hints have given
 
+	fellBehind time.Time // when a member stopped receiving writes; zero: none did
+	emptyVoter bool      // a wiped member votes under its old id
+
 	untouched map[*node]string // processes of etcd that have to go on
 	printed   string           // by all calls but dry runs
 }
@@ -120,6 +124,7 @@ func (d *disaster) strike() {
 	victims := d.with(off, rebooted, stopped, wiped, damaged, foreign)
 	if last := d.members[len(d.members)-1]; len(d.members) > 2 && slices.Contains(victims, last) { // it falls behind
 		last.must(killEtcd)
+		d.fellBehind = time.Now()
 		d.work()
 	}
 	atOnce(killEtcd, victims...)
@@ -128,7 +133,9 @@ func (d *disaster) strike() {
 		case off, rebooted:
 			n.powerOff()
 		case wiped: // it bootstraps with the others, or alone as the first node of kubeadm does, or is guarded
-			n.write(etcdUnitFile, pick(d.random, unitOf(n, "new", d.members...), unitOf(n, "new", n), unitOf(n, "existing", n)))
+			unit := pick(d.random, unitOf(n, "new", d.members...), unitOf(n, "new", n), unitOf(n, "existing", n))
+			d.emptyVoter = d.emptyVoter || unit == unitOf(n, "new", d.members...)
+			n.write(etcdUnitFile, unit)
 			n.must("rm -r /var/lib/etcd; systemctl daemon-reload")
 		case damaged:
 			n.must("cd /var/lib/etcd/member; " + pick(d.random, damages...))

@@ -53,6 +53,9 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		m.everyHash = true
 		return m.buildFromBackup(ctx, path)
 	}
+	if m.Standby != nil && errors.Is(err, seal.ErrNoIdentity) {
+		err = fail.ReplaceHint(err, "%s\nwithout --store and ETCDHA_STORE, now is the standby, at revision %d", fail.Hint(err), m.Standby.Revision)
+	}
 	return state, err
 }
 

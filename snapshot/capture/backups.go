@@ -34,9 +34,17 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 		if err != nil {
 			return nil, err
 		}
-		if base != nil {
-			return s.furthest(ctx, base)
+		if base == nil {
+			continue
 		}
+		if base, err = s.furthest(ctx, base); err != nil {
+			return nil, err
+		}
+		damaged, err := s.Catalog.FoundDamaged(ctx, base)
+		if damaged {
+			return nil, &backupNeeded{reason: "backup " + base.ID + " was found damaged", loss: true}
+		}
+		return base, err
 	}
 	return nil, &backupNeeded{reason: "the store has no backup that the cluster continues", loss: s.log != nil}
 }
@@ -76,6 +84,9 @@ func (s *session) maintain(ctx context.Context) error {
 		if err == nil && index != nil {
 			seen, err = names, checkReached(index, s.base.Load().Period().Last)
 		}
+		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewed) {
+			err = &backupNeeded{reason: "a replay of the log has failed", loss: true}
+		}
 		if _, needed := errors.AsType[*backupNeeded](err); needed || errors.Is(err, errOtherLineage) {
 			return err
 		}
@@ -104,7 +115,7 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	return index
 }
 
-// backupNames returns the backups that have the id of the cluster. Only those can be of its lineage.
+// backupNames returns the backups that have the id of the cluster, with their newest reports. Only those can be of its lineage.
 func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
 		var listed []snapshot.Listing
@@ -115,7 +126,7 @@ func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 			return nil, err
 		}
 		for _, l := range listed {
-			names = append(names, l.ID)
+			names = append(names, l.ID+l.Newest)
 		}
 	}
 	return names, nil

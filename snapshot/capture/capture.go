@@ -42,6 +42,8 @@ type Options struct {
 	Save func(ctx context.Context, newLineage bool) error
 	// Report is called when the status has changed, about once an interval, and never concurrently. It must not block.
 	Report func(Status)
+	// FoundDamage returns when a reader last failed to replay the log, or zero. It may be nil.
+	FoundDamage func() time.Time
 
 	Now func() time.Time
 	Log *slog.Logger
@@ -73,6 +75,7 @@ type capture struct {
 	hashAfter time.Time             // when a member is asked for its next HashKV
 	hashed    int64                 // revision of the last one
 	saved     time.Time             // when the last backup for the log ended
+	renewed   time.Time             // when one last succeeded between two sessions
 	savePause time.Duration         // between that and the next one
 }
 
@@ -80,6 +83,9 @@ type capture struct {
 // returns an error only if the options have never worked: a [fail.ErrUsage].
 func Run(ctx context.Context, o Options) error {
 	o.Interval = cmp.Or(o.Interval, changelog.DefaultInterval)
+	if o.FoundDamage == nil {
+		o.FoundDamage = func() (never time.Time) { return never }
+	}
 	c := &capture{Options: o}
 	pause := retryPause
 	for {
@@ -165,7 +171,11 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 		c.report()
 	}
 	c.accepts = true
-	return c.takeBackup(ctx, level, need)
+	err := c.takeBackup(ctx, level, need)
+	if err == nil {
+		c.renewed = c.Now()
+	}
+	return err
 }
 
 // takeBackup waits the longer, the more backups it has taken lately.

@@ -28,6 +28,8 @@ var brokenStores = []struct {
 	{"keeps the first part only", "an object of several parts is read back unchanged", "it ends after 8388608 bytes", broken{put: changedPut(func(b []byte) []byte { return b[:min(len(b), part)] })}},
 	{"adds to a long name", "an element may have 255 characters", "invalid object key", broken{put: addsToName}},
 	{"overwrites", "an object is never overwritten", "second put: <nil>", broken{put: overwrites}},
+	{"overwrites an entry", "entries of a log are created once, and deleted together", "second put of log/1: <nil>", broken{put: overwrites}},
+	{"lists other directories", "a directory is listed without what is below it", "a/c/", broken{list: changedList(func(o storage.Object) storage.Object { o.Key += "/x"; return o })}},
 	{"refuses, but has overwritten", "an object is never overwritten", "it differs at byte 0", broken{put: overwritesAndRefuses}},
 	{"looks before it writes", "exactly one of many concurrent puts of a key succeeds", "have both won", broken{put: looksFirst}},
 	{"lets nobody win", "exactly one of many concurrent puts of a key succeeds", "no put has won", broken{put: refuses}},

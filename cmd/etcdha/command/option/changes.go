@@ -35,7 +35,7 @@ func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot
 	var m *replay.Moment
 	if h != nil {
 		m, err = h.Now()
-		warnOfFork(c, h)
+		WarnOfFork(c, h)
 	}
 	if err != nil {
 		return nil, err
@@ -50,8 +50,8 @@ func (o *Source) openNow(ctx context.Context, c *cmdline.Call, catalog *snapshot
 	return src, err
 }
 
-// warnOfFork warns that the cluster has left a history.
-func warnOfFork(c *cmdline.Call, h *replay.History) {
+// WarnOfFork warns that the cluster has left a history.
+func WarnOfFork(c *cmdline.Call, h *replay.History) {
 	fork := h.Fork()
 	if fork == nil {
 		return

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -22,8 +24,12 @@ type listedPeriod struct {
 	Suspicious bool `json:"suspicious,omitempty"` // all backups of its lineage are
 }
 
-// listHistory lists the periods of which every moment can be restored. A damaged backup is not in backups.
+// listHistory lists the periods of which every moment can be restored.
 func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *snapshot.Catalog, backups []*snapshot.Backup) error {
+	backups, err := withoutDamaged(ctx, catalog, backups)
+	if err != nil {
+		return err
+	}
 	lineages, err := replay.Lineages(ctx, catalog, backups)
 	if err != nil {
 		return err
@@ -56,6 +62,22 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *
 	}
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s", printLoss(c.Stdout, newest), flags)
 	return nil
+}
+
+func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*snapshot.Backup) ([]*snapshot.Backup, error) {
+	var reading errgroup.Group
+	reading.SetLimit(parallelReports)
+	for i, b := range backups {
+		reading.Go(func() error {
+			damaged, err := catalog.FoundDamaged(ctx, b)
+			if damaged {
+				backups[i] = nil
+			}
+			return err
+		})
+	}
+	err := reading.Wait()
+	return slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return b == nil }), err
 }
 
 // printLoss says what a restore of now would lose, if changes were captured. It returns the name of the newest state that can be restored.

@@ -75,6 +75,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	var spans []changelog.Span
 	if history != nil {
 		spans = history.Spans(r.since)
+		option.WarnOfFork(r.Call, history)
 	}
 	if len(backups)+len(spans) == 0 {
 		latest, err := r.look.Source.Resolve(ctx, r.Call, catalog, snapshot.Latest)
