@@ -160,6 +160,7 @@ func (e *endless) Read(p []byte) (int, error) {
 	if e.n > 1<<30 {
 		return 0, errors.New("read on and on")
 	}
+	clear(p)
 	e.n += int64(len(p))
 	return len(p), nil
 }
