@@ -75,12 +75,25 @@ linters:
 
         command-groups:
           list-mode: lax
-          files: ["${base-path}/cmd/etcdha/command/*cmd/**", "!${base-path}/cmd/etcdha/command/restorecmd/**", "!$test"]
+          files: ["${base-path}/cmd/etcdha/command/*cmd/**", "!${base-path}/cmd/etcdha/command/{init,restore}cmd/**", "!$test"]
           allow:
             - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
             - github.com/etcdha/etcdha/cmd/etcdha/command/console$
             - github.com/etcdha/etcdha/cmd/etcdha/command/option$
             - github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap$
+          deny:
+            - pkg: github.com/etcdha/etcdha/cmd
+              desc: a group of commands imports no other group
+
+        # It runs the first jobs as the daemon will.
+        command-initcmd:
+          list-mode: lax
+          files: ["${base-path}/cmd/etcdha/command/initcmd/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/cmd/etcdha/command/cmdline$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/console$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd$
+            - github.com/etcdha/etcdha/cmd/etcdha/command/option$
           deny:
             - pkg: github.com/etcdha/etcdha/cmd
               desc: a group of commands imports no other group
@@ -363,6 +376,7 @@ linters:
             - github.com/etcdha/etcdha/snapshot$
             - github.com/etcdha/etcdha/snapshot/changelog$
             - github.com/etcdha/etcdha/snapshot/dbfile$
+            - github.com/etcdha/etcdha/storage$
             - github.com/etcdha/etcdha/storage/seal$
           deny:
             - pkg: github.com/etcdha/etcdha

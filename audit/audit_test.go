@@ -339,7 +339,7 @@ var troubles = []trouble{
 	{"an endpoint of another cluster was given", func(_ *testing.T, o *observation) {
 		o.etcd.Foreign = []membership.Foreign{{Endpoint: "https://198.51.100.7:2379", ClusterID: 0x84b5}}
 	}},
-	{"the apiserver of this host shows a Kubernetes that was founded anew", func(_ *testing.T, o *observation) {
+	{"the apiserver of this host shows a Kubernetes that was bootstrapped anew", func(_ *testing.T, o *observation) {
 		*o = observation{at: o.at, missing: o.missing, nodes: []node{}, servers: o.servers[:1], clients: o.clients[:1]}
 		o.missing[etcdMembers], o.missing[backups] = "the client URLs of etcd: --endpoints", "the store of the backups: --store"
 	}},

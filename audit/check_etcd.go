@@ -16,7 +16,7 @@ const topicEtcd = "etcd"
 var etcdChecks = []Check{
 	{ID: "etcd-cluster", Topic: topicEtcd, judge: judgeCluster,
 		Title: "every etcd is in the same cluster, with the same history",
-		Why:   "An etcd that starts with its old flags on an empty disk founds a cluster of its own. Through its apiserver, Kubernetes looks empty or old."},
+		Why:   "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. Through its apiserver, Kubernetes looks empty or old."},
 	{ID: "etcd-quorum", Topic: topicEtcd, judge: judgeQuorum,
 		Title: "etcd survives the failure of a member",
 		Why:   "Without a majority of its voters, etcd accepts no writes, and neither does Kubernetes."},
@@ -28,7 +28,7 @@ var etcdChecks = []Check{
 		Why:   "A member that is behind, cut off or forgotten is missing when another one fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
 		Title: "an etcd that has lost its disk does not start by itself",
-		Why:   "It can found a new, empty cluster with the ids of the old one, and a kube-apiserver serves an empty Kubernetes from it. With the other members in --initial-cluster, as after kubeadm join, it can vote again without its log."},
+		Why:   "It can bootstrap a new, empty cluster with the ids of the old one, and a kube-apiserver serves an empty Kubernetes from it. With the other members in --initial-cluster, as after kubeadm join, it can vote again without its log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is on, etcd accepts no writes."},

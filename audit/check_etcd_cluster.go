@@ -8,7 +8,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
-// judgeCluster finds an etcd that has founded a cluster of its own. Everything on its host follows from that.
+// judgeCluster finds an etcd that has bootstrapped a cluster of its own. Everything on its host follows from that.
 func judgeCluster(o *observation, r *Result) {
 	judgeMembers(o, r)
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
@@ -18,7 +18,7 @@ func judgeCluster(o *observation, r *Result) {
 }
 
 // observeElsewhere asks the members of etcd that Kubernetes knows, if the observed cluster does not list them. This host
-// may have founded a cluster of its own, or its apiserver may know removed members only.
+// may have bootstrapped a cluster of its own, or its apiserver may know removed members only.
 func (o *observation) observeElsewhere(ctx context.Context, options Options) error {
 	var unknown []string
 	for _, c := range o.components {

@@ -26,7 +26,7 @@ func judgeEtcdSettings(o *observation, r *Result) {
 	}
 }
 
-// judgeFounding finds each etcd that, if it has lost its data, founds a new cluster, or votes again without its log.
+// judgeFounding finds each etcd that, if it has lost its data, bootstraps a new cluster, or votes again without its log.
 func judgeFounding(o *observation, r *Result) {
 	if o.lacks(r, etcdMembers) {
 		return
@@ -41,7 +41,7 @@ func judgeFounding(o *observation, r *Result) {
 		case !known || !current:
 			unseen = append(unseen, m.Label())
 		case founds:
-			r.fail(remedy, "if %s loses its disk, its etcd founds a new, empty cluster", host).on(host)
+			r.fail(remedy, "if %s loses its disk, its etcd bootstraps a new, empty cluster", host).on(host)
 		default:
 			r.warn(remedy, "if %s loses its disk, its etcd can vote again without its log", host).on(host)
 		}

@@ -58,7 +58,7 @@ func TestTroubledMembersAreObservedMoreOften(t *testing.T) {
 	})
 }
 
-// A standby reads the records of a job only when the job should have run.
+// A passive instance reads the records of a job only when the job should have run.
 func TestStandbyAsksSeldom(t *testing.T) {
 	tell(t, "2026-03-10T08:59:30Z", func(w *world) {
 		b := w.ballot("c")

@@ -133,7 +133,7 @@ func (c *cluster) urlOf(store string) string {
 	return ""
 }
 
-// catchUp reads the records of what others have run. A standby reads the record of a job only when the job should have run
+// catchUp reads the records of what others have run. A passive instance reads the record of a job only when the job should have run
 // since, so that this costs no more than the runs do. Every instance also reads it while the last run is a failure.
 func (o *opened) catchUp() {
 	for _, j := range o.cluster.jobs {

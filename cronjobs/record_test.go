@@ -68,8 +68,8 @@ func TestMissedSlotsOfAKilledInstanceOnce(t *testing.T) {
 	})
 }
 
-// A standby reads the stores between a backup and its record, and the record counts the missed slots. When
-// the standby becomes active, it does not count them again.
+// A passive instance reads the stores between a backup and its record, and the record counts the missed slots. When
+// the passive instance becomes active, it does not count them again.
 func TestMissedSlotsOfLateRecord(t *testing.T) {
 	tell(t, "2026-03-10T12:10:00Z", func(w *world) {
 		b := w.ballot("c")

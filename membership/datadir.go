@@ -23,7 +23,7 @@ import (
 // new name, the work is done already.
 //
 // Remove the unit or manifest of the old etcd first. A removed member exits, is restarted again and again, and has no
-// open files in between. With its first flags and an empty directory, it would found a new cluster.
+// open files in between. With its first flags and an empty directory, it would bootstrap a new cluster.
 func MoveAside(dir, suffix string) error {
 	if suffix == "" || strings.ContainsRune(suffix, os.PathSeparator) {
 		return fail.Usagef("%q cannot be part of a file name", suffix)

@@ -57,7 +57,7 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	return true, nil
 }
 
-// pin returns an error if the endpoints lead to another cluster than at first, such as one that was founded by a
+// pin returns an error if the endpoints lead to another cluster than at first, such as one that was bootstrapped by a
 // new etcd.
 func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {

@@ -98,7 +98,7 @@ func (o *Observation) oneMore(count quorum.Count) string {
 }
 
 // hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.
-const hadOthers = "if it had other members before, it has lost its data and founded a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\n"
+const hadOthers = "if it had other members before, it has lost its data and bootstrapped a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\n"
 
 // quorumLost lists the members that can still be read, the newest raft log first.
 func quorumLost(o *Observation) []Finding {

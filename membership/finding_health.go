@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -67,7 +68,7 @@ func (o *Observation) Summary() string {
 	}
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })
 	missing := count.Quorum() - answering
-	voters := fmt.Sprintf("%d voters, %d answer", count.Voters, answering)
+	voters := fmt.Sprintf("%s, %d answer", text.Count(count.Voters, "voter"), answering)
 	if count.Voters == 1 {
 		voters = fmt.Sprintf("1 voter, %d answer", answering)
 	}

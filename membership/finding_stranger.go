@@ -46,12 +46,12 @@ func findStrangers(o *Observation) []Finding {
 	return found
 }
 
-// otherCluster describes another cluster. If it answers in place of a member, and is behind this one, that member has founded it.
+// otherCluster describes another cluster. If it answers in place of a member, and is behind this one, that member has bootstrapped it.
 func (o *Observation) otherCluster(f Foreign) Finding {
 	newest := o.newest()
 	found := Finding{Severity: Critical, Code: "other-cluster",
 		Text: fmt.Sprintf("%s is of another cluster, %x, with revision %d in raft term %d; this one is %x", f.Endpoint, f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
-		Remedy: "give the endpoints of one cluster. If the other one was founded by an etcd with old flags and an empty disk, stop that etcd; " +
+		Remedy: "give the endpoints of one cluster. If the other one was bootstrapped by an etcd with old flags and an empty disk, stop that etcd; " +
 			"this shows whether there are data: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
 	if newest == nil {
 		return found
@@ -63,7 +63,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	})
 	if m != nil && f.Revision < newest.Revision {
 		found.Member, found.Remedy = m.Label(), o.stopFounder(m)
-		found.Text = m.Label() + " has founded a cluster of its own: " + found.Text
+		found.Text = m.Label() + " has bootstrapped a cluster of its own: " + found.Text
 	}
 	return found
 }

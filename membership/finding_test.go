@@ -51,7 +51,7 @@ func TestFindings(t *testing.T) {
 	}{
 		{"all is well", "m1 leader\nm2\nm3", nil},
 		{"alone", "m1 leader", []string{
-			"warning quorum-at-limit: there is one voter: nothing is left if it fails -> if it had other members before, it has lost its data and founded a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
+			"warning quorum-at-limit: there is one voter: nothing is left if it fails -> if it had other members before, it has lost its data and bootstrapped a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
 		{"four voters", "m1 leader\nm2\nm3\nm4", []string{
 			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> etcdha member add NAME --peer-urls=URL --wait 10m\nor remove a voter: etcdha member remove NAME",

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// A member that lost its disk and was started with its first flags founds a cluster of its own, in which it has the old ids
+// A member that lost its disk and was started with its first flags bootstraps a cluster of its own, in which it has the old ids
 // again. Only the histories tell the two clusters apart.
 
 // founded reports whether a is such a member, as b shows, which knows it and has newer data.
@@ -18,7 +18,7 @@ func founded(a, b *answer) bool {
 		a.status.Leader != 0 && a.status.Leader != b.status.Leader && a.status.Revision < b.status.Revision
 }
 
-// setFoundersAside removes the answers of members that have founded a cluster of their own.
+// setFoundersAside removes the answers of members that have bootstrapped a cluster of their own.
 func (l *look) setFoundersAside() {
 	var members []*answer
 	for _, a := range l.answers {
@@ -28,7 +28,7 @@ func (l *look) setFoundersAside() {
 			continue
 		}
 		l.founders = append(l.founders, a)
-		l.errs[a.id] = &strangerError{a.endpoint, "has founded a cluster of its own"}
+		l.errs[a.id] = &strangerError{a.endpoint, "has bootstrapped a cluster of its own"}
 	}
 	l.answers = members
 }
@@ -37,11 +37,11 @@ func (l *look) isFounder(id quorum.ID) bool {
 	return slices.ContainsFunc(l.founders, func(a *answer) bool { return a.id == id })
 }
 
-// foundersIn describes the members that have founded a cluster of their own, or returns "".
+// foundersIn describes the members that have bootstrapped a cluster of their own, or returns "".
 func (l *look) foundersIn(list *List, newest answer) string {
 	var words []string
 	for _, a := range l.founders {
-		words = append(words, fmt.Sprintf("%s has lost its data and founded a cluster of its own: at %s it has revision %d, and %s had reached %d",
+		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: at %s it has revision %d, and %s had reached %d",
 			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, newest.status.Revision))
 	}
 	return strings.Join(words, "; ")

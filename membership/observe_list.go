@@ -62,7 +62,7 @@ func (l *look) linearize(ctx context.Context, all []*answer) {
 }
 
 // conflict returns an error text if two members return different linearizable lists, which is impossible in one cluster. It
-// happens if a member lost its data and was started with its first flags: it has then founded a second cluster with the
+// happens if a member lost its data and was started with its first flags: it has then bootstrapped a second cluster with the
 // same ids.
 func (l *look) conflict() string {
 	var first *answer

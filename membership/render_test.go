@@ -128,7 +128,7 @@ func TestTheWALIsWhereTheOthersHaveIt(t *testing.T) {
 	}
 }
 
-// A member that runs is written as it was started, with its own certificates, and keeps its data. It founds no cluster.
+// A member that runs is written as it was started, with its own certificates, and keeps its data. It bootstraps no cluster.
 func TestRenderARunningMember(t *testing.T) {
 	flags := []string{"--name=m1", "--data-dir=/data/etcd", "--wal-dir=/fast/wal", "--cert-file=/etc/ssl/etcd/m1.crt", "--listen-metrics-urls=http://0.0.0.0:9979", "--quota-backend-bytes=8589934592", "--initial-cluster-state=new"}
 	o := observe(t, membershiptest.New(t, "m1 leader flag="+strings.Join(flags[1:], " flag=")))

@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -150,10 +151,8 @@ func (c *Catalog) lastOf(ctx context.Context, backups []*Backup, rehearsed bool)
 }
 
 func parseTime(s string) (time.Time, error) {
-	for _, layout := range []string{time.RFC3339, timeFormat} {
-		if t, err := time.Parse(layout, s); err == nil {
-			return t, nil
-		}
+	if t, ok := duration.ParseTime(s, time.Time{}); ok {
+		return t, nil
 	}
 	return time.Time{}, fail.WithHint(fail.Usagef("invalid time %q", s), "for example @2026-11-20T23:52:11Z")
 }

@@ -49,7 +49,9 @@ type SaveOptions struct {
 	Random   io.Reader // for ids
 	Log      *slog.Logger
 	Progress func(done, total int64) // bytes; may be nil
-	Version  string                  // of etcdha, for the manifest
+	// Waiting is called when only the stores are left. Until stop, it may call state for a text that says how far they are. It may be nil.
+	Waiting func(state func() string) (stop func())
+	Version string // of etcdha, for the manifest
 }
 
 func (o *SaveOptions) fill() error {
@@ -126,6 +128,9 @@ func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 		return nil, err
 	}
 	fileErr := errors.Join(s.commitFile(), s.writeOut(ctx))
+	if s.Waiting != nil {
+		defer s.Waiting(s.uploadState)()
+	}
 	uploads.Wait()
 	return s.saved(fileErr)
 }

@@ -11,11 +11,14 @@ import (
 	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -25,8 +28,10 @@ import (
 type target struct {
 	Stored
 	past
-	prefix string
-	ended  chan struct{} // closed when its upload has ended
+	prefix   string
+	ended    chan struct{} // closed when its upload has ended
+	sent     atomic.Int64  // plain bytes that the upload has taken
+	uploaded atomic.Bool
 }
 
 // errNoneLeft ends the stream after every store has failed.
@@ -187,14 +192,17 @@ func (s *save) renewTargets() {
 // is ever stored.
 func (s *save) keep(ctx context.Context, t *target) (err error) {
 	defer fail.Recover(s.Log, &err)
-	reader, err := seal.NewReader(ctx, s.spool.Follow(ctx), roomFor(s.Member.Status.DbSize), s.Seal)
+	plain := progress.Reader(ctx, s.spool.Follow(ctx), 0, func(done, _ int64) { t.sent.Store(done) })
+	reader, err := seal.NewReader(ctx, plain, roomFor(s.Member.Status.DbSize), s.Seal)
 	if err != nil {
 		return err
 	}
 	defer reader.Close()
 	sealed := &sealedReader{Reader: reader}
 	name := dataName(s.Seal.Format())
-	if err := t.Catalog.Store.Put(ctx, path.Join(t.prefix, name), sealed); err != nil {
+	err = t.Catalog.Store.Put(ctx, path.Join(t.prefix, name), sealed)
+	t.uploaded.Store(true)
+	if err != nil {
 		return err
 	}
 	if !sealed.ended {
@@ -217,6 +225,16 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 	}
 	t.Backup = b
 	return nil
+}
+
+// uploadState says how far the first store is that has not ended its upload.
+func (s *save) uploadState() string {
+	for _, t := range s.targets {
+		if t.ended != nil && !t.uploaded.Load() {
+			return fmt.Sprintf("upload: %s of %s", humanize.IBytes(uint64(t.sent.Load())), humanize.IBytes(uint64(s.received.size)))
+		}
+	}
+	return "read the backup back"
 }
 
 // errPutEarly means that a Put returned without an error before it had read the whole

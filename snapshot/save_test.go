@@ -149,7 +149,7 @@ func TestManifest(t *testing.T) {
 		Revision: status.Revision, CompactRevision: 4, RaftTerm: raftTerm, RaftIndex: raftIndex,
 		TotalKeys: int64(status.TotalKey), Events: new(int64(0)), Leases: new(report.Leases), SizeInUse: report.SizeInUse, StorageVersion: "",
 		Members:    []etcdha.StoredMember{{ID: "1", Name: "m1"}, {ID: "b2", Name: "m2", Learner: true}},
-		Auth:       new(snapshot.Auth),
+		Auth:       new(etcdha.Auth),
 		StatusHash: status.Hash,
 		HashKV: etcdha.ManifestHash{
 			Hash: hash.Hash, Revision: 8, CompactRevision: hash.CompactRevision,

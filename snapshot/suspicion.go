@@ -81,7 +81,7 @@ const raised = 500_000_000
 // whose backups are suspicious.
 //
 // Within a lineage, revisions never go back, and only Kubernetes keeps most of its keys.
-// In a new lineage, the cluster was restored or founded on empty disks. If its revision
+// In a new lineage, the cluster was restored or bootstrapped on empty disks. If its revision
 // was raised, it was restored on purpose, perhaps to a time with few keys.
 func suspicion(m *Manifest, before *Backup, lost bool) string {
 	if before == nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -110,7 +111,7 @@ func (v *Verification) addInspection(err error, took time.Duration) error {
 	r := v.Report
 	pages := r.TotalSize / r.PageSize
 	_ = v.add(RungStructure, nil, fmt.Sprintf("%d pages, %d free", pages, r.FreePages), took)
-	return v.add(RungRecords, nil, fmt.Sprintf("%d records, %d keys, revision %d", r.Records, r.TotalKeys, r.Revision), took)
+	return v.add(RungRecords, nil, fmt.Sprintf("%s, %s, revision %d", text.Count(r.Records, "record"), text.Count(r.TotalKeys, "key"), r.Revision), took)
 }
 
 // add appends the result of a rung: Match if err is nil, Mismatch if err is damage. It

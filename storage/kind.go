@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/url"
+	"os"
 	"regexp"
 	"strings"
 	"time"
@@ -49,6 +51,17 @@ type Credentials struct {
 	// other hosts takes them along, and also the files that the variables in Files name.
 	Variables, Files []string
 	Usual            string // the variables that most people set, for hints
+
+	// From has the variables that stand for a secret or a parameter, by its name. The first one that is set applies.
+	From map[string][]string
+}
+
+// Getenv returns what the environment has for a secret or a parameter, or "".
+func (c Credentials) Getenv(name string) (value string) {
+	for _, variable := range c.From[name] {
+		value = cmp.Or(value, os.Getenv(variable))
+	}
+	return value
 }
 
 // Secret is a credential that a program can give to a store. No two kinds have one with the same name.

@@ -17,9 +17,9 @@ func (c *Cluster) capture() key {
 	const what, fix = "must be true, false or a list of stores", "write capture: true for all stores of the cluster, or capture: [s3] for some"
 	all := single(name, aBoolean, &c.Capture, func(r *reader, v value) {
 		switch {
-		case v.text == "true":
+		case strings.EqualFold(v.text, "true"):
 			c.Capture = c.storeNames()
-		case v.text != "false" && !v.unknown():
+		case !strings.EqualFold(v.text, "false") && !v.unknown():
 			r.wrong(v, what, fix)
 		}
 	})

@@ -2,6 +2,7 @@ package config
 
 import (
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -75,10 +76,10 @@ func number(name string, field *int) key {
 
 func boolean(name string, field *bool) key {
 	return scalar(name, aBoolean, field, func(r *reader, v value) (bool, bool) {
-		if v.text != "true" && v.text != "false" {
+		if !strings.EqualFold(v.text, "true") && !strings.EqualFold(v.text, "false") {
 			r.wrong(v, "must be true or false", "write "+name+": true or "+name+": false")
 		}
-		return v.text == "true", true
+		return strings.EqualFold(v.text, "true"), true
 	})
 }
 

@@ -72,7 +72,7 @@ func (s *Service) checkFile() (things []Checked) {
 			t.add("keys", "", jobs.ErrUnsigned)
 		}
 		t.capture(cluster)
-		t.doubts(cluster)
+		t.doubts(s.first, cluster)
 		t.skips(cluster)
 		things = append(things, t)
 	}
@@ -102,6 +102,9 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		return
 	}
 	defer w.Close()
+	if err := w.CheckIdentities(); err != nil {
+		t.add("keys", "", err)
+	}
 	t.rehearsal(cluster.Rehearsal)
 	err = w.AskEndpoints(ctx)
 	seen := w.ObserveMembers(ctx)
@@ -114,7 +117,7 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 	t.id = seen.ID
 	t.members(seen)
 	t.capture(cluster)
-	t.doubts(cluster)
+	t.doubts(s.first, cluster)
 	t.skips(cluster)
 	t.roomFor(cluster)
 	t.zones(cluster.Zones, seen)
@@ -147,7 +150,7 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 
 // tryLock adds an entry to the attendance list of the election and removes it again. It does not take the lock.
 func (s *Service) tryLock(ctx context.Context, cluster config.Cluster) error {
-	r := jobs.NewRegistry(cluster, jobs.RegistryOptions{Instance: s.Jobs.Instance + "-check", LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log})
+	r := s.checkingRegistry(cluster)
 	defer r.Close()
 	lock, err := r.Attend(ctx)
 	if err != nil {
@@ -211,4 +214,29 @@ func StoreCheck(f storage.Finding) snapshot.Check {
 		check.Verdict, check.Detail = snapshot.NotAsked, f.Err.Error()
 	}
 	return check
+}
+
+// Inspect is [cronjobs.Daemon.Inspect], with the name of each active instance.
+func (s *Service) Inspect(ctx context.Context) shown.Fleet {
+	fleet := s.daemon.Inspect(ctx)
+	ctx, cancel := context.WithTimeout(ctx, s.Election.Renew)
+	defer cancel()
+	var asking fail.Group
+	for i, cluster := range s.first.Clusters {
+		if !fleet.Clusters[i].Quorum {
+			continue
+		}
+		asking.Go(func() {
+			r := s.checkingRegistry(cluster)
+			defer r.Close()
+			attendance, _ := r.Attending(ctx) // none is known then
+			fleet.Clusters[i].Active = attendance.Active
+		})
+	}
+	asking.Wait()
+	return fleet
+}
+
+func (s *Service) checkingRegistry(cluster config.Cluster) *jobs.Registry {
+	return jobs.NewRegistry(cluster, jobs.RegistryOptions{Instance: s.Jobs.Instance + "-check", LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log})
 }

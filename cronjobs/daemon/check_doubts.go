@@ -20,7 +20,10 @@ func (t *Checked) warn(name, format string, args ...any) {
 }
 
 // doubts warns of settings that are probably missing.
-func (t *Checked) doubts(c config.Cluster) {
+func (t *Checked) doubts(f *config.File, c config.Cluster) {
+	if !isHeard(f, c) {
+		t.warn("alerts", "%v: %s", errUnheard, fail.Hint(errUnheard))
+	}
 	encrypted := len(c.Encryption.Recipients)+len(c.Encryption.RecipientsFiles) > 0
 	remote := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	switch {

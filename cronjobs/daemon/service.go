@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -44,8 +45,9 @@ type Options struct {
 	Grace    time.Duration
 	Elect    bool // run the jobs of a cluster only as its leader
 	Election Election
-	Single   *config.Run // for [Service.Once]; nil for a daemon
-	Offline  bool        // for a [Service.Check] that reads nothing but the configuration
+	Single   *config.Run                  // for [Service.Once]; nil for a daemon
+	Offline  bool                         // for a [Service.Check] that reads nothing but the configuration
+	Load     func() (*config.File, error) // reads the configuration for anything but [Service.Run]; nil: as the daemon does
 }
 
 // Election has the times of the leader election; see [election.Check].
@@ -76,7 +78,7 @@ func New(o Options) (*Service, error) {
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: files{now: now}}}
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
-	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified})
+	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, StillTrue: s.stillTrue})
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
 		Load: s.watch.read, Use: s.use, Try: s.try, Open: s.open, Grace: o.Grace,
@@ -85,6 +87,9 @@ func New(o Options) (*Service, error) {
 	if o.Offline {
 		c.Load = func() (*config.File, error) { return config.Read(o.Config, config.WithoutSecrets()) }
 		c.Use = func(f *config.File) { s.first = f }
+	}
+	if o.Load != nil {
+		c.Load = o.Load
 	}
 	if o.Elect {
 		c.Elect = s.elect
@@ -176,6 +181,9 @@ func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 		return Titled(err)
 	}
 	WarnOfSchedules(s.log, s.first)
+	if slices.ContainsFunc(s.first.Clusters, func(c config.Cluster) bool { return !isHeard(s.first, c) }) {
+		s.log.Warn(errUnheard.Error(), "hint", fail.Hint(errUnheard))
+	}
 	showing, hide := context.WithCancel(context.WithoutCancel(ctx))
 	defer hide()
 	working, stop := context.WithCancel(ctx)
@@ -197,6 +205,7 @@ func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 		return nil
 	})
 	go s.contained(s.sweep)
+	go s.tellDangers(working)
 	go s.contained(func() { s.follow(working, asked) }) // run does not wait for it: a file may hang
 	err := s.daemon.Run(working)
 	hide()

@@ -181,7 +181,7 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
 		Started: b.Started, Finished: b.Finished, Revision: b.Revision,
 		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
-		Rung: status.Listed, Held: b.Held(),
+		Rung: status.Listed, Held: b.Held(), Encrypted: b.Encryption != nil,
 		Verified: before.Verified, Rehearsed: before.Rehearsed, Rehearsal: before.Rehearsal, RehearsalTime: before.RehearsalTime,
 	}
 	if before.ID != "" {

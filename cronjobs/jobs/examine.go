@@ -91,6 +91,9 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		left := slices.DeleteFunc(slices.Clone(all), func(b *snapshot.Backup) bool { return e.climbed(ctx, b, run) })
 		e.longestFirst(left)
 		e.all(ctx, left)
+		if opensNone := w.identities != nil && e.sealed > 0 && e.sealed == len(all); opensNone || w.CheckIdentities() != nil {
+			e.failed = append(e.failed, errWrongIdentity)
+		}
 		good := "all sound"
 		if e.sealed > 0 {
 			good = fmt.Sprintf("%d sound, %d as they were stored and not opened, since no identity fits", e.done-e.sealed, e.sealed)

@@ -167,7 +167,7 @@ func TestStoreIsNotMounted(t *testing.T) {
 	}
 	w.must(os.Mkdir(dir, 0o700))
 	s = worker.Observe(t.Context()).Stores[0]
-	if !strings.Contains(s.Err, "it is empty, but had 1 backups") || !strings.Contains(s.Hint, "mounted") || len(s.Backups) != 1 {
+	if !strings.Contains(s.Err, "it is empty, but had 1 backup") || !strings.Contains(s.Hint, "mounted") || len(s.Backups) != 1 {
 		t.Errorf("empty: %+v", s)
 	}
 	w.must(os.Remove(dir))

@@ -10,10 +10,12 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // keysWait limits the time to read the keys, or other files of a cluster.
@@ -88,6 +90,21 @@ func (w *Worker) checkKeys() error {
 			"openssl pkey -in SIGN.pem -pubout -out VERIFY.pem makes it; earlier keys may remain in verifyKeyFiles")
 	}
 	return nil
+}
+
+// errWrongIdentity does not stop backups: another host may have the right key.
+var errWrongIdentity = fail.WithHint(fail.Usagef("identityFiles does not open the backups"), status.KeyHint)
+
+// CheckIdentities returns an error if the cluster has identities, and none of them opens what is encrypted to its recipients.
+func (w *Worker) CheckIdentities() error {
+	if w.identities == nil || w.seal.Recipients == nil {
+		return nil
+	}
+	err := w.identities.Check(w.seal.Recipients)
+	if errors.Is(err, seal.ErrNoIdentity) {
+		return errWrongIdentity
+	}
+	return fail.As(fail.ErrUsage, err)
 }
 
 // noPassphrase refuses an identity with a passphrase, since a daemon has nobody to ask.

@@ -42,6 +42,9 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
+	if err := w.CheckIdentities(); err != nil {
+		seen.KeyErr = err.Error()
+	}
 	if seen.Revision > 0 {
 		seen.Lost = status.FindLost(&seen, before)
 	}

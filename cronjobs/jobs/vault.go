@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
@@ -39,7 +40,7 @@ func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
 		return nil, err
 	}
-	return nil, fail.WithHint(fmt.Errorf("%w: it is empty, but had %d backups when it was last read", storage.ErrUnavailable, len(seen)),
+	return nil, fail.WithHint(fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 

@@ -45,7 +45,7 @@ func TestCaptureIntoABrokenLog(t *testing.T) {
 	w.want("capture_damaged", inS3+"1")
 }
 
-// A standby does not take the age of its own read for a capture that is behind.
+// A passive instance does not take the age of its own read for a capture that is behind.
 func TestCaptureOnAStandby(t *testing.T) {
 	w := newWorld(t, healthy("a"))
 	captured(w.of())

@@ -21,6 +21,9 @@ func (s *scrape) cluster(c *status.Cluster) {
 	for i := range c.Stores {
 		s.store(c, &c.Stores[i])
 	}
+	if c.KeyErr != "" {
+		s.put(wrongIdentity, 1, c.Name)
+	}
 	for _, v := range c.Coverages(s.now) {
 		s.capture(c.Name, &v)
 	}

@@ -46,6 +46,7 @@ func everything(t *testing.T) *world {
 	w.of().Alarms = []string{"NOSPACE on m1"}
 	w.of().Findings = []status.Finding{{Severity: "critical", Code: "two-clusters"}}
 	w.of().Emergency = &status.Emergency{}
+	w.of().KeyErr = "no identity opens it"
 	captured(w.of())
 	w.Use([]config.Webhook{{Name: "on-call"}})
 	w.Notified("on-call", nil)

@@ -52,6 +52,7 @@ var (
 	clusterQuorum   = gauge("cluster_has_quorum", "1 if the cluster has a quorum. Absent, like all metrics of members, unless etcdha_cluster_up is 1.", "cluster")
 	clusterMargin   = gauge("cluster_quorum_margin", "Number of voters that can fail without loss of quorum; negative without a quorum.", "cluster")
 	dataLost        = gauge("cluster_data_lost", "1 if the cluster lacks the data of its newest trusted backup.", "cluster")
+	wrongIdentity   = gauge("cluster_wrong_identity", "1 if the identities of this instance do not open its backups. Absent otherwise.", "cluster")
 	clusterAlarm    = gauge("cluster_alarm", "Always 1; absent unless etcd has the alarm.", "cluster", "alarm", "member")
 	clusterFinding  = gauge("cluster_finding", "Always 1 for each problem of the members. code and severity (critical or warning) are those of etcdha member status -w json.", "cluster", "code", "severity")
 	memberHealthy   = gauge("member_healthy", "1 if the member answers, follows the leader and is up to date.", "cluster", "member")

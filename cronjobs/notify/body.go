@@ -10,8 +10,10 @@ import (
 
 // Alerts end after these times unless another event renews them.
 const (
-	// shortAlert is for a notice, which has no recovery, and for the election, whose failure is repeated daily.
+	// shortAlert is for a notice, which has no recovery, and for the election and a danger, which are repeated daily.
 	shortAlert = 25 * time.Hour
+	// testAlert outlasts the time for which Alertmanager groups alerts.
+	testAlert = 10 * time.Minute
 	// longAlert outlasts the pause between two runs of a weekly job.
 	longAlert = 8 * 24 * time.Hour
 )
@@ -31,7 +33,9 @@ func (e Event) body(template string) ([]byte, error) {
 	switch {
 	case e.Kind == Recovery:
 		d.Until = e.Time
-	case e.Kind == Notice || e.Subject == Election:
+	case e.Subject == Test:
+		d.Until = e.Time.Add(testAlert)
+	case e.Kind == Notice || e.Subject == Election || e.Subject == Danger:
 		d.Until = e.Time.Add(shortAlert)
 	}
 	return payload.Render(template, d)

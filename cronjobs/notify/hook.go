@@ -3,6 +3,7 @@ package notify
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -118,8 +119,12 @@ func (h *hook) run(ctx, hard context.Context) {
 	soft, cancel := context.WithCancel(ctx) // ends also with the webhook
 	defer cancel()
 	defer context.AfterFunc(h.there, cancel)()
+	var firing []Event
+	repeat := time.NewTicker(repeatEvery)
+	defer repeat.Stop()
 	for {
 		if w, ok := h.pop(); ok {
+			firing = stillFiring(firing, w.Event)
 			h.ended(&w, h.deliver(soft, hard, &w))
 			continue
 		}
@@ -127,6 +132,32 @@ func (h *hook) run(ctx, hard context.Context) {
 		case <-soft.Done():
 			return
 		case <-h.wake:
+		case <-repeat.C:
+			h.repeat(soft, firing)
+		}
+	}
+}
+
+// repeatEvery is that of Prometheus. Alertmanager keeps alerts only in memory, and expects its clients to repeat them.
+const repeatEvery = time.Minute
+
+// stillFiring returns the newest failure or emergency of each subject that has no recovery, after another event.
+func stillFiring(firing []Event, e Event) []Event {
+	firing = slices.DeleteFunc(firing, func(old Event) bool { return old.Cluster == e.Cluster && old.Subject == e.Subject && old.Job == e.Job })
+	if e.Kind == Failure || e.Kind == Emergency {
+		firing = append(firing, e)
+	}
+	return firing
+}
+
+// repeat sends events again if the webhook is an Alertmanager. After a failure, it waits for the next turn.
+func (h *hook) repeat(ctx context.Context, firing []Event) {
+	h.mu.Lock()
+	wanted := h.config.Template == "alertmanager" && h.o.StillTrue != nil
+	h.mu.Unlock()
+	for _, e := range firing {
+		if !wanted || h.o.StillTrue(e) && h.try(ctx, e) != nil {
+			return
 		}
 	}
 }

@@ -7,6 +7,8 @@ package notify
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -39,6 +41,8 @@ const (
 	Member   Subject = "member"   // the member on the host of the instance has no leader
 	Data     Subject = "data"     // the cluster has lost its data
 	Backups  Subject = "backups"  // see [Notice]
+	Danger   Subject = "danger"   // the page of the instance shows a danger
+	Test     Subject = "test"     // a person tries the webhook
 )
 
 // Event is sent to webhooks as JSON.
@@ -62,6 +66,8 @@ type Options struct {
 	// Done is called for each event that was sent, and with an error for each that the webhook did not accept within an
 	// hour or will never accept. It is for metrics, and may be nil.
 	Done func(webhook string, err error)
+	// StillTrue reports whether a failure or an emergency without a recovery is to be repeated to an Alertmanager. Default: none is.
+	StillTrue func(Event) bool
 	// Sleep waits between attempts. Default: a timer.
 	Sleep func(context.Context, time.Duration) error
 }
@@ -128,6 +134,19 @@ func (n *Notifier) Tell(e Event) {
 	for _, h := range n.hooks {
 		h.queue(e)
 	}
+}
+
+// Try sends an event to every webhook now, with one attempt.
+func (n *Notifier) Try(ctx context.Context, e Event) (failed error) {
+	n.mu.Lock()
+	hooks := slices.Clone(n.hooks)
+	n.mu.Unlock()
+	for _, h := range hooks {
+		if err := h.try(ctx, e); err != nil {
+			failed = errors.Join(failed, fmt.Errorf("webhook %s: %w", h.name, err))
+		}
+	}
+	return failed
 }
 
 // Run sends events and pings until ctx ends. Then it makes one last attempt for each queued event, within grace, also if ctx had

@@ -130,7 +130,7 @@ func holding(c *status.Cluster, now time.Time) (stores []string) {
 // zones returns the members by zone. Members without a zone come last.
 func zones(c *status.Cluster) []zone {
 	by := map[string][]member{}
-	for _, m := range c.Members {
+	for _, m := range byName(c.Members) {
 		s := showMember(m)
 		if c.Quorum && m.Healthy {
 			s.Behind = behind(m)

@@ -64,16 +64,16 @@ func facts(d *document) map[string]string {
 // The facts at the top of the page: the newest backup, the last proof, and the members that can be lost.
 func TestFacts(t *testing.T) {
 	for situation, want := range map[string]map[string]string{
-		"healthy": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local",
+		"healthy": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted",
 			"Proven": "12 hours ago rehearsed: the backup of 2026-07-31 02:02 UTC", "Can lose": "1 of 3 members checked 20 seconds ago"},
 		"fresh start": {"Can restore to": "not known no store was read yet",
 			"Proven": "not known by a verification or a rehearsal", "Can lose": "not known not checked yet"},
 		"no backup":    {"Can restore to": "nothing no undamaged backup", "Proven": "never by a verification or a rehearsal"},
 		"all damaged":  {"Can restore to": "nothing no undamaged backup"},
 		"never proven": {"Proven": "21 minutes ago verified: the backup of 2026-07-31 14:02 UTC"}, // by its save
-		"quorum lost":  {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local", "Can lose": "none: quorum is lost checked 20 seconds ago"},
+		"quorum lost":  {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted", "Can lose": "none: quorum is lost checked 20 seconds ago"},
 		"unreachable":  {"Can lose": "not known checked 20 seconds ago"},
-		"store behind": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3",
+		"store behind": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3; not encrypted",
 			"Proven": "12 hours ago rehearsed: the backup of 2026-07-31 02:02 UTC"},
 	} {
 		got := facts(get(t, statustest.Fleet(statustest.In(situation, "production")), "/"))
@@ -98,7 +98,7 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"m1": "m1 leader this host healthy etcd 3.6.16 1.2 GiB of 8.0 GiB (15 %), 768 MiB in use leads",
-		"m5": "m5 not healthy etcd 3.6.16 connection refused 1.2 GiB of 8.0 GiB (15 %), 772 MiB in use",
+		"m5": "m5 not healthy etcd 3.6.16 cannot be checked connection refused 1.2 GiB of 8.0 GiB (15 %), 772 MiB in use",
 		"m8": "m8 learner healthy etcd 3.6.16 1.2 GiB of 8.0 GiB (15 %), 775 MiB in use 2,311,004 entries behind the leader",
 	} {
 		m := first(members, func(e *html.Node) bool { return class("member")(e) && strings.HasPrefix(text(e), name+" ") })
@@ -116,7 +116,7 @@ func TestMembersWithoutZonesOrNames(t *testing.T) {
 	c.Members = append(statustest.Members(5)[3:4], status.Member{ID: "91bc3c398fb3c146", Err: "never started"})
 	c.Members[0].Zone = ""
 	members := get(t, statustest.Fleet(c), "/").region("Members")
-	if first(members, element("h3")) != nil || !strings.Contains(text(members), "91bc3c398fb3c146 not healthy never started size not known") {
+	if first(members, element("h3")) != nil || !strings.Contains(text(members), "91bc3c398fb3c146 not healthy cannot be checked never started size not known") {
 		t.Errorf("they are %q", text(members))
 	}
 }
@@ -225,7 +225,7 @@ func TestStoreWithNewestBackupIsDown(t *testing.T) {
 	c.Stores[0].Read, c.Stores[0].Err = statustest.Now.Add(-20*time.Minute), "list: 503 Service Unavailable"
 	newest := c.Stores[1].Latest(status.Listed).Started.Format("2006-01-02 15:04 UTC")
 	got := facts(get(t, statustest.Fleet(c), "/"))["Can restore to"]
-	if !strings.HasSuffix(got, " "+newest+", in local") || strings.Contains(got, "21 minutes") {
+	if !strings.HasSuffix(got, " "+newest+", in local; not encrypted") || strings.Contains(got, "21 minutes") {
 		t.Errorf("can restore to %q, want %s in local", got, newest)
 	}
 }

@@ -30,6 +30,9 @@ type sample struct {
 	value float64
 }
 
+// minWidth is the part of the axis, in percent, that a line needs to show anything.
+const minWidth = 5
+
 // plots returns plots of the db size and of the time that a snapshot took. Emergency backups are omitted, since their
 // members were not healthy.
 func plots(rows []backupRow, a axis) []plot {
@@ -41,7 +44,7 @@ func plots(rows []backupRow, a axis) []plot {
 		sizes = append(sizes, sample{r.Started.t, float64(r.DBSize)})
 		times = append(times, sample{r.Started.t, r.Finished.Sub(r.Started.t).Seconds()})
 	}
-	if len(sizes) == 0 {
+	if len(sizes) == 0 || a.x(sizes[len(sizes)-1].at)-a.x(sizes[0].at) < minWidth {
 		return nil
 	}
 	return []plot{

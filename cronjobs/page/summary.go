@@ -12,18 +12,19 @@ import (
 
 // summary has the most important facts of a cluster.
 type summary struct {
-	Name    string
-	Link    string
-	Verdict status.Verdict
-	Latest  moment // newest restorable moment; zero: none, or not known
-	None    string // shown if Latest is zero
-	WhyNone string
-	Proven  moment // last proof; zero: never, or not known
-	Never   string // shown if Proven is zero
-	How     rung   // kind of the last proof
-	Of      moment // when the proven backup was taken
-	Lose    string // members that can be lost, such as "1 of 3"
-	Counted bool   // Lose has numbers
+	Name      string
+	Link      string
+	Verdict   status.Verdict
+	Latest    moment // newest restorable moment; zero: none, or not known
+	None      string // shown if Latest is zero
+	WhyNone   string
+	Proven    moment // last proof; zero: never, or not known
+	Never     string // shown if Proven is zero
+	How       rung   // kind of the last proof
+	Of        moment // when the proven backup was taken
+	Lose      string // members that can be lost, such as "1 of 3"
+	Counted   bool   // Lose has numbers
+	Encrypted bool   // the newest backup is
 }
 
 // More returns the number of reasons besides the headline.
@@ -38,7 +39,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	restores := seen.Latest(status.Listed)
 	switch {
 	case restores != nil:
-		s.Latest = moment{seen.Restorable(now), now}
+		s.Latest, s.Encrypted = moment{seen.Restorable(now), now}, restores.Encrypted
 	case latest != nil:
 		s.None, s.WhyNone = "not known", "no store that can be read has one; when all could, it was "+status.Date(latest.Started)+" UTC"
 	case len(seen.Stores) == 0:
@@ -52,7 +53,9 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	if len(seen.Stores) < len(c.Stores) {
 		s.Never = "not known"
 	}
-	if b := seen.Latest(status.Verified); b != nil {
+	if c.KeyErr != "" {
+		s.Never = "not with this key"
+	} else if b := seen.Latest(status.Verified); b != nil {
 		s.Proven, s.How, s.Of = moment{b.Proven(), now}, rungs[b.Rung], moment{b.Started, now}
 	} else if restores != nil {
 		s.Proven, s.How, s.Of = moment{restores.Proven(), now}, rungs[status.Listed], moment{restores.Started, now}
@@ -92,5 +95,9 @@ func lose(c *status.Cluster, now time.Time) (words string, counted bool) {
 }
 
 func voters(c *status.Cluster) []status.Member {
-	return slices.DeleteFunc(slices.Clone(c.Members), func(m status.Member) bool { return m.Learner })
+	return slices.DeleteFunc(byName(c.Members), func(m status.Member) bool { return m.Learner })
+}
+
+func byName(members []status.Member) []status.Member {
+	return slices.SortedStableFunc(slices.Values(members), func(a, b status.Member) int { return strings.Compare(a.Name, b.Name) })
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Capture is the capture of every change into one store. A standby knows only the name of the store.
+// Capture is the capture of every change into one store. A passive instance knows only the name of the store.
 type Capture struct {
 	Store     string
 	Complete  time.Time // the store has everything that the cluster wrote before it; zero: not known yet
@@ -44,7 +44,7 @@ func (l *Log) Behind() bool { return l.Read.Sub(l.Until) > maxLag }
 
 // Coverage is what an instance can say about a capture.
 type Coverage struct {
-	Capture // on a standby, Complete is the end of the log; Damage includes that of Log
+	Capture // on a passive instance, Complete is the end of the log; Damage includes that of Log
 	Log     *Log
 	// At is the time at which Behind and Restorable were true: now if this instance captures, else when it read the log.
 	// It is zero if they are not known.
@@ -130,21 +130,23 @@ func (j *judgement) captures() {
 	look := "see the page of the active instance"
 	if j.Here {
 		look = "see the log of the daemon"
+	} else if j.Active == "" {
+		look = "only a daemon captures: start it, or see its log"
 	}
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // then nothing is written either
 		case v.Refused || v.Complete.IsZero():
-			j.add(Warning, hint, "changes are not captured in the store %s%s", v.Store, after(": ", v.Err))
+			j.addCaused(Warning, hint, v.Err, "changes are not captured in the store %s", v.Store)
 		default:
-			j.add(Warning, hint, "the capture in the store %s is %s behind%s", v.Store, Age(v.At.Sub(v.Complete)), after(": ", v.Err))
+			j.addCaused(Warning, hint, v.Err, "the capture in the store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 		}
 		if v.Damage != "" {
-			j.add(Warning, "etcdha snapshot verify now, or --at TIME, checks whether a moment can be restored", "changes in the store %s are damaged: %s", v.Store, v.Damage)
+			j.addCaused(Warning, "etcdha snapshot verify now, or --at TIME, checks whether a moment can be restored", v.Damage, "changes in the store %s are damaged", v.Store)
 		}
 		if v.Log.Err != "" {
-			j.add(Warning, "etcdha storage check URL", "changes in the store %s cannot be read: %s", v.Store, v.Log.Err)
+			j.addCaused(Warning, "etcdha storage check URL", v.Log.Err, "changes in the store %s cannot be read", v.Store)
 		}
 	}
 }

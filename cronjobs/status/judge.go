@@ -35,6 +35,9 @@ type Reason struct {
 	Level Level
 	Text  string
 	Hint  string // how to solve it; may be ""
+
+	Summary string // Text without the error that has caused it
+	Kind    string // stays the same while the figures in Text change
 }
 
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
@@ -49,6 +52,9 @@ func Judge(c Cluster, now time.Time) Verdict {
 		j.saved()
 	}
 	j.backups()
+	if j.KeyErr != "" {
+		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
+	}
 	j.stores()
 	j.captures()
 	j.sizes()
@@ -61,7 +67,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 		v.Headline = j.holds()
 		return v
 	}
-	v.Level, v.Headline = v.Reasons[0].Level, v.Reasons[0].Text
+	v.Level, v.Headline = v.Reasons[0].Level, v.Reasons[0].Summary
 	return v
 }
 
@@ -93,7 +99,13 @@ type judgement struct {
 }
 
 func (j *judgement) add(l Level, hint, format string, args ...any) {
-	j.reasons = append(j.reasons, Reason{Level: l, Text: fmt.Sprintf(format, args...), Hint: hint})
+	j.addCaused(l, hint, "", format, args...)
+}
+
+// addCaused adds a reason with the text of an error, which may be "".
+func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) {
+	summary := fmt.Sprintf(format, args...)
+	j.reasons = append(j.reasons, Reason{Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Kind: format})
 }
 
 // emergency judges a member without a leader if it is not known that the cluster has lost its quorum.
@@ -129,7 +141,7 @@ func (j *judgement) saved() {
 func (j *judgement) members() {
 	switch {
 	case j.Err != "":
-		j.add(Danger, j.Hint, "the members cannot be checked: %s", j.Err)
+		j.addCaused(Danger, j.Hint, j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):
 		j.add(Warning, "", "the members were not checked yet")
 		return
@@ -154,13 +166,14 @@ func (j *judgement) members() {
 		case f.Code == "db-near-quota" && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
 			j.add(Danger, f.Remedy, "%s", f.Text)
+			j.reasons[len(j.reasons)-1].Kind = f.Code
 		case f.Severity == "warning":
 			j.add(Warning, f.Remedy, "%s", f.Text)
 		}
 	}
 	for _, m := range j.Members {
 		if !m.Healthy && !j.named(m) {
-			j.add(Warning, "", "%s is not healthy%s", m.label(), after(": ", m.Err))
+			j.addCaused(Warning, "", m.Err, "%s is not healthy", m.label())
 		}
 	}
 }
@@ -225,13 +238,16 @@ func (j *judgement) jobs() {
 			if j.Disproves(job) {
 				level = Danger
 			}
-			j.add(level, cmp.Or(r.Hint, j.byHand(job.Name)), "%s failed %s: %s", job.Name, Relative(r.Finished, j.now), r.Error)
+			j.addCaused(level, cmp.Or(r.Hint, j.byHand(job.Name)), r.Error, "%s failed %s", job.Name, Relative(r.Finished, j.now))
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two of its slots have passed without a run", job.Name)
 		}
 	}
 }
+
+// KeyHint says what to do about [Observation.KeyErr].
+const KeyHint = "give the private key of one of the recipients; age-keygen -y FILE prints the recipient of a key"
 
 // quorumFirst is the hint for a problem that follows from the loss of quorum.
 const quorumFirst = "bring quorum back first"

@@ -109,7 +109,7 @@ func (j *judgement) backups() {
 		j.proof()
 	}
 	if n := j.damaged(); n > 0 && latest != nil {
-		j.add(Danger, "etcdha snapshot verify says what is wrong with it", "%s", english.Plural(n, "backup was", "backups were")+" found damaged")
+		j.add(Danger, "etcdha snapshot verify says what is wrong with it", "%s found damaged", english.Plural(n, "backup was", "backups were"))
 	}
 }
 
@@ -128,7 +128,7 @@ func (j *judgement) proof() {
 	verify, rehearse := j.Job(jobname.Verify), j.Job(jobname.Rehearse)
 	verified, rehearsed := j.proven()
 	if j.disproved() {
-		j.add(Danger, rehearse.Last.Hint, "the last rehearsal failed: %s", rehearse.Last.Error)
+		j.addCaused(Danger, rehearse.Last.Hint, rehearse.Last.Error, "the last rehearsal failed")
 	}
 	if rehearse != nil {
 		j.due("rehearsed", rehearse, rehearsed)
@@ -220,7 +220,7 @@ func (j *judgement) stores() {
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
 			level = Warning // the next observation may succeed
 		}
-		j.add(level, cmp.Or(s.Hint, reach), "no store can be read: %s", s.Err)
+		j.addCaused(level, cmp.Or(s.Hint, reach), s.Err, "no store can be read")
 		return
 	}
 	latest := j.Latest(Listed)
@@ -229,10 +229,10 @@ func (j *judgement) stores() {
 		behind := j.BackupOverdue(s, j.now) && latest != nil && !j.overdue() && !j.Unsaved()
 		switch {
 		case s.Err != "" && s.Read.IsZero():
-			j.add(j.unread(), cmp.Or(s.Hint, reach), "the store %s cannot be read: %s", s.Name, s.Err)
+			j.addCaused(j.unread(), cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
 			continue // which of its backups are missing is not known
 		case s.Err != "":
-			j.add(Warning, cmp.Or(s.Hint, reach), "the store %s cannot be read: %s", s.Name, s.Err)
+			j.addCaused(Warning, cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
 		case s.Read.IsZero() && j.read():
 			j.add(j.unread(), "see the log of the daemon", "the store %s was not read yet", s.Name)
 			continue // which of its backups are missing is not known

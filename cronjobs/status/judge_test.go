@@ -28,7 +28,7 @@ func TestSituations(t *testing.T) {
 			if !strings.Contains(told, s.Words) {
 				t.Errorf("no reason contains %q:\n%s", s.Words, told)
 			}
-			if len(v.Reasons) > 0 && v.Headline != v.Reasons[0].Text {
+			if len(v.Reasons) > 0 && !strings.HasPrefix(v.Reasons[0].Text+": ", v.Headline+": ") {
 				t.Errorf("the headline %q is not the worst reason, %q", v.Headline, v.Reasons[0].Text)
 			}
 			for i, r := range v.Reasons[min(1, len(v.Reasons)):] {
@@ -68,10 +68,10 @@ func TestQuorumAndEmergencyByThemselves(t *testing.T) {
 		},
 		"danger: quorum is lost: the cluster accepts no writes":                func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
 		"warning: there is quorum, but too few members are seen to be healthy": func(c *status.Cluster) { c.Margin = -1 },
-		"warning: m3 is not healthy: refused":                                  func(c *status.Cluster) { c.Members[2].Healthy, c.Members[2].Err = false, "refused" },
-		"danger: no store can be read: denied":                                 func(c *status.Cluster) { c.Stores = []status.Store{{Name: "s3", Err: "denied"}} },
+		"warning: m3 is not healthy":                                           func(c *status.Cluster) { c.Members[2].Healthy, c.Members[2].Err = false, "refused" },
+		"danger: no store can be read":                                         func(c *status.Cluster) { c.Stores = []status.Store{{Name: "s3", Err: "denied"}} },
 		"warning: no backup was verified again for 9 days":                     longUnverified,
-		"warning: snapshot failed 21 minutes ago: the spool is full":           func(c *status.Cluster) { c.Jobs[0].Last.Passed, c.Jobs[0].Last.Error = false, "the spool is full" },
+		"warning: snapshot failed 21 minutes ago":                              func(c *status.Cluster) { c.Jobs[0].Last.Passed, c.Jobs[0].Last.Error = false, "the spool is full" },
 		"safe: can restore to 21 minutes ago, proven by a rehearsal 12 hours ago, can lose 1 member": func(c *status.Cluster) {
 			c.Jobs[6].Last.Passed = false // the state of the members decides instead
 			c.Findings = []status.Finding{{Severity: "notice", Code: "db-fragmented", Member: "m1", Text: "free pages"}}

@@ -10,7 +10,7 @@ import (
 )
 
 // Lost means that the live cluster lacks data that it had: usually, an etcd was started with its old flags on an empty
-// disk, and has founded a new cluster.
+// disk, and has bootstrapped a new cluster.
 type Lost struct {
 	Members  string // whose data are older than the backup
 	Revision int64
@@ -21,7 +21,7 @@ type Lost struct {
 
 func (l *Lost) String() string {
 	if l.Revision >= l.Had {
-		return fmt.Sprintf("the cluster has lost its data: since backup %s in %s, it has been founded again, and nobody has accepted a newer backup", l.Backup, l.Store)
+		return fmt.Sprintf("the cluster has lost its data: since backup %s in %s, it has been bootstrapped again, and nobody has accepted a newer backup", l.Backup, l.Store)
 	}
 	return fmt.Sprintf("the cluster has lost its data: %s has revision %s, and backup %s in %s has %s",
 		l.Members, humanize.Comma(l.Revision), l.Backup, l.Store, humanize.Comma(l.Had))
@@ -45,7 +45,7 @@ func FindLost(o *Observation, before []Store) *Lost {
 	return lost
 }
 
-// outgrown reports whether the cluster was founded again after a trusted backup, and has more revisions by now. Package snapshot
+// outgrown reports whether the cluster was bootstrapped again after a trusted backup, and has more revisions by now. Package snapshot
 // decides in the same way to which lineage a backup belongs. A lineage that was never behind was restored.
 func (s *Store) outgrown(trusted *Backup, o *Observation) bool {
 	b := s.last(o.has)

@@ -47,7 +47,7 @@ func TestFindLost(t *testing.T) {
 			}
 			want := "the cluster has lost its data: " + test.members[0].Name + " has revision 812, and backup good in s3 has 48,213"
 			if test.live > 48213 {
-				want = "the cluster has lost its data: since backup good in s3, it has been founded again, and nobody has accepted a newer backup"
+				want = "the cluster has lost its data: since backup good in s3, it has been bootstrapped again, and nobody has accepted a newer backup"
 			}
 			if lost != nil && lost.String() != want {
 				t.Errorf("%q, want %q", lost, want)

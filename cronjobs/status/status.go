@@ -58,6 +58,7 @@ type Observation struct {
 
 	Stores       []Store // all stores of the configuration, in its order
 	Certificates []Certificate
+	KeyErr       string // why the identities of this instance do not open its backups; "" if they do, or if it has none
 }
 
 // MaxTroubles limits the number of errors that are kept.
@@ -141,6 +142,7 @@ type Backup struct {
 	Rehearsal         []Stage   // of the newest rehearsal
 	RehearsalTime     time.Time // time of that rehearsal, whether it passed or not; zero: never, or not known
 	Held              bool
+	Encrypted         bool
 }
 
 // Stage is one stage of a rehearsal.

@@ -123,6 +123,21 @@ tests:
         description: >-
           A failover without the store would lose the changes since it stopped. The log of etcdha restore follow says why.
 
+- name: 'an instance gets the wrong identity'
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_cluster_wrong_identity{cluster="production", instance="cp-1"}', values: '_x5 1x5'}
+  alert_rule_test:
+  - {alertname: EtcdhaWrongIdentity, eval_time: 3m}
+  - alertname: EtcdhaWrongIdentity
+    eval_time: 7m
+    exp_alerts:
+    - exp_labels: {cluster: production, severity: critical}
+      exp_annotations:
+        summary: The key of the daemon does not open the backups of production.
+        description: >-
+          Nothing proves that anybody can restore them. Give the private key of one of the recipients in identityFiles.
+
 - name: 'a new cluster has no backup at all'
   interval: 1m
   input_series:
@@ -723,7 +738,7 @@ tests:
           member status
   - {alertname: EtcdhaQuorumLost, eval_time: 15m}
 
-- name: 'the cluster was founded anew on an empty disk, and the members with the data come back'
+- name: 'the cluster was bootstrapped anew on an empty disk, and the members with the data come back'
   interval: 1m
   input_series:
   - {series: 'etcdha_cluster_data_lost{cluster="production", instance="cp-1", job="etcdha"}', values: '0x10 1x10 0x10'}

@@ -156,7 +156,7 @@ func TestLogOverMidnight(t *testing.T) {
 	c.renewed(0)
 	c.creates("evening")
 	c.renewed(2)
-	if out := log(); !strings.Contains(out, "\n23:57:00 ±60s  ") {
+	if out := log(); !strings.Contains(out, "\n2026-11-20 23:57:00 ±60s  ") {
 		t.Errorf("before midnight:\n%s", out)
 	}
 	c.creates("midnight")

@@ -91,7 +91,7 @@ func (w *workload) segment() (*changelog.Segment, error) {
 func (w *workload) object() (key string, object interface{ Marshal() ([]byte, error) }) {
 	n := int(w.revision)
 	meta := func(size int) metav1.ObjectMeta {
-		fields := &metav1.FieldsV1{Raw: value(0, n, size)}
+		fields := metav1.NewFieldsV1(string(value(0, n, size)))
 		return metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{Manager: "bench", Time: &metav1.Time{Time: w.now}, FieldsV1: fields}}}
 	}
 	switch {

@@ -271,7 +271,7 @@ func TestCaptureWithKeys(t *testing.T) {
 	c.SealFlags = e2etest.With(sealing, "--sign-key", filepath.Join(dir, "other"))
 	c.Put("/a", "forged")
 	c.Start()
-	c.ExpectFailure(10, []string{"snapshot", "verify", "now"}, "signed by none of the 1 keys", fmt.Sprintf("--rev %d\n", signed))
+	c.ExpectFailure(10, []string{"snapshot", "verify", "now"}, "signed by none of the given keys", fmt.Sprintf("--rev %d\n", signed))
 
 	// The new keys alone are enough, and a capture without any is refused.
 	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")

@@ -45,6 +45,17 @@ func TestAFork_long(t *testing.T) {
 	}
 	c.Kill()
 	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "verify", "--rev", fmt.Sprint(shared)), "several lineages have that moment", "first: --cluster default/"+fork)
+
+	// The restore is undone. The old lineage is the newest one again, and a segment that is deleted comes back.
+	c.Process.Kill()
+	e2etest.MustRun(t, "sh", "-c", `cd "$0" && rm -r member && mv member.* member`, m.DataDir)
+	(&changer{Capture: c}).restart(m)
+	c.Start("--interval=100ms")
+	e2etest.MustRun(t, "rm", c.SegmentOf(c.PutStored("/a", "undone")))
+	c.UntilCaughtUp()
+	if p := c.Periods(); p[len(p)-1].Lineage == fork {
+		t.Errorf("periods: %+v", p)
+	}
 }
 
 // A capture takes a backup when a role is added or its backup is found damaged, and moves to the lineage that a save begins after a damaged manifest.

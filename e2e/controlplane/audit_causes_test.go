@@ -22,7 +22,7 @@ type breakage struct {
 	breaks func()
 	cause  string // begins the first finding on every control-plane node, after the id of its check
 
-	// mend does what the remedy says. typed types the commands in it on a host.
+	// mend does what the remedy says. typed runs the commands in it on a host.
 	mend func(typed func(*host) *command)
 }
 
@@ -49,7 +49,7 @@ func TestCauses(t *testing.T) {
 	}
 	s.findsCauses(t,
 		breakage{
-			name: "as kubeadm starts etcd", cause: "etcd-disk-loss: if cp1 loses its disk, its etcd founds a new, empty cluster (also cp2)", breaks: func() {},
+			name: "as kubeadm starts etcd", cause: "etcd-disk-loss: if cp1 loses its disk, its etcd bootstraps a new, empty cluster (also cp2)", breaks: func() {},
 			mend: func(typed func(*host) *command) {
 				for _, h := range s.cps {
 					typed(h).waitDone()
@@ -93,7 +93,7 @@ func TestCauses(t *testing.T) {
 			},
 		},
 		breakage{
-			name: "an etcd has founded a cluster of its own", cause: "etcd-cluster: cp2 has founded a cluster of its own: ",
+			name: "an etcd has bootstrapped a cluster of its own", cause: "etcd-cluster: cp2 has bootstrapped a cluster of its own: ",
 			breaks: func() {
 				cp2.stopsEtcd()
 				cp2.write(etcdManifest, regexp.MustCompile(`--initial-cluster=\S+`).ReplaceAllString(member, "--initial-cluster="+cp2.peer()))

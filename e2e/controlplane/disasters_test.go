@@ -38,7 +38,7 @@ func fenced(t *testing.T, name, heading, language string) (lines []string) {
 	return lines
 }
 
-// recover types a script of docs/disasters.md as an operator does: line by line, with the words in capitals replaced. The
+// recover runs a script of docs/disasters.md as an operator does: line by line, with the words in capitals replaced. The
 // operator finds the change that was bad in the output of snapshot log. It returns the revision of that change, and all output.
 func (c *cluster) recover(heading, bad string, words ...string) (revision, all string) {
 	c.t.Helper()

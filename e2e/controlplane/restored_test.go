@@ -53,7 +53,7 @@ func (s *site) othersComeBackEmpty(t *testing.T) {
 		h.startEtcd(lost[0].peer()+","+lost[1].peer()+","+s.etcds[2].peer(), "new")
 	}
 	// Before, the agents would see only the restored member, and move the apiservers there.
-	wait.Until(t, "the two have founded a cluster", func(context.Context) error { return lost[0].checkEtcd(lost...) })
+	wait.Until(t, "the two have bootstrapped a cluster", func(context.Context) error { return lost[0].checkEtcd(lost...) })
 	for _, h := range s.cps {
 		s.follow(h)
 	}
@@ -142,7 +142,7 @@ func (s *site) leaseIsRenewed(t *testing.T) (at string) {
 	return at
 }
 
-// putsBack types the line of docs/restore.md that puts back what a restore has left out.
+// putsBack runs the line of docs/restore.md that puts back what a restore has left out.
 func (h *host) putsBack() {
 	h.t.Helper()
 	page, err := os.ReadFile("../../docs/restore.md")

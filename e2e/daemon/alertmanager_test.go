@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -34,7 +35,7 @@ clusters:
 func TestAlertmanagerAndPings_long(t *testing.T) {
 	t.Parallel()
 	c, dir := e2etest.StartCluster(t, "37", 1), t.TempDir()
-	alertmanager, alerts := startAlertmanager(t)
+	alertmanager, alerts := startAlertmanager(t, e2etest.FreeAddress(t))
 	var pings atomic.Int64
 	monitor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { pings.Add(1) }))
 	defer monitor.Close()
@@ -72,12 +73,39 @@ func TestAlertmanagerAndPings_long(t *testing.T) {
 	})
 }
 
+// A danger that no job reports reaches Alertmanager, comes again after its restart, and ends.
+func TestADangerOutlastsAlertmanager_long(t *testing.T) {
+	t.Parallel()
+	c, store, address := e2etest.StartCluster(t, "37", 1), t.TempDir(), e2etest.FreeAddress(t)
+	config := fmt.Sprintf(`{webhooks: [{name: a, url: "http://%s/api/v2/alerts", template: alertmanager}], stores: {s: {url: %q}},
+  clusters: [{name: production, endpoints: %s, tls: %s, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, c.EndpointList(), c.TLSKeys())
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--cluster=production", "--store", store)...)
+	c.KillMember(c.Members[0])
+	e2etest.StartDaemon(t, "cp-1", config, "--leader-elect=false")
+	untilDanger := func(t *testing.T, alerts func() []alert, want bool) {
+		wait.Until(t, fmt.Sprint("the danger is an alert: ", want), func(context.Context) error {
+			active := alerts()
+			return wait.That(slices.ContainsFunc(active, func(a alert) bool { return a.Labels["subject"] == "danger" }) == want, "active alerts: %v", active)
+		})
+	}
+	t.Run("before the restart", func(t *testing.T) {
+		_, alerts := startAlertmanager(t, address)
+		untilDanger(t, alerts, true)
+	})
+	_, alerts := startAlertmanager(t, address)
+	untilDanger(t, alerts, true)
+	if err := c.StartMember(c.Members[0]); err != nil {
+		t.Fatal(err)
+	}
+	untilDanger(t, alerts, false)
+}
+
 type alert struct{ Labels, Annotations map[string]string }
 
 // startAlertmanager returns its URL, and a function that lists its active alerts.
-func startAlertmanager(t *testing.T) (url string, alerts func() []alert) {
+func startAlertmanager(t *testing.T, address string) (url string, alerts func() []alert) {
 	t.Helper()
-	dir, address := t.TempDir(), e2etest.FreeAddress(t)
+	dir := t.TempDir()
 	e2etest.WriteFile(t, filepath.Join(dir, "config.yaml"), "{route: {receiver: none}, receivers: [{name: none}]}")
 	cmd := exec.CommandContext(t.Context(), "prometheus-alertmanager", "--config.file="+filepath.Join(dir, "config.yaml"),
 		"--storage.path="+dir, "--web.listen-address="+address, "--cluster.listen-address=")

@@ -29,7 +29,7 @@ clusters:
     prune: {schedule: "@every 10s"}
 `
 
-// An etcd loses its disk, and founds an empty cluster with the same ids. The daemon says so within a minute, and backs that up.
+// An etcd loses its disk, and bootstraps an empty cluster with the same ids. The daemon says so within a minute, and backs that up.
 // latest is still the last good backup. After its restore, and when an empty cluster was accepted, nothing is wrong any more.
 func TestDiskLostWithDaemon_long(t *testing.T) {
 	t.Parallel()

@@ -80,7 +80,7 @@ func (h *host) try(lines string) (string, error) {
 	return string(out), err
 }
 
-// must types lines that have to succeed, and to print a match of each pattern.
+// must runs lines that have to succeed, and to print a match of each pattern.
 func (h *host) must(lines string, patterns ...string) string {
 	h.t.Helper()
 	out, err := h.try(lines)
@@ -95,7 +95,7 @@ func (h *host) must(lines string, patterns ...string) string {
 	return out
 }
 
-// until types lines until they succeed.
+// until runs lines until they succeed.
 func (h *host) until(lines string) {
 	h.t.Helper()
 	wait.Until(h.t, lines, func(context.Context) error {

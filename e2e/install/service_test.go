@@ -74,7 +74,7 @@ func (f form) test(t *testing.T) {
 	h.must("find /var/lib/etcdha/backups -user etcdha", `/db\.zst$`)
 }
 
-// startService types the lines in the header of the configuration, and verifies the first backup. It returns the line for that.
+// startService runs the lines in the header of the configuration, and verifies the first backup. It returns the line for that.
 func (h *host) startService() (verify string) {
 	h.t.Helper()
 	typed := lines(h.t, "Start the service", 2)

@@ -76,7 +76,7 @@ kubectl --server=https://%s:6443 --request-timeout=10s get configmap %s`, voters
 	}
 }
 
-// isGuardedHost checks that the manifest of etcd founds no cluster, and names no other member.
+// isGuardedHost checks that the manifest of etcd bootstraps no cluster, and names no other member.
 func (n *node) isGuardedHost() {
 	n.t.Helper()
 	manifest := n.read("/etc/kubernetes/manifests/etcd.yaml")

@@ -13,7 +13,7 @@ import (
 // recoveryLimit is for one call, on a machine that plays several disasters and stories at once.
 const recoveryLimit = 6 * time.Minute
 
-// recover types the command, and follows its hints, until it has succeeded.
+// recover runs the command, and follows its hints, until it has succeeded.
 func (d *disaster) recover() {
 	mishap := pick(d.random, nil, nil, d.killed, d.twice)
 	for range 12 {

@@ -54,7 +54,7 @@ func (m *move) lines(heading string) string {
 	return oneHost.Replace(blocks(m.t, "external-etcd.md", heading)[0])
 }
 
-// on types a step on one node after the other. If it has kubeadm upgrade diff, that must show no difference.
+// on runs a step on one node after the other. If it has kubeadm upgrade diff, that must show no difference.
 func (m *move) on(heading string, nodes ...*node) {
 	m.t.Helper()
 	for _, n := range nodes {

@@ -43,7 +43,7 @@ func (o operator) configuresFromManual(heading string) string {
 	return fmt.Sprintf("--store '%s' --cluster production", url)
 }
 
-// runsDaemonSet runs the daemon as root beside a stacked etcd, and types commands in its pod.
+// runsDaemonSet runs the daemon as root beside a stacked etcd, and runs commands in its pod.
 func (o operator) runsDaemonSet() {
 	o.t.Helper()
 	const heading = "Stacked etcd: a DaemonSet"

@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestPods types the lines of kubernetes.md. Each way to run etcdha in Kubernetes takes a backup under a real kubelet, in the image
+// TestPods runs the lines of kubernetes.md. Each way to run etcdha in Kubernetes takes a backup under a real kubelet, in the image
 // of deploy/Dockerfile.
 func TestPods(t *testing.T) {
 	t.Parallel()

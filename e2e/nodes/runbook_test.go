@@ -71,7 +71,7 @@ func (b *book) take(words string) []bookStep {
 	return nil
 }
 
-// typeStep types a step on all of its hosts at the same time, unless it says otherwise. It returns the output of the last host.
+// typeStep runs a step on all of its hosts at the same time, unless it says otherwise. It returns the output of the last host.
 func (b *book) typeStep(step bookStep, lost []*node) string {
 	step.lines = b.known.Replace(step.lines)
 	var typed []*command

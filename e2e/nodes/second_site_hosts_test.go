@@ -106,7 +106,7 @@ func (s *sites) follow(name string) standbyHost {
 	}
 	n.write("/etc/etcdha/standby.env", file("env"))
 	n.write("/etc/systemd/system/etcdha-standby.service", file("ini"))
-	n.must(`cp /share/key.txt /etc/etcdha/; [ -e /usr/bin/etcdha ] || ln -s "$(type -P etcdha)" /usr/bin/; systemctl enable --now etcdha-standby`)
+	n.must(`cp /share/key.txt /etc/etcdha/; systemctl enable --now etcdha-standby`)
 	n.must(s.filled(n, blocks(s.t, "second-site.md", "Follow the store")[0]))
 	return standbyHost{n}
 }

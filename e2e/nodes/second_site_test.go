@@ -181,7 +181,7 @@ func writeAndRemember(n *node) (stop func() []rememberedWrite) {
 	return func() []rememberedWrite { cancel(); return <-done }
 }
 
-// failOver types the lines of the page, and returns the revision that was restored.
+// failOver runs the lines of the page, and returns the revision that was restored.
 func (s *sites) failOver(h standbyHost) int64 {
 	s.t.Helper()
 	lines := failOverLines(s.t)

@@ -52,7 +52,7 @@ func TestPowerCutsOfThreeNodes(t *testing.T) {
 	c.isWhole(all, "kept")
 	c.serves()
 
-	c.logf("two nodes lose their disks, and the first one founds an empty cluster. The third has rebooted, and has every write")
+	c.logf("two nodes lose their disks, and the first one bootstraps an empty cluster. The third has rebooted, and has every write")
 	writer := cp3.start(fmt.Sprintf(`for ((i = 0; ; i++)); do
   etcdctl --cacert=%s/ca.crt --cert=%[1]s/healthcheck-client.crt --key=%[1]s/healthcheck-client.key put /written $i && echo $i >>/share/acknowledged
 done`, "/etc/kubernetes/pki/etcd"))

@@ -46,6 +46,7 @@ func Parse(text string) (time.Duration, error) {
 // Cut parses whole numbers of the units at the beginning of a text, each at most once and in this order, and returns
 // the rest of the text.
 func Cut(text string, units ...Unit) (total time.Duration, rest string, err error) {
+	text = shorten(text)
 	for _, u := range units {
 		digits := len(text) - len(strings.TrimLeft(text, "0123456789"))
 		if digits == 0 || digits == len(text) || text[digits] != u.Letter {

@@ -9,7 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// These two settings count only while the data directory is empty. An etcd that has lost its data founds a new, empty cluster in the
+// These two settings count only while the data directory is empty. An etcd that has lost its data bootstraps a new, empty cluster in the
 // state "new", which is the default. In the state "existing" it joins the others, or refuses to start.
 const (
 	initialCluster      = "initial-cluster"
@@ -17,7 +17,7 @@ const (
 	existing            = "existing"
 )
 
-// Founds reports whether an etcd with these settings founds a cluster if it has lost its data. known is false if that cannot be seen.
+// Founds reports whether an etcd with these settings bootstraps a cluster if it has lost its data. known is false if that cannot be seen.
 func Founds(args []string) (founds, known bool) {
 	state := Setting(args, initialClusterState, "new")
 	return state != existing, state != ""
@@ -141,7 +141,7 @@ func settings(args []string) map[string][]string {
 	return all
 }
 
-// Existing returns a command line with which etcd founds no cluster, and that is otherwise the same.
+// Existing returns a command line with which etcd bootstraps no cluster, and that is otherwise the same.
 func Existing(args []string) []string {
 	if founds, known := Founds(args); known && !founds {
 		return args

@@ -59,7 +59,7 @@ func TestAHostJoinsAndNeverFounds(t *testing.T) {
 		}
 		setup := etcdflags.OfHost(root)
 		if founds, known := etcdflags.Founds(append([]string{"--name=m1"}, setup.Flags...)); founds || !known {
-			t.Errorf("%s: it founds a cluster with %q", c.name, setup.Flags)
+			t.Errorf("%s: it bootstraps a cluster with %q", c.name, setup.Flags)
 		}
 		if path, _, err := setup.Joining(members); path != "" || err != nil {
 			t.Errorf("%s: the second time, %q has to change, %v", c.name, path, err)

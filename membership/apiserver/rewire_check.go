@@ -150,7 +150,7 @@ func checkAnswer(a answer) error {
 }
 
 // sameHistory refuses servers that do not have the same data. The ids of clusters are not enough: an etcd that starts with
-// old flags on an empty disk founds a cluster with the old ids, or joins the restored one without its data.
+// old flags on an empty disk bootstraps a cluster with the old ids, or joins the restored one without its data.
 func sameHistory(all []answer) error {
 	same := true
 	var cluster uint64
@@ -167,7 +167,7 @@ func sameHistory(all []answer) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(each, ", ")),
-		"if an etcd was started with old flags on an empty disk, it has founded a new cluster: stop it. "+
+		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop it. "+
 			"To move apiservers to other data on purpose, stop them all and change their files with --offline")
 }
 

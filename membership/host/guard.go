@@ -15,7 +15,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Founds reports whether the etcd of a host founds a new cluster if it has lost its data. known is false if that cannot be seen.
+// Founds reports whether the etcd of a host bootstraps a new cluster if it has lost its data. known is false if that cannot be seen.
 func Founds(s *etcdflags.Setup) (founds, known bool) {
 	return etcdflags.Founds(append([]string{"--name=default"}, s.Flags...)) // as etcd has it without a name
 }

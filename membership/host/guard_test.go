@@ -31,7 +31,7 @@ func boot(t *testing.T, name, text string) *etcdflags.Setup {
 	return etcdflags.OfHost(root)
 }
 
-// An etcd that would found a cluster refuses to start without its data instead: it knows only itself, and looks for an existing cluster.
+// An etcd that would bootstrap a cluster refuses to start without its data instead: it knows only itself, and looks for an existing cluster.
 func TestGuarded(t *testing.T) {
 	member := &membership.Member{Listed: membership.Listed{Name: "m1", PeerURLs: []string{"https://10.0.0.1:2380"}}}
 	for _, c := range []struct{ name, file, before, after string }{

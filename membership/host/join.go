@@ -91,13 +91,13 @@ func withData(s Seen) Decision {
 		}
 		return Decision{Action: Nothing, Why: m.Label() + " is a member, and has its data"}
 	case s.isAhead():
-		return Decision{Action: Start, Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": was that founded on an empty disk?"}
+		return Decision{Action: Start, Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": was that bootstrapped on an empty disk?"}
 	case !own:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to member %x, which was removed", s.Owner.Member)}
 	case hasFounded(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
-		return Decision{Action: Refuse, Why: "belong to a new cluster, which its etcd has founded on an empty disk"}
+		return Decision{Action: Refuse, Why: "belong to a new cluster, which its etcd has bootstrapped on an empty disk"}
 	case m.Learner:
 		return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
 	}
@@ -105,7 +105,7 @@ func withData(s Seen) Decision {
 }
 
 // isAhead reports whether the data can be newer than the cluster that answers. One with the ids of the old cluster and a single member may
-// have been founded by that member alone, and have grown since.
+// have been bootstrapped by that member alone, and have grown since.
 func (s Seen) isAhead() bool {
 	listed, newest := s.Cluster.Listed(), int64(0)
 	for _, m := range listed {

@@ -86,7 +86,7 @@ func TestDecideWithTheDB(t *testing.T) {
 		{"m1 leader\nm2\nm3", "m3", 90_001, 3, host.Nothing, "has its data"}, // written since the others were asked
 		{"m1 leader\nm2\nm3 learner", "m3", 90_001, 3, host.Join, "does not vote yet"},
 		{"m1 leader\nm2\nm3 stopped", "m3", 80_000, 3, host.Start, "does not run"},
-		{"m1 leader\nm2\nm3 stopped", "m3", 2000, 1, host.Refuse, "founded on an empty disk"},
+		{"m1 leader\nm2\nm3 stopped", "m3", 2000, 1, host.Refuse, "bootstrapped on an empty disk"},
 
 		{"m1 leader", removed, 90_001, 3, host.Start, "may be newer than the cluster of m1"},
 		{"m1 leader", removed, 80_000, 3, host.Start, "may be newer than the cluster of m1"}, // which has grown

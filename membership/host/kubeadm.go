@@ -11,7 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// GuardedByKubeadm returns kubeadm's ClusterConfiguration with which kubeadm upgrade starts etcd so that it founds no cluster. Comments
+// GuardedByKubeadm returns kubeadm's ClusterConfiguration with which kubeadm upgrade starts etcd so that it bootstraps no cluster. Comments
 // and order stay. With an external etcd, nothing changes.
 //
 // kubeadm init for a new cluster fails with it, unless there are data already.

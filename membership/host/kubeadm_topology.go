@@ -34,7 +34,7 @@ func ExternalByKubeadm(configuration string, external ExternalEtcd) (string, err
 }
 
 // StackedByKubeadm returns kubeadm's ClusterConfiguration with etcd.local in place of etcd.external. That etcd has the flags, each as
-// --NAME=VALUE, and founds no cluster, as with [GuardedByKubeadm]. If the configuration has a stacked etcd already, nothing changes.
+// --NAME=VALUE, and bootstraps no cluster, as with [GuardedByKubeadm]. If the configuration has a stacked etcd already, nothing changes.
 func StackedByKubeadm(configuration string, flags []string) (string, error) {
 	var doc yaml.Node
 	etcd, err := etcdSection(configuration, &doc)

@@ -104,11 +104,11 @@ func (s *Service) join(cluster string) error {
 	if err := WriteFile(name, text); err != nil {
 		return err
 	}
-	s.Did(name + " now lets etcd join the cluster, and never found one")
+	s.Did(name + " now lets etcd join the cluster, and never bootstrap one")
 	return nil
 }
 
-// isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it founds no cluster, and knows no other member.
+// isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it bootstraps no cluster, and knows no other member.
 func isGuarded(s *etcdflags.Setup) bool {
 	name, _ := etcdflags.Value(s.Flags, "name")
 	founds, known := Founds(s)

@@ -37,10 +37,10 @@ func (v *View) Next() (*Step, error) {
 
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
-		return fail.WithHint(fail.Verificationf("the data of %s give no exact state, and no backup is known", names(s.hosts)),
+		return fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Verificationf("the data of %s give no exact state, and no backup is known", names(s.hosts))),
 			"give the store of the backups: --store URL; or take what is left, as in docs/power-cut.md: etcdha restore salvage %s --accept-missing", s.hosts[0].Etcd.DataDir)
 	}
-	return fail.WithHint(errors.New("no host that was reached has data of the cluster, and no backup is known"),
+	return fail.WithHint(fail.As(fail.ErrUnconfigured, errors.New("no host that was reached has data of the cluster, and no backup is known")),
 		"give the store of the backups: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // Table returns a row for each host: its name, its etcd, and its kube-apiserver.
@@ -118,7 +119,7 @@ func (v *View) Diagnosis() string {
 		return v.describeServing(&s)
 	case s.way == starts:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
-		return fmt.Sprintf("No quorum: %d of %d members have their data, and nothing is lost when they run again.", len(voters), len(s.state.voters())) + store
+		return fmt.Sprintf("No quorum: the data of %d of %s are sound, and nothing is lost when they run again.", len(voters), text.Count(len(s.state.voters()), "member")) + store
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:

@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -31,7 +32,7 @@ func (s *stages) content(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("%s holds %d keys, the snapshot %d, or their content differs", s.cluster.Members[i].Name, got.keys, want.keys)
 		}
 	}
-	return fmt.Sprintf("%d keys equal on all %d", want.keys, len(s.clients)), nil
+	return fmt.Sprintf("%s equal on all %d", text.Count(want.keys, "key"), len(s.clients)), nil
 }
 
 // contentSum is a digest of a set of key-values.

@@ -10,7 +10,7 @@ import (
 )
 
 // AddCheck adds the disasters of a runbook to a rehearsal, as its last stages. Each loses members of the temporary cluster,
-// and types the commands of the runbook, with the names, addresses and directories of that cluster. etcdha is the program.
+// and runs the commands of the runbook, with the names, addresses and directories of that cluster. etcdha is the program.
 func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 	for _, d := range []struct {
 		name     string
@@ -42,7 +42,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 	}
 }
 
-// recover types the commands of each step on the hosts that it names, and waits until all members serve.
+// recover runs the commands of each step on the hosts that it names, and waits until all members serve.
 func (t *typist) recover(ctx context.Context, disaster func(*Cluster) Disaster) error {
 	for i, step := range disaster(t.describe(t.cluster.Members[0])).Steps {
 		for _, m := range t.on(step.On) {

@@ -21,7 +21,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// typist types the commands of a runbook for the members of a temporary cluster.
+// typist runs the commands of a runbook for the members of a temporary cluster.
 type typist struct {
 	runbook    *Cluster
 	cluster    *throwaway.Cluster
@@ -58,7 +58,7 @@ func (t *typist) startFile(m *throwaway.Server) string {
 	return filepath.Join(t.cluster.Dir, m.Name+".start")
 }
 
-// do types a command on the host of a member.
+// do runs a command on the host of a member.
 func (t *typist) do(ctx context.Context, m *throwaway.Server, command string) error {
 	t.typed++
 	switch command {

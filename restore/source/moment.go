@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -29,7 +30,7 @@ func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, erro
 	r := out.Report
 	out.Checks = append(in.Checks, snapshot.Check{
 		Name: checkMoment, Verdict: snapshot.Match, Seconds: s.now().Sub(start).Seconds(),
-		Detail: fmt.Sprintf("cut at revision %d: %d keys, HashKV %08x", r.CurrentRevision(), r.TotalKeys, r.HashKV),
+		Detail: fmt.Sprintf("cut at revision %d: %s, HashKV %08x", r.CurrentRevision(), text.Count(r.TotalKeys, "key"), r.HashKV),
 	})
 	return out, nil
 }

@@ -68,6 +68,17 @@ func (c *capture) furthest(ctx context.Context, latest *snapshot.Backup) (*snaps
 	return latest, err
 }
 
+// checkNewest returns a *backupNeeded if the cluster has returned to an earlier lineage, as when a restore is undone. Without
+// the cluster, only the newest backup says which lineage is meant.
+func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup) error {
+	listed, err := c.Catalog.Index(ctx)
+	isLater := func(l snapshot.Listing) bool { return l.Lineage != base.Cluster.Lineage && l.ID > base.ID }
+	if slices.ContainsFunc(listed, isLater) && !c.justSaved {
+		return &backupNeeded{reason: "another lineage has a newer backup"}
+	}
+	return err
+}
+
 // errOtherLineage ends a session whose log no longer belongs to the newest backups.
 var errOtherLineage = errors.New("the backups of the cluster go on in another lineage")
 
@@ -76,7 +87,11 @@ var errOtherLineage = errors.New("the backups of the cluster go on in another li
 func (s *session) maintain(ctx context.Context) error {
 	seen := []string{s.base.Load().ID}
 	for {
+		written := s.written.Load()
 		index := s.merge(ctx)
+		if index != nil && index.End.Number < written {
+			return fmt.Errorf("segment %d is gone from the store", written)
+		}
 		names, err := s.backupNames(ctx)
 		if err == nil && !slices.Equal(names, seen) {
 			err = s.updateBase(ctx)

@@ -29,7 +29,7 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 		m.close()
 		return nil, err
 	}
-	c.accepts = false
+	c.justSaved = false
 	return s, nil
 }
 
@@ -65,6 +65,9 @@ func (s *session) findStart(ctx context.Context) error {
 	if s.start, err = plan(index, base.Period().Last, s.head, s.compacted); err != nil {
 		return err
 	}
+	if err := s.checkNewest(ctx, base); err != nil {
+		return err
+	}
 	if err := s.checkKeys(ctx, base, index); err != nil {
 		return err
 	}
@@ -95,7 +98,7 @@ func (s *session) shortenBacklog(base int64) error {
 	if (isLong() || s.end.Number == s.abandoned) && base > s.start.after {
 		s.start = start{after: base}
 	}
-	if isLong() && !s.accepts {
+	if isLong() && !s.justSaved {
 		return &backupNeeded{reason: fmt.Sprintf("to send the %d revisions after %d would slow the member down", s.head-s.start.after, s.start.after)}
 	}
 	return nil

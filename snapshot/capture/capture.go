@@ -69,7 +69,7 @@ type capture struct {
 	status    Status
 	log       *changelog.Log        // of the lineage of the last session
 	abandoned int64                 // number of a segment after which a watch cannot go on; 0 for none
-	accepts   bool                  // any backlog is caught up, because a backup was just taken to shorten it
+	justSaved bool                  // no session has begun since the last backup, so that another one would not help
 	damage    atomic.Pointer[error] // for [Status.Damage]; a merge sets it beside the writer
 	removable bool                  // segments can be deleted, and are not locked
 	hashAfter time.Time             // when a member is asked for its next HashKV
@@ -170,7 +170,7 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 		c.status.Err = need
 		c.report()
 	}
-	c.accepts = true
+	c.justSaved = true
 	err := c.takeBackup(ctx, level, need)
 	if err == nil {
 		c.renewed = c.Now()

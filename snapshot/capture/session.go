@@ -37,6 +37,7 @@ type session struct {
 	head      int64                           // of the cluster when the session began
 	compacted int64                           // likewise
 	buffer    *buffer
+	written   atomic.Int64 // number of the last segment of this session
 
 	// Only write uses the rest.
 	end      changelog.Header // of the newest segment
@@ -186,5 +187,6 @@ func (s *session) append(ctx context.Context, segment *changelog.Segment) error 
 		return fmt.Errorf("store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}
 	s.end = segment.Header
+	s.written.Store(s.end.Number)
 	return nil
 }

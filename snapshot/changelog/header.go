@@ -128,7 +128,7 @@ func (l *Log) checkSignature(h *Header) error {
 	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
 	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid one is verified by no key
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
-		return fail.Verificationf("segment %d is signed by none of the %d keys given", h.Number, len(l.VerifyKeys))
+		return fail.Verificationf("segment %d is signed by none of the given keys", h.Number)
 	}
 	return nil
 }

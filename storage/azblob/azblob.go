@@ -36,6 +36,7 @@ var Kind = storage.Kind{
 		Variables:    []string{"AZURE_STORAGE_*", "AZURE_CLIENT_*", "AZURE_TENANT_ID", "AZURE_AUTHORITY_HOST", "AZCOPY_*"},
 		Files:        []string{"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH", "AZURE_FEDERATED_TOKEN_FILE"},
 		Usual:        "AZURE_STORAGE_CONNECTION_STRING, or AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY",
+		From:         fromVariables,
 	},
 	Help: storage.Help{
 		Summary: "backups in Azure Blob Storage: --azblob-account, --azblob-auth and others",
@@ -54,6 +55,14 @@ The managed identity of a host needs auth=managed, and the login of az needs aut
 	Opener: func(o storage.OpenOptions) storage.Opener {
 		return opener{now: o.Now, random: o.Random, secrets: o.Secrets, retryWait: bucket.MaxRetryWait}.open
 	},
+}
+
+// fromVariables is [storage.Credentials.From].
+var fromVariables = map[string][]string{
+	connectionString: {"AZURE_STORAGE_CONNECTION_STRING"}, accountKey: {"AZURE_STORAGE_KEY"}, sasToken: {"AZURE_STORAGE_SAS_TOKEN"},
+	clientSecret: {"AZURE_CLIENT_SECRET", "AZCOPY_SPA_CLIENT_SECRET"}, clientCertificate: {"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH"},
+	"account": {"AZURE_STORAGE_ACCOUNT"}, "endpoint": {"AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL"},
+	"tenant-id": {"AZURE_TENANT_ID", "AZCOPY_TENANT_ID"}, "client-id": {"AZURE_CLIENT_ID", "AZCOPY_SPA_APPLICATION_ID"},
 }
 
 type opener struct {

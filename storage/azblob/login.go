@@ -87,11 +87,11 @@ func findLogin(s settings, secrets map[string]string) (login, error) {
 
 func secretsOfEnvironment() map[string]string {
 	return map[string]string{
-		connectionString:  variable("AZURE_STORAGE_CONNECTION_STRING"),
-		accountKey:        variable("AZURE_STORAGE_KEY"),
-		sasToken:          variable("AZURE_STORAGE_SAS_TOKEN"),
-		clientSecret:      variable("AZURE_CLIENT_SECRET", "AZCOPY_SPA_CLIENT_SECRET"),
-		clientCertificate: variable("AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH"),
+		connectionString:  variable(fromVariables[connectionString]...),
+		accountKey:        variable(fromVariables[accountKey]...),
+		sasToken:          variable(fromVariables[sasToken]...),
+		clientSecret:      variable(fromVariables[clientSecret]...),
+		clientCertificate: variable(fromVariables[clientCertificate]...),
 	}
 }
 

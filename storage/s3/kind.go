@@ -27,6 +27,10 @@ var Kind = storage.Kind{
 		Rule:      "set accessKey and secretKey, or neither for what the AWS configuration of the host says",
 		Variables: []string{"AWS_*"},
 		Usual:     "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY",
+		From: map[string][]string{
+			accessKey: {"AWS_ACCESS_KEY_ID"}, secretKey: {"AWS_SECRET_ACCESS_KEY"}, sessionToken: {"AWS_SESSION_TOKEN"},
+			"region": {"AWS_REGION", "AWS_DEFAULT_REGION"}, "endpoint": {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"}, "ca-file": {"AWS_CA_BUNDLE"},
+		},
 	},
 	Help: storage.Help{
 		Summary: "backups in a bucket: --s3-endpoint, --s3-region and others",

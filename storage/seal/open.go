@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"strings"
 	"sync"
 
+	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 )
 
@@ -167,3 +169,12 @@ func (s *source) Read(p []byte) (int, error) {
 const tableMagic = 0x8F92EAB1
 
 func (s *source) endsInTable() bool { return binary.LittleEndian.Uint32(s.last[:]) == tableMagic }
+
+// Check returns [ErrNoIdentity] unless the identities open what is encrypted to some recipients.
+func (ids *Identities) Check(r *Recipients) error {
+	sealed, err := age.EncryptReader(strings.NewReader(""), r.all...)
+	if err == nil {
+		_, err = ids.decrypt(sealed)
+	}
+	return err
+}

@@ -69,7 +69,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		}
 		// After an unknown flag, arg may be the value of that flag.
 		if len(a.rest) == 0 && sure && len(at.Subcommands) > 0 && at.ArgsUsage == "" {
-			return a, cmdline.UnknownCommand(strings.Join(append([]string{app.Name}, a.path...), " "), at.Subcommands, arg)
+			return a, cmdline.UnknownCommand(app, strings.Join(append([]string{app.Name}, a.path...), " "), at.Subcommands, arg)
 		}
 		a.rest = append(a.rest, arg)
 	}

@@ -59,7 +59,7 @@ func TestUnknownCommand(t *testing.T) {
 		"snapshot list --nonsense x":           `flag provided but not defined: -nonsense; etcdha snapshot list --help`,
 		"endpoint --store s status":            `flag provided but not defined: -store; etcdha endpoint --help`,
 		"help snapshoot":                       `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
-		"get /registry --prefix":               `unknown command "get"; etcdha --help lists the commands`,
+		"get /registry --prefix":               `unknown command "get"; did you mean etcdha snapshot get? etcdha --help lists the commands`,
 		"restore rehearsal no-such-file --etc": `flag provided but not defined: -etc; etcdha restore --help`,
 	} {
 		err := runApp(t.Context(), newApp("test"), slices.Concat([]string{"etcdha"}, strings.Fields(line)))

@@ -39,6 +39,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/democmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/hostcmd"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/initcmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/membercmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/recovercmd"
@@ -105,6 +106,8 @@ func newApp(version string) *cli.App {
 		Name:  "etcdha",
 		Usage: "back up, restore and change etcd clusters",
 		UsageText: `etcdha demo
+etcdha init --store s3://backups/etcd
+etcdha status
 etcdha member status
 etcdha snapshot save backup.db
 etcdha audit`,
@@ -119,6 +122,8 @@ etcdha audit`,
 		Action:                    cmdline.Group,
 		Commands: []*cli.Command{
 			democmd.Command(),
+			initcmd.Command(),
+			daemoncmd.StatusCommand(),
 			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
 			restorecmd.Command(),
 			recovercmd.Command(),
@@ -142,6 +147,7 @@ etcdha audit`,
 		},
 	}
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
+		option.AddConfig(c)
 		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(option.AddToHints(c.Action)))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)

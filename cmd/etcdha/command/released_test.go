@@ -35,6 +35,9 @@ func flagLines(command string, flag cli.Flag) (lines []string) {
 	value := ""
 	if f, ok := flag.(cli.DocGenerationFlag); ok {
 		value = f.GetValue()
+		if kind == "String" && strings.Contains(f.GetUsage(), "`TIME`") { // cmdline.Time reads RFC 3339 too, as a TimestampFlag did
+			lines = append(lines, fmt.Sprintf("%s --%s Timestamp = %q", command, flag.Names()[0], value))
+		}
 		for _, variable := range f.GetEnvVars() {
 			lines = append(lines, fmt.Sprintf("%s --%s $%s", command, flag.Names()[0], variable))
 		}

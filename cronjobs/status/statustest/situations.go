@@ -34,6 +34,7 @@ var Situations = []Situation{
 	{"no backup", status.Danger, "there is no backup", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = nil })
 	}},
+	{"wrong identity", status.Danger, "no backup can be proven or restored here", func(c *status.Cluster) { c.KeyErr = "identityFiles does not open the backups" }},
 	{"overdue", status.Danger, "the backup is overdue: the newest one is 9 hours old", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = s.Backups[:len(s.Backups)-9] })
 		failed(c.Job(jobname.Snapshot), "other", "connect to m1: connection refused", "is etcd running?")

@@ -18,7 +18,22 @@ import (
 type Call struct {
 	Line
 	console.Console
-	Version string // of etcdha
+	Version string                       // of etcdha
+	DryRun  bool                         // see [Call.Would]
+	Secrets map[string]map[string]string // from --config: the credentials of each store, by its place
+}
+
+// DryRunFlag returns --dry-run for a command that calls [Call.Would].
+func DryRunFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "dry-run", Usage: "only say what would be changed"}
+}
+
+// Would reports whether this is a dry run, and then says what the command would do next.
+func (c *Call) Would(format string, args ...any) bool {
+	if c.DryRun {
+		console.Printf(c.Stdout, "Would "+format+". Nothing was changed.\n", args...)
+	}
+	return c.DryRun
 }
 
 // Action returns the action of a command: a function and the options that its flags set.
@@ -28,7 +43,8 @@ func Action[Options any](run func(context.Context, *Call, Options) error, o Opti
 
 // NewCall returns the call of the command that the parser has found.
 func NewCall(c *cli.Context) *Call {
-	return &Call{newLine(c), newConsole(c), c.App.Version}
+	secrets, _ := c.App.Metadata[StoreSecrets].(map[string]map[string]string)
+	return &Call{newLine(c), newConsole(c), c.App.Version, c.Bool("dry-run"), secrets}
 }
 
 // A Line is what the user typed.
@@ -111,6 +127,9 @@ func Given(c *cli.Context, name string) []string {
 // GivenFlags is the key of the typed flags in the metadata of an app. The parser does not distinguish them
 // from variables.
 const GivenFlags = "given"
+
+// StoreSecrets is the key of [Call.Secrets] there.
+const StoreSecrets = "secrets"
 
 func newConsole(c *cli.Context) console.Console {
 	return console.Console{

@@ -1,38 +1,10 @@
 package cmdline
 
-import (
-	"cmp"
-	"fmt"
-
-	"github.com/urfave/cli/v2"
-	"github.com/xrash/smetrics"
-
-	"github.com/etcdha/etcdha/internal/fail"
-)
+import "github.com/urfave/cli/v2"
 
 // Group is the action of a command that has only subcommands. Without an argument, its help is shown.
 func Group(c *cli.Context) error {
-	return UnknownCommand(c.Command.HelpName, c.Command.Subcommands, c.Args().First())
-}
-
-// UnknownCommand returns the error for a word that is not one of the commands.
-func UnknownCommand(group string, commands []*cli.Command, word string) error {
-	hint := group + " --help lists the commands"
-	if c := nearest(commands, word); c != nil {
-		hint = fmt.Sprintf("did you mean %s? %s", cmp.Or(c.HelpName, group+" "+c.Name), hint) // topics have a HelpName
-	}
-	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
-}
-
-// nearest returns the command with the most similar name, or nil.
-func nearest(commands []*cli.Command, word string) *cli.Command {
-	best, found := max(1, len(word)/2), (*cli.Command)(nil) // the number of wrong letters; two swapped letters count twice
-	for _, c := range commands {
-		if d := smetrics.WagnerFischer(word, c.Name, 1, 1, 1); d <= best && (found == nil || d < best) {
-			best, found = d, c
-		}
-	}
-	return found
+	return UnknownCommand(c.App, c.Command.HelpName, c.Command.Subcommands, c.Args().First())
 }
 
 // Walk calls f with each command, and then with its subcommands.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -53,6 +54,24 @@ func Positive(flag string) func(*cli.Context, time.Duration) error {
 		}
 		return nil
 	}
+}
+
+// Time parses the value of a flag into a field.
+func Time(flag string, field *time.Time) func(*cli.Context, string) error {
+	return func(_ *cli.Context, value string) (err error) {
+		*field, err = ParseTime(flag, value)
+		return err
+	}
+}
+
+// ParseTime parses the value of a flag; see [duration.ParseTime].
+func ParseTime(flag, value string) (time.Time, error) {
+	t, ok := duration.ParseTime(value, Now())
+	if !ok {
+		return t, fail.WithHint(fail.Usagef("--%s %q is not a time", flag, value),
+			"for example --%s 2026-11-20T23:52:11Z, or with the offset of your time zone, 2026-11-21T00:52:11+01:00, or 15m for 15 minutes ago", flag)
+	}
+	return t, nil
 }
 
 // SplitLists returns the values of comma-separated lists, without the spaces with which people type and paste them.

@@ -3,12 +3,18 @@
 package console
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
+
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
 // A Console is where a command prints, logs and asks.
@@ -50,4 +56,24 @@ func barProgress(what string) func(done, total int64) {
 		}
 		_ = bar.Set64(min(done, bar.GetMax64())) // errors of the progress bar are ignored
 	}
+}
+
+// Waiting shows a text and the time so far until stop is called: in one line on a terminal, otherwise in the log.
+func (c *Console) Waiting(state func() string) (stop func()) {
+	const clearLine = "\r\x1b[K"
+	ctx, cancel := context.WithCancel(context.Background())
+	var showing sync.WaitGroup
+	showing.Go(func() {
+		if !c.Bars {
+			for timer.Sleep(ctx, progressTick) == nil {
+				c.Log.Info(state())
+			}
+			return
+		}
+		for seconds := 1; timer.Sleep(ctx, time.Second) == nil; seconds++ {
+			fmt.Fprintf(io.Writer(os.Stderr), "%s%s [%ds]\r", clearLine, text.Fit(text.Line(state()), 70), seconds)
+		}
+		fmt.Fprint(io.Writer(os.Stderr), clearLine)
+	})
+	return func() { cancel(); showing.Wait() }
 }

@@ -2,18 +2,22 @@
 package daemoncmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
@@ -60,7 +64,7 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 			&cli.StringFlag{Name: cmdline.OnceFlag, Destination: &o.once, Usage: "run this `JOB` now, with its retries, and exit; for CronJobs"},
 			&cli.StringSliceFlag{Name: "cluster", Destination: &o.clusters, Usage: "with --once: `NAME` of the cluster, may be repeated (default: all that have the job)"},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
-			o.service.instanceFlag(),
+			o.service.instanceFlag(), cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true, Usage: "run the jobs of a cluster only while this instance is its leader"},
 		}, o.service.electionFlags()),
 		Action: func(c *cli.Context) error {
@@ -77,11 +81,31 @@ func configFlag(config *string) cli.Flag {
 	return &cli.StringFlag{Name: "config", Destination: config, Usage: "`FILE` with clusters, stores and schedules; docs/daemon-config.md has every key", EnvVars: []string{"ETCDHA_CONFIG"}}
 }
 
-func checkConfig(config string) error {
-	if config == "" {
-		return fail.WithHint(fail.Usagef("no configuration given"), "--config FILE, or ETCDHA_CONFIG; deploy/config.example.yaml is one to begin with")
+// findConfig returns the given configuration, or else that of the service.
+func findConfig(given string) (string, error) {
+	if given == "" && !option.HasDefaultConfig() {
+		return "", fail.WithHint(fail.Usagef("no configuration given"), "--config FILE, or ETCDHA_CONFIG; etcdha init writes %s, which only root can read", option.DefaultConfig)
 	}
-	return nil
+	return cmp.Or(given, option.DefaultConfig), nil
+}
+
+var usualElection = daemon.Election{Lease: election.DefaultLeaseDuration, Renew: election.DefaultRenewDeadline, Retry: election.DefaultRetryPeriod}
+
+// NewService returns the daemon of a configuration for another command. It takes no lock, and logs only warnings. single may be nil.
+func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Service, error) {
+	options, err := (&serviceOptions{config: file, election: usualElection}).complete(c)
+	if err != nil {
+		return nil, err
+	}
+	options.Elect, options.Single, options.Jobs.Log = false, single, slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	options.Load = func() (*config.File, error) {
+		f, err := config.Read(file, config.Options{Run: single})
+		for i := 0; err == nil && single != nil && i < len(f.Clusters); i++ {
+			f.Clusters[i].Capture = nil // a single run would warn that it does not capture
+		}
+		return f, err
+	}
+	return daemon.New(options)
 }
 
 func (o *serviceOptions) instanceFlag() cli.Flag {
@@ -98,7 +122,8 @@ func (o *serviceOptions) electionFlags() []cli.Flag {
 
 // complete returns the options of the service. The caller may change them.
 func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
-	if err := checkConfig(o.config); err != nil {
+	file, err := findConfig(o.config)
+	if err != nil {
 		return daemon.Options{}, err
 	}
 	etcd, err := cmdline.EtcdCommand("")
@@ -116,7 +141,7 @@ func (o *serviceOptions) complete(c *cmdline.Call) (daemon.Options, error) {
 		}
 	}
 	return daemon.Options{
-		Config: o.config, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
+		Config: file, Grace: cronjobs.DefaultGrace, Elect: true, Election: o.election,
 		Jobs: jobs.Options{Instance: instance, MemberCommand: etcd, GuardCommand: guard, Stores: jobs.NewStores(), Version: c.Version, Random: cmdline.Random, Now: cmdline.Now, Log: c.Log},
 	}, nil
 }
@@ -138,6 +163,9 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	s, err := daemon.New(options)
 	if err != nil {
 		return err
+	}
+	if c.Would("run %s for %s", cmp.Or(o.once, "the jobs"), english.Plural(len(s.File().Clusters), "cluster", "")) {
+		return nil
 	}
 	if once {
 		return runOnce(ctx, c, s)

@@ -134,7 +134,8 @@ func parseSize(flag, size string) (int64, error) {
 }
 
 func readWithoutSecrets(path string) (*config.File, []byte, error) {
-	if err := checkConfig(path); err != nil {
+	path, err := findConfig(path)
+	if err != nil {
 		return nil, nil, err
 	}
 	text, err := os.ReadFile(path)

@@ -30,6 +30,7 @@ func setAsideCommand() *cli.Command {
 		UsageText: "etcdha host set-aside",
 		Description: `The data stay in the data directory, as member.TIME. The command does not ask the cluster:
 first see etcdha member what-if --lose NAME.`,
+		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(setAside, struct{}{}),
 	}
 }
@@ -39,6 +40,9 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	dir, walDir, err := host.Directories(setup)
 	if err := cmp.Or(c.NoArgs(), err); err != nil {
 		return err
+	}
+	if c.Would("stop etcd, and set aside its data in %s", dir) {
+		return nil
 	}
 	if err := option.HostControl(c, host.DefaultWait).Stop(ctx, host.Etcd()); err != nil {
 		return err
@@ -68,6 +72,7 @@ func clearEventsCommand() *cli.Command {
 		Description: `kube-apiserver does not start without the etcd of its --etcd-servers-overrides. If most
 members of that have lost their data, type this on each of its hosts. Old data are renamed.`,
 		Flags: []cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.StringFlag{Name: "restore-id", Destination: &o.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes the new cluster from earlier ones"},
 			&cli.StringFlag{Name: "initial-cluster", Destination: &o.InitialCluster, Usage: "all members, `NAME=PEER-URL,...` (default: as in its manifest or unit)"},
 		},
@@ -91,6 +96,9 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
 	o.Token, o.RestoreID, o.SetAside = "etcdha-events-"+o.RestoreID, "", option.AsideSuffix()
+	if c.Would("stop %s, and start it without the data in %s", program.Name, o.DataDir) {
+		return nil
+	}
 	if err := control.Stop(ctx, program); err != nil {
 		return err
 	}

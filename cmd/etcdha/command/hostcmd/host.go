@@ -44,7 +44,7 @@ type controlOptions struct{ wait time.Duration }
 func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	o := new(controlOptions)
 	c.ArgsUsage = "etcd|apiserver|events..."
-	c.Flags = []cli.Flag{&cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
+	c.Flags = []cli.Flag{cmdline.DryRunFlag(), &cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
 	c.Action = cmdline.Action(action, o)
 	return c
 }
@@ -88,6 +88,9 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if err != nil {
 		return err
 	}
+	if c.Would("stop %s", strings.Join(c.Args, ", ")) {
+		return nil
+	}
 	if err := option.HostControl(c, o.wait).Stop(ctx, all...); err != nil {
 		return err
 	}
@@ -113,6 +116,9 @@ func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if err != nil {
 		return err
 	}
+	if c.Would("start %s", strings.Join(c.Args, ", ")) {
+		return nil
+	}
 	slices.Reverse(all)
 	return started(c, option.HostControl(c, o.wait).Start(ctx, all...))
 }
@@ -121,6 +127,9 @@ func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	all, err := programs(ctx, c)
 	if err != nil {
 		return err
+	}
+	if c.Would("restart %s", strings.Join(c.Args, ", ")) {
+		return nil
 	}
 	return started(c, option.HostControl(c, o.wait).Restart(ctx, all...))
 }

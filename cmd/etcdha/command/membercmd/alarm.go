@@ -48,6 +48,7 @@ func AlarmCommand() *cli.Command {
 differs: etcdha alarm list says which. A NOSPACE alarm comes back with the next write unless
 space was made before.`,
 				Flags: slices.Concat([]cli.Flag{
+					cmdline.DryRunFlag(),
 					forceFlag(&disarm.forceUnsafe, "end CORRUPT alarms too, for this `REASON`"),
 					disarm.format.Flag(),
 				}, disarm.cluster.Etcd.Flags()),
@@ -124,6 +125,9 @@ func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
 	for _, a := range seen.Alarms {
 		if err := o.checkDisarm(seen, a); err != nil {
 			refused = errors.Join(refused, err)
+			continue
+		}
+		if c.Would("disarm %s of %s", a.Type, seen.Label(a.MemberID)) {
 			continue
 		}
 		o.warnForced(c, seen, a)

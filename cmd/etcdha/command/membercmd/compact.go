@@ -39,6 +39,7 @@ etcdha compact 48213100`,
 removed, so that member defrag can make the dbs smaller. Objects stay as they are. Clients that
 watch from an older revision read everything again.`,
 		Flags: append([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "physical", Destination: &o.physical, Usage: "with REVISION: wait until the history is removed from the db"},
 		}, o.etcd.Flags()...),
 		Action: cmdline.Action(compact, o),
@@ -61,6 +62,9 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 		return err
 	}
 	newest := leader.Status.Revision
+	if c.Would("remove the history before revision %d", cmp.Or(revision, newest)) {
+		return nil
+	}
 	requests := []compaction{{leader.Endpoint, revision, o.physical}}
 	if revision == 0 {
 		requests = everywhere(seen, newest)

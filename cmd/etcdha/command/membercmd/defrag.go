@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -27,7 +28,7 @@ func defragCommand() *cli.Command {
 		Description: `A member serves no requests while its db is rewritten, which takes about as long as
 writing it to the disk. Before each member, the others are checked again: all must be
 healthy. The leader is moved before its turn. etcd does not defragment learners.`,
-		Flags:  append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...),
+		Flags:  append(append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...), cmdline.DryRunFlag()),
 		Action: cmdline.Action(defrag, o),
 	}
 }
@@ -41,6 +42,9 @@ func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 		return err
 	}
 	defer m.Client.Close()
+	if c.Would("defragment the members of %s, one after the other", strings.Join(m.Endpoints, ", ")) {
+		return nil
+	}
 	return membership.Defrag(ctx, membership.DefragOptions{
 		Client: m.Client, Observe: m.ObserveOptions(), Who: cmdline.Operator(),
 		Progress: func(p membership.DefragProgress) { printDefrag(c, p) },
@@ -81,7 +85,7 @@ func EtcdctlDefragCommand() *cli.Command {
 		Name:      "defrag",
 		Usage:     "defragment the members of --endpoints, as safely as member defrag",
 		UsageText: "etcdha defrag --cluster",
-		Flags:     append([]cli.Flag{o.everyMemberFlag(), option.UnusedWriteOutFlag()}, o.etcd.Flags()...),
+		Flags:     append(append([]cli.Flag{o.everyMemberFlag(), option.UnusedWriteOutFlag()}, o.etcd.Flags()...), cmdline.DryRunFlag()),
 		Action:    cmdline.Action(defragEndpoints, o),
 	}
 }
@@ -103,6 +107,9 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 	asked, failed := endpointsByID(ctx, m, config.CommandTimeout)
 	if len(asked) == 0 {
 		return failed
+	}
+	if c.Would("defragment %s", strings.Join(slices.Sorted(maps.Values(asked)), ", ")) {
+		return nil
 	}
 	finished := 0
 	var began time.Time

@@ -124,7 +124,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	d := host.Decide(seen)
 	if !seen.Data && d.Action != host.Mistaken && !j.stopped && !j.step.dryRun {
 		j.stopped = true
-		return true, j.service.Stop(ctx) // it would found a cluster, or vote under its old id as if it had its data
+		return true, j.service.Stop(ctx) // it would bootstrap a cluster, or vote under its old id as if it had its data
 	}
 	switch d.Action {
 	case host.Nothing:
@@ -163,7 +163,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		if j.silence != nil {
 			err = fmt.Errorf("%s: %w", d.Why, j.silence)
 		}
-		hint := "etcd is not started, since it would found an empty cluster: start the other members, and repeat the command"
+		hint := "etcd is not started, since it would bootstrap an empty cluster: start the other members, and repeat the command"
 		if len(j.step.cluster.Others) == 0 && !j.IsSet("endpoints") {
 			hint = "give the client URLs of the other members: --endpoints"
 		}
@@ -182,7 +182,7 @@ func (j *joiner) resume(ctx context.Context) error {
 	return j.service.GuardAgain(ctx)
 }
 
-// startWithData starts the etcd, and waits for it if the others serve: it cannot start with data of a cluster that it has founded itself.
+// startWithData starts the etcd, and waits for it if the others serve: it cannot start with data of a cluster that it has bootstrapped itself.
 func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decision) (again bool, err error) {
 	if !j.started {
 		if j.service.Setup.Path == "" && j.start.out != "" && !host.HasContent(j.start.out) {
@@ -277,7 +277,7 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 	return nil
 }
 
-// observe looks at the cluster to which the data belong. If that has no quorum, or one member, an etcd may have founded it on an empty disk:
+// observe looks at the cluster to which the data belong. If that has no quorum, or one member, an etcd may have bootstrapped it on an empty disk:
 // then another cluster with a quorum counts.
 func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 	owner, _ := j.service.Files().Owner() // zero without data

@@ -159,7 +159,7 @@ func (r *stepReporter) printOldHost(n membership.StartedMember) {
 		console.Printf(w, "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
 	}
 	fmt.Fprint(w, `   Before its first start, if an old member ran on its host: take the old unit or manifest
-   away, since an etcd with old flags and an empty directory founds a new cluster.
+   away, since an etcd with old flags and an empty directory bootstraps a new cluster.
 `)
 	if r.dataDir == "" {
 		fmt.Fprintf(w, "   Then move its data aside: %s\n", n.AsideCommand())

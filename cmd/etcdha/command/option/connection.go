@@ -132,7 +132,7 @@ func (o *Connection) HasTimeout(c *cmdline.Call) bool { return c.IsSet("command-
 // RepeatConnection returns the connection flags on the command line, for a command to type next. It omits
 // passwords.
 func RepeatConnection(c *cmdline.Call) string {
-	return repeatRows(c, func(ConnectionFlag) bool { return true })
+	return c.Repeat("config") + repeatRows(c, func(ConnectionFlag) bool { return true })
 }
 
 func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
@@ -171,6 +171,9 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 		config.Endpoints = []string{host.DefaultEndpoint}
 		if !identified {
 			host.Connection(ctx, c.Log, &config)
+		}
+		if slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) && !identified && HasDefaultConfig() {
+			return config, fail.As(fail.ErrUnconfigured, config.Answers(ctx, host.DefaultEndpoint))
 		}
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
 		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {

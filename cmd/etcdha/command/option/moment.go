@@ -45,7 +45,10 @@ func (o *Moment) Repeat(c *cmdline.Call, src *source.Source) string {
 	if revision := src.LogRevision(); revision > 0 {
 		return fmt.Sprintf(" --rev %d", revision)
 	}
-	return c.Repeat("at", "rev")
+	if o.at != "" { // it may have been relative to now
+		return " --at " + o.time.Format(time.RFC3339Nano)
+	}
+	return c.Repeat("rev")
 }
 
 // OpenOnly opens the only argument. With a moment, the argument can be omitted.
@@ -95,10 +98,8 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 	case c.IsSet("rev"):
 		return nil
 	}
-	if o.time, err = time.Parse(time.RFC3339, o.at); err != nil {
-		return fail.WithHint(fail.Usagef("--at %q is not a time", o.at), "for example --at 2026-11-20T23:52:11Z, or with the offset of your time zone, 2026-11-21T00:52:11+01:00")
-	}
-	return nil
+	o.time, err = cmdline.ParseTime("at", o.at)
+	return err
 }
 
 // find returns the moment from the log or, if that does not have it, the backup whose history has it.

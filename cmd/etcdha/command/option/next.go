@@ -47,6 +47,9 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 		if storing.MatchString(command) && !strings.Contains(rest, "FILE") { // a file needs no store
 			flags += repeatStore(c, has)
 		}
+		if !has("config") {
+			flags += c.Repeat("config")
+		}
 		parts[i] = strings.TrimPrefix(name, "etcdha ") + flags + command[len(name):]
 	}
 	return strings.Join(parts, "")
@@ -101,7 +104,7 @@ func NextAfter(findings []membership.Finding) string {
 // Retype returns the command line with another argument, without passwords.
 func Retype(c *cmdline.Call, arg string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
-		return slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
+		return flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 	})
 	return c.Name + " " + text.Quote(arg) + c.Repeat(others...) + RepeatConnection(c)
 }

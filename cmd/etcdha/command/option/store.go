@@ -38,11 +38,15 @@ func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of th
 // FlagsFor returns the flags with another usage of --store. The flag can be repeated for every command,
 // so that [Store.URL] can report a second store.
 func (o *Store) FlagsFor(usage string) []cli.Flag {
+	return slices.Insert(o.PlaceFlags(usage), 2, o.KeyFlags()...)
+}
+
+// PlaceFlags is [Store.FlagsFor] without the keys.
+func (o *Store) PlaceFlags(usage string) []cli.Flag {
 	flags := []cli.Flag{
 		&cli.StringSliceFlag{Name: "store", Destination: &o.URLs, Action: cmdline.NoneEmpty("store"), Usage: usage, EnvVars: []string{"ETCDHA_STORE"}},
 		&cli.StringFlag{Name: "cluster", Destination: &o.Cluster, Value: "default", Usage: "your `NAME` for the cluster, or NAME/LINEAGE for one lineage of it", EnvVars: []string{"ETCDHA_CLUSTER"}},
 	}
-	flags = append(flags, o.KeyFlags()...)
 	o.params = StoreParams()
 	for _, p := range o.params {
 		flags = append(flags, p.Flag())
@@ -68,7 +72,7 @@ func (o *Store) HasCluster(c *cmdline.Call) bool { return c.IsSet("cluster") }
 func (o *Store) URL(c *cmdline.Call) (string, error) {
 	switch urls := o.URLs.Value(); len(urls) {
 	case 0:
-		return "", fail.WithHint(fail.Usagef("no store given"), "give --store, or set ETCDHA_STORE")
+		return "", fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Usagef("no store given")), "give --store, or set ETCDHA_STORE")
 	case 1:
 		return urls[0], nil
 	default:
@@ -135,7 +139,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 
 // Open opens one store. With create, it creates a missing directory for a first backup.
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
-	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random})
+	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Secrets: o.Secrets(c, rawURL)})
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
@@ -143,6 +147,11 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 		}
 	}
 	return store, err
+}
+
+// Secrets returns the credentials that a configuration has for a store, or nil.
+func (o *Store) Secrets(c *cmdline.Call, rawURL string) map[string]string {
+	return c.Secrets[placeOf(o.WithParams(rawURL))]
 }
 
 // readIdentities reads the private keys. It returns nil if there are none.
@@ -163,16 +172,17 @@ func (o *Store) Repeat(c *cmdline.Call) string {
 
 // RepeatForSave is [Store.Repeat] for a command that adds a backup to a store.
 func (o *Store) RepeatForSave(c *cmdline.Call, rawURL string) string {
-	return " --store " + text.Quote(o.urlToType(c, rawURL)) + c.Repeat("cluster")
+	return " --store " + text.Quote(o.urlToType(c, rawURL)) + c.Repeat("config", "cluster")
 }
 
-// RepeatFor is [Store.Repeat] for another store. It omits a store that the environment selects.
+// RepeatFor is [Store.Repeat] for another store. It omits a store that the environment or a configuration selects.
 func (o *Store) RepeatFor(c *cmdline.Call, rawURL string) string {
 	s := ""
-	if url := o.urlToType(c, rawURL); url != os.Getenv("ETCDHA_STORE") {
+	isConfigured := c.Secrets != nil && !o.IsTyped(c) && slices.Index(o.URLs.Value(), rawURL) == 0
+	if url := o.urlToType(c, rawURL); url != os.Getenv("ETCDHA_STORE") && !isConfigured {
 		s = " --store " + text.Quote(url)
 	}
-	return s + c.Repeat("cluster", "identity", "verify-key")
+	return s + c.Repeat("config", "cluster", "identity", "verify-key")
 }
 
 // MissingIdentity returns the flag that a command needs to read one of the backups, if no identity is set.

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -37,7 +36,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		},
 		Options: recovery.Options{
 			Gone: cmdline.SplitLists(o.gone.Value()...), Replace: cmdline.SplitLists(o.replace.Value()...), Revision: o.revision,
-			LoseAfter: *cmp.Or(o.loseAfter.Value(), new(time.Time)), RestoreID: option.AsideSuffix(),
+			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(),
 			CanEncrypt: len(store.Files["ETCDHA_RECIPIENTS_FILE"]) > 0, LacksSignKey: len(o.store.VerifyKeys.Value()) > 0 && o.seal.SignKey == "",
 		},
 	}
@@ -71,7 +70,7 @@ func (o *recoverOptions) settings(c *cmdline.Call) (s remote.Environment, err er
 	if o.store.HasCluster(c) {
 		s.Variables["ETCDHA_CLUSTER"] = o.store.Cluster
 	}
-	return s, cmp.Or(option.AddCredentials(s, url), o.addKeys(c, s))
+	return s, cmp.Or(option.AddCredentials(s, url, o.store.Secrets(c, url)), o.addKeys(c, s))
 }
 
 func (o *recoverOptions) addKeys(c *cmdline.Call, s remote.Environment) (err error) {

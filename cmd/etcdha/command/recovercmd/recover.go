@@ -23,7 +23,7 @@ import (
 type recoverOptions struct {
 	hosts, gone, replace cli.StringSlice
 	target               string // a file
-	loseAfter            cli.Timestamp
+	loseAfter            time.Time
 	revision             int64
 	dryRun, yes          bool
 	seal                 option.Seal
@@ -46,7 +46,7 @@ If it is interrupted, type it again.`,
 			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: cmdline.NoneEmpty("hosts"), Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated (default: this one, and those that its data name)"},
 			&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
-			&cli.TimestampFlag{Name: "lose-after", Destination: &o.loseAfter, Layout: time.RFC3339, Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
+			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
 			&cli.StringSliceFlag{Name: "replace", Destination: &o.replace, Action: cmdline.NoneEmpty("replace"), Usage: "replace this other `CLUSTER` on the hosts, named as recover has shown it, and lose its objects"},
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
@@ -63,6 +63,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	if c.IsSet("rev") && o.revision < 1 {
 		return fail.Usagef("--rev %d: revisions begin at 1", o.revision)
+	}
+	if !o.hasStore() && option.HasDefaultConfig() {
+		c.Log.Info("only the data on the hosts are used at first", "hint", "to compare them with the backups: --config "+option.DefaultConfig)
 	}
 	hosts, err := o.newFleet(ctx, c)
 	if err != nil {
@@ -144,7 +147,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
 	case !o.hasStore():
-		return fail.WithHint(fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived"), "give --store, or set ETCDHA_STORE")
+		return fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived")), "give --store, or set ETCDHA_STORE")
 	}
 	obstacles := v.Obstacles()
 	for _, err := range obstacles {

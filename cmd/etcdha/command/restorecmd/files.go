@@ -35,12 +35,13 @@ etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply
 		ArgsUsage: "ID",
 		Description: `snapshot save --with-files keeps them. Without --apply, the command only shows what it
 would do. It never replaces a file.`,
-		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}}, o.source.Flags()...),
+		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}, cmdline.DryRunFlag()}, o.source.Flags()...),
 		Action: cmdline.Action(restoreFiles, o),
 	}
 }
 
 func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) error {
+	o.apply = o.apply && !c.DryRun
 	id, err := c.OneArg("ID")
 	if err != nil {
 		return err

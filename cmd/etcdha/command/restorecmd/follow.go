@@ -34,6 +34,7 @@ func standbyCommand() *cli.Command {
 		Description: `It runs at a second site, and needs only to read the store. When the first site is gone,
 etcdha restore now with the same --data-dir takes this db, also without the store.`,
 		Flags: slices.Concat([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
 			&cli.StringFlag{Name: "listen", Destination: &o.listen, Usage: "`[IP]:PORT` for /healthz, /readyz and /metrics over HTTP, or unix:///PATH"},
 		}, o.store.Flags()),
@@ -50,6 +51,9 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	}
 	if o.dataDir == "" {
 		return fail.WithHint(fail.Usagef("--data-dir is missing"), "give the data directory of this host's etcd, such as /var/lib/etcd")
+	}
+	if c.Would("keep a standby in %s", o.dataDir) {
+		return nil
 	}
 	monitor := &standbyMonitor{log: c.Log}
 	stop, err := monitor.serve(ctx, o.listen)

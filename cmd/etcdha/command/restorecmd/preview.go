@@ -35,6 +35,7 @@ type previewOptions struct {
 
 func (o *previewOptions) flags() []cli.Flag {
 	return []cli.Flag{
+		cmdline.DryRunFlag(),
 		&cli.BoolFlag{Name: "preview", Destination: &o.wanted, Usage: "restore nothing: show what comes back, and what the cluster at --endpoints has that will be gone"},
 		&cli.StringFlag{Name: "against", Destination: &o.against, Action: cmdline.NotEmpty("against"), Usage: "`FILE|ID` of a newer snapshot to compare with, in place of the cluster, with --preview"},
 	}

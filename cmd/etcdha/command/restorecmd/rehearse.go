@@ -104,7 +104,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		return errors.Join(err, jsonErr)
 	}
 	if checks.ContentErr() == nil {
-		fmt.Fprintf(c.Stdout, "\n%s in %.1f s: a recovery takes about as long, plus the time to decide\n", console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
+		fmt.Fprintf(c.Stdout, "\n%s in %.1f s. A recovery also stops and starts the control plane\n", console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
 		raise := ""
 		if src.HasKubernetes(ctx) {
 			raise = " --kubernetes"
@@ -136,7 +136,7 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 // snapshot was restored and compared, without the bumped restore and the disasters of a drill.
 func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recovered *time.Duration) {
 	start := cmdline.Now()
-	console.Printf(w, "Rehearsing %s with %d members\n", src.Name, r.Members)
+	console.Printf(w, "Rehearsing %s with %s\n", src.Name, text.Count(r.Members, "member"))
 	r.OnCheck = func(check snapshot.Check) {
 		console.PrintCheck(w, check)
 		if !strings.HasPrefix(check.Name, "bumped") && !strings.HasPrefix(check.Name, "lost") {

@@ -128,6 +128,9 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 			return err
 		}
 	}
+	if c.Would("restore %s into %s; --preview compares it with the live cluster", src.Name, dataDirOf(o.member)) {
+		return nil
+	}
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))

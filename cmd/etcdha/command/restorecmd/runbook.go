@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/runbook"
@@ -143,10 +144,10 @@ func storeSettings(o *option.Store, catalog *snapshot.Catalog) ([]string, error)
 	return runbook.StoreSettings(o.WithParams(o.URLs.Value()[0]), catalog.Cluster, o.Identities.Value(), o.VerifyKeys.Value())
 }
 
-// rehearse types the commands on a throwaway cluster.
+// rehearse runs the commands on a throwaway cluster.
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Backup == nil {
-		return fail.WithHint(fail.Usagef("--check needs a backup"), "give --store, or set ETCDHA_STORE")
+		return fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Usagef("--check needs a backup")), "give --store, or set ETCDHA_STORE")
 	}
 	etcd, err := cmdline.EtcdCommand(o.etcd)
 	if err != nil {
@@ -162,7 +163,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	}
 	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log}
 	book.AddCheck(&r, self)
-	console.Printf(c.Stdout, "Typing the runbook for %s with %d members\n", src.Name, r.Members)
+	console.Printf(c.Stdout, "Running the runbook for %s with %s\n", src.Name, text.Count(r.Members, "member"))
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {

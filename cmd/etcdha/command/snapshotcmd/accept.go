@@ -34,6 +34,9 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
+	if c.Would("accept %s", b.ID) {
+		return nil
+	}
 	accepted, err := catalog.Accept(ctx, b, o.record(c), cmdline.Random)
 	if err != nil {
 		return err

@@ -41,6 +41,7 @@ etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.
 After a failure of the cluster or the store it tries again. Afterwards, etcdha restore now
 restores the newest moment, and --at and --rev any other.`,
 		Flags: slices.Concat([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.DurationFlag{Name: "interval", Destination: &o.interval, Value: changelog.DefaultInterval, Usage: "`TIME` between two writes to the store: longer is cheaper, and loses more"},
 			option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir),
 		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the changes"), o.etcd.Flags()),
@@ -64,6 +65,9 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	}
 	if _, err := option.ReadKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
 		return err
+	}
+	if c.Would("capture into %s every %s", o.store.URLs.Value()[0], o.interval) {
+		return nil
 	}
 	if _, lost, err := option.OpenStores(ctx, c, &o.store, &s); err != nil || lost != nil {
 		return cmp.Or(err, lost)

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
@@ -39,6 +41,7 @@ or to keep two stores in sync. Captured changes are not copied.
 With --encrypt-to, backups are encrypted on their way. Those that are encrypted to other
 recipients need an --identity. --sign-key signs the copy of a signed backup again.`,
 		Flags: slices.Concat([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
 			&cli.StringFlag{Name: "to", Destination: &o.to, Action: cmdline.NotEmpty("to"), Usage: "`URL` or directory of the target store"},
 		}, o.keyFlags(), o.source.Flags()),
@@ -69,6 +72,13 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	store := &o.source.Store
 	catalog, err := store.OpenCatalogToRead(ctx, c)
 	if err != nil {
+		return err
+	}
+	if c.DryRun { // opening the target can create it
+		backups, err := o.backups(ctx, c, catalog)
+		if err == nil {
+			c.Would("copy %s, unless the other store has them", english.Plural(len(backups), "backup", ""))
+		}
 		return err
 	}
 	to, err := store.Open(ctx, c, o.to, true)
@@ -117,7 +127,7 @@ type problemsError struct{ problems []snapshot.Problem }
 
 func (e *problemsError) Error() string {
 	p := e.problems[0]
-	return fmt.Sprintf("%d backups are not readable and were not copied, such as %s: %v", len(e.problems), p.ID, p.Err)
+	return fmt.Sprintf("%s could not be read or copied, such as %s: %v", text.Count(len(e.problems), "backup"), p.ID, p.Err)
 }
 
 func (e *problemsError) Unwrap() error { return e.problems[0].Err }

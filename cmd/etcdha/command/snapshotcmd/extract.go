@@ -137,7 +137,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	}
 	switch {
 	case r.Unread > 0:
-		return fmt.Errorf("%d objects could not be read:\n  %w", r.Unread, errors.Join(r.Errors...))
+		return fmt.Errorf("%s could not be read:\n  %w", text.Count(r.Unread, "object"), errors.Join(r.Errors...))
 	case r.Objects+r.Omitted+r.Same+r.Ending > 0:
 		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil

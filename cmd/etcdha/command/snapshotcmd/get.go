@@ -33,7 +33,7 @@ func getCommand() *cli.Command {
 		Usage:     "write a backup to a file that etcdutl can restore",
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
 		ArgsUsage: "ID FILE",
-		Flags:     slices.Concat(o.moment.Flags(), o.source.Flags()),
+		Flags:     append(slices.Concat(o.moment.Flags(), o.source.Flags()), cmdline.DryRunFlag()),
 		Action:    cmdline.Action(get, o),
 	}
 }
@@ -65,6 +65,9 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if err != nil {
 		return err
 	}
+	if c.Would("write %s to %s", b.ID, file) {
+		return nil
+	}
 	if err := catalog.Get(ctx, b, file); err != nil {
 		return fmt.Errorf("get %s: %w", b.ID, err)
 	}
@@ -89,6 +92,9 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	dir := filepath.Dir(file)
 	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "name a FILE in a directory with more room"); err != nil {
 		return err
+	}
+	if c.Would("write %s to %s", src.Name, file) {
+		return nil
 	}
 	f, err := atomicfile.Create(file)
 	if err != nil {

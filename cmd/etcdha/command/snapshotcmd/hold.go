@@ -21,7 +21,7 @@ type holdOptions struct {
 }
 
 func (o *holdOptions) flags(reason string) []cli.Flag {
-	return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason}}, o.source.Flags())
+	return slices.Concat([]cli.Flag{&cli.StringFlag{Name: "reason", Destination: &o.reason, Usage: reason}, cmdline.DryRunFlag()}, o.source.Flags())
 }
 
 func holdCommand() *cli.Command {
@@ -53,6 +53,9 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
+	if c.Would("hold %s", b.ID) {
+		return nil
+	}
 	if err := catalog.Hold(ctx, b, o.record(c), cmdline.Random); err != nil {
 		return err
 	}
@@ -68,6 +71,9 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	}
 	if !b.Held() {
 		return fail.Usagef("backup %s is not held", b.ID)
+	}
+	if c.Would("release %s", b.ID) {
+		return nil
 	}
 	if err := catalog.Release(ctx, b, o.record(c)); err != nil {
 		return err

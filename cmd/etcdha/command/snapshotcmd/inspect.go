@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
@@ -73,7 +74,7 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 	}
 	for _, share := range u.Types {
 		tiles = append(tiles, treemap.Tile{
-			Label: strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "), Detail: fmt.Sprintf("%s, %d objects", console.Size(share.Bytes), share.Objects), Weight: share.Bytes,
+			Label: strings.TrimSuffix(typeOf(share)+" -n "+share.Namespace, " -n "), Detail: fmt.Sprintf("%s, %s", console.Size(share.Bytes), text.Count(share.Objects, "object")), Weight: share.Bytes,
 		})
 	}
 	return treemap.SVG(fmt.Sprintf("%s: %s", name, console.Size(u.Size)), tiles)

@@ -1,7 +1,6 @@
 package snapshotcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -65,12 +63,12 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 		return err
 	}
 	if o.since != "" {
-		if l.Since, err = parseSince(o.since); err != nil {
+		if l.Since, err = cmdline.ParseTime("since", o.since); err != nil {
 			return err
 		}
 	}
 	out := newChangeList(c, o.format)
-	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since, out: out}
+	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since}
 	if err := r.read(ctx, from); err != nil {
 		if r.log.Revision() > 0 {
 			_ = r.log.Flush() // the changes before the error are true
@@ -89,13 +87,11 @@ type changeList struct {
 	form    option.Format
 	long    *option.LongList // for programs
 	widths  []int
-	layout  string    // of the times: with the date if the log has more than one day, or several backups
-	day     time.Time // of the first change
 	started bool
 }
 
 func newChangeList(c *cmdline.Call, form option.Format) *changeList {
-	return &changeList{Call: c, form: form, long: &option.LongList{Form: form, Stdout: c.Stdout}, widths: make([]int, len(changeHeading)), layout: time.TimeOnly}
+	return &changeList{Call: c, form: form, long: &option.LongList{Form: form, Stdout: c.Stdout}, widths: make([]int, len(changeHeading))}
 }
 
 var changeHeading = console.Heading("time", "revision", "change", "object", "by")
@@ -109,12 +105,6 @@ func (l *changeList) print(changes []kubernetes.Change) error {
 			}
 		}
 		return nil
-	}
-	for _, change := range changes {
-		day := cmp.Or(change.From, change.To).Truncate(duration.Day)
-		if l.day = cmp.Or(l.day, day); !day.Equal(l.day) {
-			l.layout = time.DateTime
-		}
 	}
 	var rows console.Grid
 	if !l.started {
@@ -144,31 +134,19 @@ func (l *changeList) end() error {
 }
 
 func (l *changeList) row(c kubernetes.Change) []console.Cell {
-	return []console.Cell{{Text: timeOf(c, l.layout)}, {Text: fmt.Sprint(c.Revision)}, {Text: c.Kind}, {Text: changedObject(c)}, {Text: c.By}}
-}
-
-// parseSince parses a time, or how long ago it was.
-func parseSince(s string) (time.Time, error) {
-	if ago, err := time.ParseDuration(s); err == nil && ago >= 0 {
-		return cmdline.Now().Add(-ago), nil
-	}
-	at, err := time.Parse(time.RFC3339, s)
-	if err != nil {
-		return at, fail.WithHint(fail.Usagef("--since %q is not a time", s), "for example --since 15m, or --since 2026-11-20T23:52:11Z")
-	}
-	return at, nil
+	return []console.Cell{{Text: timeOf(c)}, {Text: fmt.Sprint(c.Revision)}, {Text: c.Kind}, {Text: changedObject(c)}, {Text: c.By}}
 }
 
 // timeOf returns the time of a change, and how uncertain it is.
-func timeOf(c kubernetes.Change, layout string) string {
+func timeOf(c kubernetes.Change) string {
 	switch {
 	case c.From.IsZero():
-		return "before " + c.To.UTC().Format(layout)
+		return "before " + c.To.UTC().Format(time.DateTime)
 	case c.To.IsZero():
-		return "after " + c.From.UTC().Format(layout)
+		return "after " + c.From.UTC().Format(time.DateTime)
 	}
 	half := c.To.Sub(c.From) / 2
-	at := c.From.Add(half).UTC().Format(layout)
+	at := c.From.Add(half).UTC().Format(time.DateTime)
 	if half >= time.Second/2 {
 		at += fmt.Sprintf(" ±%.0fs", half.Seconds())
 	}
@@ -181,7 +159,7 @@ func changedObject(c kubernetes.Change) string {
 		name += " -n " + c.Namespace
 	}
 	if c.Objects > 0 {
-		name = strings.Join([]string{name, fmt.Sprintf("and %d objects in it", c.Objects)}, ", ")
+		name = strings.Join([]string{name, fmt.Sprintf("and %s in it", text.Count(c.Objects, "object"))}, ", ")
 	}
 	return name
 }

@@ -22,7 +22,6 @@ type logReader struct {
 	*cmdline.Call
 	log     *kubernetes.Log
 	since   time.Time
-	out     *changeList
 	reached snapshot.Period // the last one that was read
 }
 
@@ -78,14 +77,15 @@ func (r *logReader) readStore(ctx context.Context) error {
 		option.WarnOfFork(r.Call, history)
 	}
 	if len(backups)+len(spans) == 0 {
+		if history != nil && len(history.Periods()) > 0 {
+			r.Log.Warn("the store has no changes since that time", "end", option.InUTC(history.Complete()))
+			return nil
+		}
 		latest, err := r.look.Source.Resolve(ctx, r.Call, catalog, snapshot.Latest)
 		if err != nil {
 			return err
 		}
 		backups = append(backups, latest)
-	}
-	if len(backups) > 1 || len(spans) > 0 {
-		r.out.layout = time.DateTime
 	}
 	return r.addInOrder(ctx, catalog, backups, history, spans)
 }

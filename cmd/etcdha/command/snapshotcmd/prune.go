@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
@@ -60,6 +61,7 @@ Backups of other lineages of the cluster are listed but not removed; select a li
 with --cluster NAME/LINEAGE. Files of interrupted saves and copies are removed after
 a day. Without --keep-moments, captured changes are kept after the newest two backups that stay.`,
 		Flags: slices.Concat([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
 			o.format.Flag(),
 		}, o.keepFlags(), o.store.Flags()),
@@ -71,6 +73,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if len(c.Args) > 0 {
 		return fail.Usagef("snapshot prune takes no arguments: the --keep flags decide what it removes")
 	}
+	o.apply = o.apply && !c.DryRun
 	if err := o.complete(); err != nil {
 		return err
 	}
@@ -157,7 +160,7 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 		console.PrintRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", before the moments that are kept")
 	}
 	for _, o := range plan.Others {
-		console.PrintRow(tab, "  other lineage", catalog.Cluster+"/"+o.Lineage, fmt.Sprintf("%d backups until %s, not touched", o.Backups, o.Newest.UTC().Format("2006-01-02 15:04Z")))
+		console.PrintRow(tab, "  other lineage", catalog.Cluster+"/"+o.Lineage, fmt.Sprintf("%s until %s, not touched", text.Count(o.Backups, "backup"), o.Newest.UTC().Format("2006-01-02 15:04Z")))
 	}
 	for _, p := range plan.Problems {
 		console.PrintRow(tab, "  unreadable", p.ID, "not touched: "+p.Err.Error())

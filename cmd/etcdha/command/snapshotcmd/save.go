@@ -7,6 +7,7 @@ import (
 	"io"
 	"os/signal"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/urfave/cli/v2"
@@ -46,6 +47,7 @@ encrypted if --encrypt-to is given. A FILE and several stores get the same snaps
 one stream; a failure of one store does not affect the others. With - as FILE, the
 snapshot goes to stdout after it is verified; if verification fails, nothing is written.`,
 		Flags: slices.Concat([]cli.Flag{
+			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
 			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto), Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)), Usage: "compare with the live member: on, off, or auto (if a store is given and it takes less than a second)"},
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency, Usage: "save from one member without a leader; the backup is marked, and \"latest\" never selects it"},
@@ -62,7 +64,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	s := snapshot.SaveOptions{
 		NoClobber: o.noClobber, Emergency: o.emergency, SpoolDir: o.spoolDir, LiveHash: snapshot.LiveHash(o.liveHash),
-		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("snapshot"), Waiting: c.Waiting,
 	}
 	if err := o.chooseTarget(c, &s); err != nil {
 		return err
@@ -73,6 +75,9 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	var err error
 	if s.Files, err = option.ReadKeptFiles(c, o.files.Value()); err != nil {
 		return err
+	}
+	if c.Would("save a snapshot to %s", strings.Join(slices.Concat(c.Args, o.store.URLs.Value()), ", ")) {
+		return nil
 	}
 	urls, lost, err := option.OpenStores(ctx, c, &o.store, &s)
 	if err != nil {
@@ -128,6 +133,8 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	switch {
 	case len(c.Args) > 1:
 		return fail.Usagef("snapshot save takes one FILE, not %d", len(c.Args))
+	case len(c.Args)+len(o.store.URLs.Value()) == 0:
+		return fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Usagef("nowhere to save to")), "give a FILE, or --store, or both")
 	case len(c.Args) == 0:
 	case c.Args[0] != "-":
 		s.File = c.Args[0]
@@ -169,7 +176,7 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that others had. \"latest\" never selects its backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
-	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %d keys\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, saved.Report.TotalKeys)
+	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, text.Count(saved.Report.TotalKeys, "key"))
 	console.PrintChecks(w, checks)
 }
 

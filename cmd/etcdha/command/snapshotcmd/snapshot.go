@@ -16,7 +16,7 @@ func Command(restore *cli.Command) *cli.Command {
 		Subcommands: []*cli.Command{
 			saveCommand(), captureCommand(), statusCommand(), verifyCommand(), listCommand(), getCommand(), copyCommand(),
 			extractCommand(), logCommand(), inspectCommand(), diffCommand(),
-			pruneCommand(), holdCommand(), releaseCommand(), acceptCommand(), restore,
+			pruneCommand(), deleteCommand(), holdCommand(), releaseCommand(), acceptCommand(), restore,
 		},
 	}
 }

@@ -13,4 +13,4 @@ clusters:
     rehearse: {schedule: "@daily", deadline: 0s}
     prune: {schedule: "@daily", timeZone: Local}
     defrag: {schedule: "@daily", timeZone: europe/Berlin}
-    health: {schedule: "@every 30s", jitter: 45s, deadline: 1 minute}
+    health: {schedule: "@every 30s", jitter: 45s, deadline: 1 moment}

@@ -31,6 +31,14 @@ groups:
         Damaged backups are not restored by default, and do not count for retention. To see which ones, and what is wrong:
         etcdha snapshot list --store URL --cluster {{ $labels.cluster }}, then etcdha snapshot verify ID with the same flags
 
+  - alert: EtcdhaWrongIdentity
+    expr: max by (cluster) (etcdha_cluster_wrong_identity) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: The key of the daemon does not open the backups of {{ $labels.cluster }}.
+      description: >-
+        Nothing proves that anybody can restore them. Give the private key of one of the recipients in identityFiles.
+
   - alert: EtcdhaBackupSuspicious
     expr: max by (cluster, store) (etcdha_backup_suspicious) == 1
     labels: {severity: warning}

@@ -1,0 +1,63 @@
+package cmdline
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"github.com/xrash/smetrics"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// synonyms are the words of restic, Velero and others for our commands.
+var synonyms = map[string][]string{
+	"backup": {"save"}, "create": {"save"}, "take": {"save"},
+	"backups": {"list"}, "snapshots": {"list"}, "ls": {"list"},
+	"check": {"verify"}, "test": {"rehearse"}, "describe": {"inspect"}, "stats": {"inspect"},
+	"forget": {"prune", "delete"}, "rm": {"delete", "remove"}, "remove": {"delete"}, "delete": {"remove"},
+	"download": {"get"}, "dump": {"extract"}, "logs": {"log"}, "tag": {"hold"},
+	"schedule": {"init", "daemon"}, "install": {"init"}, "setup": {"init"}, "server": {"daemon"},
+	"store": {"storage"}, "repo": {"storage"}, "backup-location": {"storage"},
+}
+
+// maxSuggestions keeps a hint to one line.
+const maxSuggestions = 3
+
+// UnknownCommand returns the error for a word that is not one of the commands of a group. It suggests commands of the whole tree.
+func UnknownCommand(app *cli.App, group string, commands []*cli.Command, word string) error {
+	hint := group + " --help lists the commands"
+	if found := suggest(app, group, commands, word); len(found) > 0 {
+		hint = fmt.Sprintf("did you mean %s? %s", strings.Join(found[:min(len(found), maxSuggestions)], ", or "), hint)
+	}
+	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
+}
+
+// suggest prefers the right word to a similar one, and the group to the rest of the tree.
+func suggest(app *cli.App, group string, commands []*cli.Command, word string) []string {
+	near, all := paths(group, commands), paths(app.Name, app.VisibleCommands())
+	for wrong := range max(1, len(word)/2) + 1 { // letters; two swapped ones count twice
+		for _, candidates := range [][]string{near[:len(commands)], near, all} {
+			found := slices.DeleteFunc(slices.Clone(candidates), func(path string) bool {
+				name := path[strings.LastIndexByte(path, ' ')+1:]
+				return !slices.Contains(synonyms[word], name) && smetrics.WagnerFischer(word, name, 1, 1, 1) > wrong
+			})
+			if len(found) > 0 {
+				return found
+			}
+		}
+	}
+	return nil
+}
+
+// paths returns the command lines of some commands, and after them those of their subcommands.
+func paths(parent string, commands []*cli.Command) []string {
+	var own, below []string
+	for _, c := range commands {
+		path := cmp.Or(c.HelpName, parent+" "+c.Name) // topics have a HelpName
+		own, below = append(own, path), append(below, paths(path, c.VisibleCommands())...)
+	}
+	return append(own, below...)
+}

@@ -1,0 +1,112 @@
+package daemoncmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// statusOptions are the flags of status.
+type statusOptions struct {
+	format  option.Format
+	service serviceOptions
+}
+
+// StatusCommand returns etcdha status.
+func StatusCommand() *cli.Command {
+	o := &statusOptions{service: serviceOptions{election: usualElection}}
+	return &cli.Command{
+		Name:      "status",
+		Usage:     "say whether each cluster is safe, as the page of the daemon does",
+		UsageText: "etcdha status",
+		Description: `It asks the members and the stores itself, so no daemon has to run. The exit code is 0
+if all clusters are safe, and 13 if one has a warning or a danger.`,
+		Flags:  []cli.Flag{configFlag(&o.service.config), o.format.Flag()},
+		Action: cmdline.Action(printStatus, o),
+	}
+}
+
+// verdictJSON is the verdict on one cluster.
+type verdictJSON struct {
+	Cluster  string       `json:"cluster"`
+	Level    string       `json:"level"`
+	Headline string       `json:"headline"`
+	Active   string       `json:"active"` // instance of the daemon; "" if none is known
+	Reasons  []reasonJSON `json:"reasons"`
+}
+
+type reasonJSON struct {
+	Level string `json:"level"`
+	Text  string `json:"text"`
+	Hint  string `json:"hint,omitempty"`
+}
+
+func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
+	options, err := o.service.complete(c)
+	if err := cmp.Or(c.NoArgs(), err); err != nil {
+		return err
+	}
+	options.Jobs.Log = slog.New(slog.DiscardHandler) // the verdict has the errors
+	options.Load = func() (*config.File, error) { return option.ReadConfig(options.Config) }
+	s, err := daemon.New(options)
+	if err != nil {
+		return err
+	}
+	stop := c.Waiting(func() string { return "ask the members and the stores" })
+	fleet := s.Inspect(ctx)
+	if stop(); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	verdicts, unsafe := judge(fleet)
+	done, err := o.format.Print(c.Stdout, verdicts)
+	for i := 0; i < len(verdicts) && !done; i++ {
+		verdicts[i].print(c.Stdout)
+	}
+	if len(unsafe) > 0 {
+		return cmp.Or(err, fail.As(fail.ErrFindings, fmt.Errorf("not safe: %s", strings.Join(unsafe, ", "))))
+	}
+	return err
+}
+
+func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
+	for _, cluster := range fleet.Clusters {
+		v := status.Judge(cluster, fleet.Now)
+		reasons := []reasonJSON{}
+		for _, r := range v.Reasons {
+			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
+		}
+		verdicts = append(verdicts, verdictJSON{cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons})
+		if v.Level != status.Safe {
+			unsafe = append(unsafe, cluster.Name)
+		}
+	}
+	return verdicts, unsafe
+}
+
+func (v verdictJSON) print(w io.Writer) {
+	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
+	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
+	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, cmp.Or(v.Active, "none seen"))
+	if len(v.Reasons) == 0 {
+		console.Printf(w, "  %s  %s\n", mark(v.Level), v.Headline)
+	}
+	for _, r := range v.Reasons {
+		console.Printf(w, "  %s  %s\n", mark(r.Level), strings.ReplaceAll(r.Text, "\n", "; "))
+		for line := range strings.Lines(r.Hint) {
+			console.Printf(w, "           %s\n", strings.TrimSpace(line))
+		}
+	}
+}

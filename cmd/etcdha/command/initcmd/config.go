@@ -1,0 +1,212 @@
+package initcmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+//go:embed config.yaml.tmpl
+var configTemplate string
+
+// settings are what the template gets. Files are relative to the configuration.
+type settings struct {
+	Name, Local string
+	Etcd        etcdclient.Config
+	Plain       bool // without TLS
+	Password    string
+	Kubernetes  bool // this host has a kube-apiserver
+	Kubeadm     bool // and its keys
+	Audit       bool
+
+	URL            string
+	Remote, Locked bool
+	Secrets        map[string]string // files, by the key of the store
+
+	NodeKey, NodeRecipient, RecoveryRecipient string
+	Webhook, Template                         string
+	ForChart                                  bool
+
+	contents map[string]string // of the files with secrets
+}
+
+// secretsDir is where the chart mounts the Secret etcdha, so that one configuration fits a node and a pod.
+const secretsDir = "secrets/etcdha"
+
+// addSecret returns the name of a file that will have a value.
+func (set *settings) addSecret(name, value string) string {
+	file := filepath.Join(secretsDir, name)
+	set.contents[file] = value + "\n"
+	return file
+}
+
+// createConfig writes nothing before etcd and the store have answered.
+func (s *setup) createConfig(ctx context.Context) error {
+	set := &settings{Name: s.store.Cluster, Template: s.template, ForChart: s.print == printValues, NodeKey: filepath.Join(secretsDir, "node-key"),
+		Secrets: map[string]string{}, contents: map[string]string{}}
+	for _, step := range []func(context.Context, *settings) error{s.ask, s.findEtcd, s.checkStore} {
+		if err := step(ctx, set); err != nil {
+			return err
+		}
+	}
+	dir := filepath.Dir(s.config)
+	node, nodeErr := loadKey(filepath.Join(dir, set.NodeKey))
+	recovery, recoveryErr := loadKey(s.recoveryKey)
+	if err := cmp.Or(nodeErr, recoveryErr); err != nil {
+		return err
+	}
+	set.NodeRecipient, set.RecoveryRecipient = node.recipient, recovery.recipient
+	content, err := set.render(s.config)
+	if err != nil {
+		return err
+	}
+	if s.DryRun {
+		_, err := fmt.Fprintf(s.out, "\n%s\n", content)
+		return err
+	}
+	files := []file{recovery.file, node.file}
+	for name, secret := range set.contents {
+		files = append(files, file{filepath.Join(dir, name), secret})
+	}
+	if err := s.write(files, content); err != nil {
+		return fail.WithHint(err, "run it as root, or give --config FILE")
+	}
+	s.ok("keys", "%s stays here, for rehearsals; %s is to be taken away", node.name, recovery.name)
+	s.ok("configuration", "%s", s.config)
+	return nil
+}
+
+// write writes the configuration last, so that it names no missing file.
+func (s *setup) write(files []file, content string) error {
+	for _, f := range files {
+		if err := f.create(secret); err != nil {
+			return err
+		}
+	}
+	if own, _ := hasOwnConfig(s.config); !own {
+		if err := os.Rename(s.config, s.config+".packaged"); err == nil {
+			s.ok("package", "its unchanged configuration is now %s.packaged", s.config)
+		}
+	}
+	return file{s.config, content}.create(secret)
+}
+
+// ask asks on a terminal for what the flags lack.
+func (s *setup) ask(ctx context.Context, set *settings) error {
+	if len(s.store.URLs.Value()) == 0 && console.CanAsk() {
+		url, err := console.Ask(ctx, "Store for the backups, such as s3://bucket/etcd or /var/backups/etcd: ")
+		if err := cmp.Or(err, cmdline.RefuseEmpty("store", url), s.store.URLs.Set(strings.TrimSpace(url))); err != nil {
+			return err
+		}
+	}
+	if s.webhook == "" && console.CanAsk() {
+		url, err := console.Ask(ctx, "URL of a webhook that is told of failures, or nothing: ")
+		if err != nil {
+			return err
+		}
+		s.webhook = strings.TrimSpace(url)
+	}
+	if s.webhook != "" {
+		set.Webhook = set.addSecret("webhook", s.webhook)
+	}
+	_, err := s.store.URL(s.Call)
+	return err
+}
+
+func (s *setup) findEtcd(ctx context.Context, set *settings) error {
+	etcd, err := s.etcd.Config(ctx, s.Call)
+	if err != nil {
+		return err
+	}
+	cluster, err := snapshot.Connect(ctx, etcd, s.Log)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	silent := cluster.Discover(ctx)
+	members := len(cluster.Members) + len(silent)
+	set.connect(etcd)
+	set.Kubernetes = host.FindAPIServer() != nil
+	_, _, err = kubeadm.Resolve([]string{kubeadm.Word})
+	set.Kubeadm = set.Kubernetes && err == nil && option.CheckKeptFiles(ctx, []string{kubeadm.Word}, cluster) == nil
+	set.Audit = set.Kubeadm && members >= 3
+	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))
+	return nil
+}
+
+// connect takes a connection in the form that a configuration needs: with schemes, and with absolute paths.
+func (set *settings) connect(etcd etcdclient.Config) {
+	scheme := "https://"
+	if etcd.CACert == "" && etcd.Cert == "" && etcd.InsecureTransport {
+		scheme = "http://"
+	}
+	for i, endpoint := range etcd.Endpoints {
+		if !strings.Contains(endpoint, "://") {
+			etcd.Endpoints[i] = scheme + endpoint
+		}
+	}
+	for _, name := range []*string{&etcd.CACert, &etcd.Cert, &etcd.Key} {
+		if abs, err := filepath.Abs(*name); err == nil && *name != "" {
+			*name = abs
+		}
+	}
+	if i := slices.IndexFunc(etcd.Endpoints, etcdclient.IsLocal); i >= 0 {
+		set.Local = etcd.Endpoints[i]
+	}
+	if etcd.User != "" {
+		set.Password = set.addSecret("password", etcd.Password)
+	}
+	set.Etcd, set.Plain = etcd, slices.ContainsFunc(etcd.Endpoints, host.IsNotHTTPS)
+}
+
+// render returns the configuration, after it has read it as the daemon will.
+func (set *settings) render(path string) (string, error) {
+	quote := func(text string) string { return strconv.Quote(strings.ReplaceAll(text, "$", "$$")) }
+	var content bytes.Buffer
+	if err := template.Must(template.New("").Funcs(template.FuncMap{"quote": quote}).Parse(configTemplate)).Execute(&content, set); err != nil {
+		return "", err
+	}
+	_, err := config.Read(path, config.Options{
+		ReadConfig: func(string) ([]byte, error) { return content.Bytes(), nil },
+		ReadFile: func(name string) ([]byte, error) {
+			return []byte(set.contents[filepath.Join(secretsDir, filepath.Base(name))]), nil
+		},
+	})
+	return content.String(), fail.WithHint(fail.As(fail.ErrUsage, err), "nothing was written: correct the flags")
+}
+
+// comments matches lines that say nothing to the daemon.
+var comments = regexp.MustCompile(`(?m)^(#.*)?\n`)
+
+// hasOwnConfig reports whether a configuration exists, and has other settings than that of the package.
+func hasOwnConfig(path string) (bool, error) {
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
+}

@@ -1,0 +1,78 @@
+package initcmd
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// file is a file that init creates.
+type file struct{ name, content string }
+
+// Modes of files.
+const (
+	secret fs.FileMode = 0o600
+	public fs.FileMode = 0o644
+)
+
+// create writes the whole file or nothing. It accepts a file that has this content, and replaces no other.
+func (f file) create(mode fs.FileMode) error {
+	switch had, err := os.ReadFile(f.name); {
+	case err == nil && string(had) == f.content:
+		return nil
+	case err == nil:
+		return fail.WithHint(fail.Unsafef("%s exists with other content", f.name), "init overwrites nothing: remove that file if it is outdated")
+	}
+	if err := os.MkdirAll(filepath.Dir(f.name), mode|mode&0o444>>2); err != nil { // who may read it may enter
+		return err
+	}
+	w, err := atomicfile.Create(f.name)
+	if err != nil {
+		return err
+	}
+	defer w.Abort()
+	if _, err := io.WriteString(w, f.content); err != nil {
+		return err
+	}
+	if err := w.CommitNew(); err != nil {
+		return err
+	}
+	return os.Chmod(f.name, mode)
+}
+
+// key is an identity of age.
+type key struct {
+	file
+	recipient string
+}
+
+// loadKey returns the key in a file. Without that file, it returns a new key, which is not written yet.
+func loadKey(name string) (key, error) {
+	content, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		identity, err := age.GenerateX25519Identity()
+		if err != nil {
+			return key{}, err
+		}
+		content = fmt.Appendf(nil, "# Opens backups of etcd: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
+	} else if err != nil {
+		return key{}, err
+	}
+	identities, _ := age.ParseIdentities(bytes.NewReader(textfile.Decode(content))) // its error can quote the key
+	for _, identity := range identities {
+		if identity, ok := identity.(*age.X25519Identity); ok {
+			return key{file{name, string(content)}, identity.Recipient().String()}, nil
+		}
+	}
+	return key{}, fail.WithHint(fail.Usagef("%s exists, and is not a key as age-keygen writes it", name), "give another --recovery-key FILE")
+}

@@ -1,0 +1,116 @@
+package initcmd
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/duration"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/s3"
+)
+
+// printValues prints the values of the chart, which are the text of the configuration.
+func (s *setup) printValues() error {
+	content, err := os.ReadFile(s.config)
+	if err != nil {
+		return err
+	}
+	values := "config: |\n"
+	for line := range strings.Lines(string(textfile.Decode(content))) {
+		values += "  " + line
+	}
+	if _, err := io.WriteString(console.DataWriter(s.Stdout), values); err != nil {
+		return err
+	}
+	console.Printf(s.out, "\nThe chart takes the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha --from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
+	console.PrintNext(s.out, "helm install etcdha deploy/helm/etcdha -n kube-system --set image.repository=IMAGE --values FILE")
+	return nil
+}
+
+// statement is a part of an IAM policy.
+type statement struct {
+	Effect    string
+	Action    []string
+	Resource  string
+	Condition map[string]map[string]string `json:",omitempty"`
+}
+
+// printPolicy prints the rights that the daemon needs in the store of the flags, or else in those of the configuration.
+func (s *setup) printPolicy(hasConfig bool) error {
+	url, err := s.storeURL()
+	urls := []string{url}
+	if errors.Is(err, fail.ErrUnconfigured) && hasConfig {
+		urls, err = configuredStores(s.config)
+	}
+	if err != nil {
+		return err
+	}
+	var statements []statement
+	for _, url := range urls {
+		if kind, u, _ := kinds.Find(url); kind.Scheme == s3.Kind.Scheme {
+			settings, err := s3.Parse(u)
+			if err != nil {
+				return err
+			}
+			statements = append(statements, rightsIn(settings)...)
+		}
+	}
+	if len(statements) == 0 {
+		return fail.WithHint(fail.Usagef("an IAM policy is for a store on S3"), "docs/storage.md has the rights for other stores")
+	}
+	encoder := json.NewEncoder(console.DataWriter(s.Stdout))
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(struct {
+		Version   string
+		Statement []statement
+	}{"2012-10-17", statements})
+}
+
+func configuredStores(name string) (urls []string, _ error) {
+	f, err := option.ReadConfig(name)
+	if err != nil {
+		return nil, err
+	}
+	for _, store := range f.Stores {
+		urls = append(urls, store.URL)
+	}
+	return urls, nil
+}
+
+// rightsIn joins the writer, the reader and the pruner of docs/storage.md.
+func rightsIn(s s3.Settings) []statement {
+	allow := func(resource string, actions ...string) statement {
+		return statement{Effect: "Allow", Action: actions, Resource: resource}
+	}
+	bucket, keys := "arn:aws:s3:::"+s.Bucket, path.Join(s.Prefix, "*")
+	all := []statement{
+		allow(bucket, "s3:ListBucket", "s3:ListBucketMultipartUploads"), // without a condition, so that a missing object is a 404
+		allow(bucket+"/"+keys, "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
+	}
+	if s.LockMode != "" {
+		lock := allow(bucket+"/"+keys, "s3:PutObjectRetention")
+		lock.Condition = map[string]map[string]string{"NumericLessThanEquals": {"s3:object-lock-remaining-retention-days": strconv.Itoa(int(s.LockFor/duration.Day) + 1)}}
+		all = append(all, lock)
+	}
+	if s.SSEKMSKeyID != "" {
+		key := allow(s.SSEKMSKeyID, "kms:GenerateDataKey", "kms:Decrypt")
+		if _, alias, isAlias := strings.Cut(s.SSEKMSKeyID, "alias/"); isAlias {
+			key.Resource, key.Condition = "*", map[string]map[string]string{"ForAnyValue:StringEquals": {"kms:ResourceAliases": "alias/" + alias}}
+		} else if !strings.HasPrefix(s.SSEKMSKeyID, "arn:") {
+			key.Resource = "arn:aws:kms:*:*:key/" + s.SSEKMSKeyID
+		}
+		all = append(all, key)
+	}
+	return all
+}

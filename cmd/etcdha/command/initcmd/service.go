@@ -1,0 +1,110 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"os/exec"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/storage/kinds"
+)
+
+const (
+	unitFile     = "/etc/systemd/system/etcdha.service"
+	dropInFile   = unitFile + ".d/init.conf"
+	startService = "systemctl enable --now etcdha"
+)
+
+const dropIn = `# Written by etcdha init. The service reads the certificates, the keys and the db of this host where they are,
+# and so sees renewed ones. The price is that it can read every file that its sandbox shows.
+[Service]
+CapabilityBoundingSet=CAP_DAC_READ_SEARCH
+AmbientCapabilities=CAP_DAC_READ_SEARCH
+PrivateUsers=no
+`
+
+// wantsService reports whether systemd will run the daemon.
+func (s *setup) wantsService() bool {
+	return s.print == "" && s.config == option.DefaultConfig && option.IsDir("/run/systemd/system")
+}
+
+// prepareService lets the service use the files of a configuration. It restarts the service only if that runs without these rights.
+func (s *setup) prepareService(ctx context.Context, f *config.File) error {
+	if err := s.installUnit(ctx); err != nil {
+		return err
+	}
+	content := dropIn
+	for _, store := range f.Stores {
+		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() {
+			if err := giveToService(u.Path); err != nil {
+				return err
+			}
+			content += "ReadWritePaths=" + inUnit(u.Path) + "\n"
+		}
+	}
+	if _, err := os.Stat(dropInFile); err == nil {
+		return nil
+	}
+	if err := (file{dropInFile, content}).create(public); err != nil {
+		return err
+	}
+	s.ok("service", "%s lets it read the certificates and keys of this host", dropInFile)
+	return cmdline.RunShell(ctx, "systemctl daemon-reload && systemctl try-restart etcdha", nil, s.Stderr)
+}
+
+// installUnit does what a package does, for a binary that was installed without one.
+func (s *setup) installUnit(ctx context.Context) error {
+	if exec.CommandContext(ctx, "systemctl", "cat", "etcdha.service").Run() == nil {
+		return nil
+	}
+	self, err := os.Executable()
+	if err := cmp.Or(err, cmdline.RunShell(ctx, systemd.AddUser, nil, s.Stderr)); err != nil {
+		return err
+	}
+	unit := strings.Replace(systemd.Unit, "=/usr/bin/etcdha ", "="+inUnit(self)+" ", 1)
+	if isHidden(self) {
+		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", self), "install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
+	}
+	return file{unitFile, unit}.create(public)
+}
+
+// isHidden reports whether ProtectHome or PrivateTmp of the unit hide a path.
+func isHidden(path string) bool {
+	return slices.ContainsFunc([]string{"/root/", "/home/", "/tmp/", "/var/tmp/"}, func(dir string) bool { return strings.HasPrefix(path, dir) })
+}
+
+// inUnit quotes a path as systemd.syntax(7) says.
+func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
+
+// giveToService makes the user of the service the owner of an empty store. Root gives each object to the owner of its directory.
+func giveToService(dir string) error {
+	if isHidden(dir) {
+		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", dir), "write a directory such as /var/backups/etcd into %s", option.DefaultConfig)
+	}
+	owner, err := user.Lookup("etcdha")
+	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
+		return err
+	}
+	uid, uidErr := strconv.Atoi(owner.Uid)
+	gid, gidErr := strconv.Atoi(owner.Gid)
+	info, statErr := os.Stat(dir)
+	entries, readErr := os.ReadDir(dir)
+	if err := cmp.Or(uidErr, gidErr, statErr, readErr); err != nil || int(info.Sys().(*syscall.Stat_t).Uid) == uid {
+		return err
+	}
+	if len(entries) > 0 {
+		return fail.WithHint(fail.Unsafef("%s has files, and does not belong to the user of the service", dir), "if it has only backups: chown -R etcdha: %s && etcdha init", text.Quote(dir))
+	}
+	return os.Chown(dir, uid, gid)
+}

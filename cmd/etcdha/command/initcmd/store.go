@@ -1,0 +1,102 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/kinds"
+	"github.com/etcdha/etcdha/storage/probe"
+)
+
+// storeURL returns the store with all settings of flags and variables, which the service will not have.
+func (s *setup) storeURL() (string, error) {
+	given, err := s.store.URL(s.Call)
+	if err != nil {
+		return "", err
+	}
+	kind, u, known := kinds.Find(s.store.WithParams(given))
+	switch {
+	case !known, strings.Contains(given, ":") && kinds.IsDirectory(given): // opening it gives the error or the hint
+		return given, nil
+	case kinds.IsDirectory(given):
+		return filepath.Abs(given)
+	}
+	query := u.Query()
+	for _, p := range kind.Params {
+		if value := kind.Credentials.Getenv(p.Name); value != "" && !query.Has(p.Name) {
+			query.Set(p.Name, value)
+		}
+	}
+	u.RawQuery = query.Encode()
+	short, _, err := kind.Parse(u)
+	return short, err
+}
+
+// checkStore tests the store with only the credentials that the configuration will have.
+func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
+	if set.URL, err = s.storeURL(); err != nil {
+		return err
+	}
+	kind, u, known := kinds.Find(set.URL)
+	set.Remote, set.Locked = !kinds.IsDirectory(set.URL), known && u.Query().Has("lock-mode")
+	set.addCredentials(kind.Credentials)
+	if s.DryRun {
+		return nil
+	}
+	if s.wantsService() { // it cannot read the files in the home of root
+		if err := errors.Join(os.Setenv("AWS_CONFIG_FILE", os.DevNull), os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)); err != nil {
+			return err
+		}
+	}
+	store, err := s.store.Open(ctx, s.Call, set.URL, true)
+	if err != nil {
+		return err
+	}
+	var missing error
+	stop := s.Waiting(func() string { return "check " + store.String() })
+	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
+		if f.Asked {
+			missing = cmp.Or(missing, f.Err)
+		}
+	}})
+	stop()
+	if err := cmp.Or(err, missing); err != nil {
+		return fail.WithHint(err, "etcdha storage check shows each test, and etcdha init --print policy the rights that S3 has to grant")
+	}
+	s.ok("store", "%s", store)
+	s.warnOfStore(ctx, set, store)
+	return nil
+}
+
+func (set *settings) addCredentials(c storage.Credentials) {
+	for _, secret := range c.Secrets {
+		switch value := c.Getenv(secret.Name); {
+		case value == "", c.Alternatives && len(set.Secrets) > 0:
+		case secret.File:
+			set.Secrets[secret.Name] = value
+		default:
+			set.Secrets[secret.Name+"File"] = set.addSecret(secret.Name, value)
+		}
+	}
+}
+
+func (s *setup) warnOfStore(ctx context.Context, set *settings, store storage.Store) {
+	if !set.Remote {
+		s.Log.Warn("backups in a directory are lost with its disk, and all nodes need the same directory: prefer a bucket")
+	}
+	if set.Secrets["sessionTokenFile"] != "" {
+		s.Log.Warn("these credentials expire, and the backups then stop: give the service lasting ones")
+	}
+	if listed, _ := (&snapshot.Catalog{Store: store, Cluster: set.Name}).Index(ctx); len(listed) > 0 {
+		s.Log.Warn("the store has backups of this name, which new keys do not open, and which the job prune will thin out", "cluster", set.Name,
+			"hint", "another node of that cluster needs a copy of its /etc/etcdha, and another cluster needs its own --cluster NAME")
+	}
+}

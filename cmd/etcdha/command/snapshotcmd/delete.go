@@ -1,0 +1,54 @@
+package snapshotcmd
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// deleteOptions are the flags of snapshot delete.
+type deleteOptions struct {
+	holdOptions
+	yes bool
+}
+
+func deleteCommand() *cli.Command {
+	o := new(deleteOptions)
+	return &cli.Command{
+		Name:      "delete",
+		Usage:     "delete one backup, unless prune would keep it under any rule",
+		UsageText: "etcdha snapshot delete 20261120T235211Z-r48213-9f3a --store /var/backups/etcd",
+		ArgsUsage: "ID",
+		Description: `A backup stays if it is held, locked, the newest one, or the newest proven one. Captured
+moments after it can still be restored only if the log continues an older backup.`,
+		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), &cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"}}, o.source.Flags()...),
+		Action: cmdline.Action(deleteBackup, o),
+	}
+}
+
+func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error {
+	if len(c.Args) != 1 {
+		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "etcdha snapshot prune removes backups by their age")
+	}
+	catalog, b, err := o.backup(ctx, c)
+	if err != nil {
+		return err
+	}
+	plan, err := catalog.PlanDelete(ctx, b, cmdline.Now())
+	if err != nil || c.Would("delete %s", b.ID) {
+		return err
+	}
+	if err := console.Approve(ctx, o.yes, "Delete "+b.ID+"?"); err != nil {
+		return err
+	}
+	if err := plan.ApplyAll(ctx, snapshot.ApplyOptions{}); err != nil {
+		return err
+	}
+	console.Printf(c.Stdout, "%s is deleted\n", b.ID)
+	return nil
+}

@@ -1,0 +1,53 @@
+package cronjobs
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// Inspect observes each cluster once, in place of [Daemon.Run]. It changes nothing and sends no event. The result is what an
+// instance would know that has stood by since the first backup, without the name of the active one.
+func (d *Daemon) Inspect(ctx context.Context) status.Fleet {
+	var all errgroup.Group
+	all.SetLimit(d.file.Concurrency)
+	for _, c := range d.clusters {
+		all.Go(func() error {
+			c.contain("observation", func() { c.inspect(ctx) })
+			return nil
+		})
+	}
+	_ = all.Wait() // errors are a part of the state
+	fleet := d.Fleet()
+	for i := range fleet.Clusters {
+		c := &fleet.Clusters[i]
+		c.Since = c.Since.Add(-status.Stale) // what was not seen now will not be seen later
+		for _, s := range c.Stores {
+			if len(s.Backups) > 0 && s.Backups[0].Started.Before(c.Since) {
+				c.Since = s.Backups[0].Started
+			}
+		}
+	}
+	return fleet
+}
+
+func (c *cluster) inspect(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, observePeriod)
+	defer cancel()
+	w, err := c.o.Open(c.file, c.config)
+	if err != nil {
+		c.unseen("cluster", err)
+		return
+	}
+	defer w.Close()
+	o := newOpened(c, w)
+	var asking fail.Group
+	for _, j := range c.jobs {
+		asking.Go(func() { _ = o.ask(ctx, j) }) // the stores show the error
+	}
+	c.saw(w.Observe(ctx))
+	asking.Wait()
+}

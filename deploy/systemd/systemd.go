@@ -1,0 +1,23 @@
+// Package systemd has the files with which the packages install the service, for etcdha init.
+//
+// It is not offered to other programs: see docs/testing.md.
+package systemd
+
+import _ "embed"
+
+var (
+	// Unit is etcdha.service.
+	//
+	//go:embed etcdha.service
+	Unit string
+
+	// Config is /etc/etcdha/config.yaml as a package installs it.
+	//
+	//go:embed config.yaml
+	Config string
+
+	// AddUser is a shell script that creates the user of the service, unless it exists.
+	//
+	//go:embed preinstall.sh
+	AddUser string
+)
