@@ -85,7 +85,7 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	c.Save()
 	c.PutStored("/a", "in the new lineage")
 	e2etest.ExpectAll(t, c.Process.Log(), "go on in another lineage")
-	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "the captured changes were not copied")
+	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "the captured changes are not copied")
 }
 
 // untilBackups waits until the capture has taken so many backups.

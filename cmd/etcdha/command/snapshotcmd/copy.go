@@ -96,11 +96,11 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b *snapshot.Backup) bool { return b.Encryption == nil }) {
 		option.WarnUnencrypted(c.Log, o.to, to)
 	}
+	if captured, _ := changelog.Exists(ctx, catalog.Store, catalog.Cluster); captured { // the copies do not depend on it
+		c.Log.Warn("the captured changes are not copied, only backups", "hint", "to have them in both stores, capture into both")
+	}
 	if copyErr := copyBackups(ctx, c, catalog, backups, to, seal); copyErr != nil {
 		return copyErr
-	}
-	if captured, _ := changelog.Exists(ctx, catalog.Store, catalog.Cluster); captured { // the copies do not depend on it
-		c.Log.Warn("the captured changes were not copied, only backups", "hint", "to have them in both stores, capture into both")
 	}
 	if err == nil {
 		console.PrintNext(c.Stdout, "etcdha snapshot list%s", store.RepeatFor(c, o.to))
