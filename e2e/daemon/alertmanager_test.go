@@ -76,11 +76,14 @@ func TestAlertmanagerAndPings_long(t *testing.T) {
 // A danger that no job reports reaches Alertmanager, comes again after its restart, and ends.
 func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	t.Parallel()
-	c, store, address := e2etest.StartCluster(t, "37", 1), t.TempDir(), e2etest.FreeAddress(t)
+	members, endpoints := e2etest.StartWithoutTLS(t, 1) // the short-lived certificates of a test cluster are a danger, too
+	etcd, store, address := members[0], t.TempDir(), e2etest.FreeAddress(t)
 	config := fmt.Sprintf(`{webhooks: [{name: a, url: "http://%s/api/v2/alerts", template: alertmanager}], stores: {s: {url: %q}},
-  clusters: [{name: production, endpoints: %s, tls: %s, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, c.EndpointList(), c.TLSKeys())
-	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--cluster=production", "--store", store)...)
-	c.KillMember(c.Members[0])
+  clusters: [{name: production, endpoints: [%q], stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, endpoints[0])
+	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=production", "--store", store)
+	if err := etcd.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
 	e2etest.StartDaemon(t, "cp-1", config, "--leader-elect=false")
 	untilDanger := func(t *testing.T, alerts func() []alert, want bool) {
 		wait.Until(t, fmt.Sprint("the danger is an alert: ", want), func(context.Context) error {
@@ -94,9 +97,7 @@ func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	})
 	_, alerts := startAlertmanager(t, address)
 	untilDanger(t, alerts, true)
-	if err := c.StartMember(c.Members[0]); err != nil {
-		t.Fatal(err)
-	}
+	e2etest.StartEtcd(t, etcd.Dir, etcd.Args[1:])
 	untilDanger(t, alerts, false)
 }
 
