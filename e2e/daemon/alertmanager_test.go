@@ -79,7 +79,7 @@ func TestADangerOutlastsAlertmanager_long(t *testing.T) {
 	members, endpoints := e2etest.StartWithoutTLS(t, 1) // the short-lived certificates of a test cluster are a danger, too
 	etcd, store, address := members[0], t.TempDir(), e2etest.FreeAddress(t)
 	config := fmt.Sprintf(`{webhooks: [{name: a, url: "http://%s/api/v2/alerts", template: alertmanager}], stores: {s: {url: %q}},
-  clusters: [{name: production, endpoints: [%q], stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, endpoints[0])
+  clusters: [{name: production, endpoints: [%q], tls: {insecureTransport: true}, stores: [s], jobs: {verify: {schedule: "@yearly"}}}]}`, address, store, endpoints[0])
 	e2etest.MustEtcdha(t, "--endpoints", endpoints[0], "snapshot", "save", "--cluster=production", "--store", store)
 	if err := etcd.Process.Kill(); err != nil {
 		t.Fatal(err)
