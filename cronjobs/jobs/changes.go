@@ -33,10 +33,22 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 		}
 		size, revisions, failed = size+read, revisions+replayed, errors.Join(failed, err)
 	}
+	if failed == nil && size > 0 && w.identities != nil {
+		failed = checkNewestOpens(ctx, v, backups)
+	}
 	if failed != nil || size == 0 {
 		return "", w.ofChanges(v, failed)
 	}
 	return fmt.Sprintf("; %s of changes as they were stored, %s replayed", humanize.IBytes(uint64(size)), english.Plural(int(revisions), "revision", "")), nil
+}
+
+// checkNewestOpens fails if no identity opens the newest backup, and so the changes after it. Only older keys may have been given up.
+func checkNewestOpens(ctx context.Context, v *vault, backups []*snapshot.Backup) error {
+	newest := slices.MaxFunc(backups, func(a, b *snapshot.Backup) int { return a.Started.Compare(b.Started) })
+	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
+		return fail.WithHint(fmt.Errorf("those after backup %s: %w", newest.ID, seal.ErrNoIdentity), "add its identity to identityFiles, or stop what captures with another key")
+	}
+	return nil
 }
 
 func (w *Worker) replayAll(ctx context.Context, v *vault, h *replay.History) (revisions int64, _ error) {

@@ -195,6 +195,7 @@ func TestSomebodyWatchesTheLog_long(t *testing.T) {
 	wait.Until(t, "the follower lacks the key", follower.Saying("is encrypted", "give an identity: the private key of SHA256:"))
 	e2etest.ExpectAll(t, e2etest.GetFromSocket(t, probe, "/metrics"), `etcdha_standby_ready{cluster="default"} 0`)
 	c.Process.Kill()
+	once("verify", false, "changes: ")
 	others, _ := filepath.Glob(filepath.Join(c.Store, "*", "*", "snapshots", e2etest.BackupIDs(t, c.Store)[1]))
 	e2etest.MustRun(t, "rm", "-r", others[0])
 	once("verify", false, "changes: ")
