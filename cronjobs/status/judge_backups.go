@@ -303,7 +303,7 @@ func (j *judgement) holds() string {
 	}
 	lose := "can lose " + english.Plural(j.Margin, "member", "")
 	if j.voters() == 1 {
-		lose = "its one voter cannot be lost"
+		lose = "stops if its one voter fails"
 	}
 	parts = append(parts, lose)
 	return strings.Join(parts, ", ")

@@ -92,7 +92,7 @@ var Situations = []Situation{
 			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused", Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
 		}
 	}},
-	{"one voter", status.Safe, "its one voter cannot be lost", func(c *status.Cluster) {
+	{"one voter", status.Safe, "stops if its one voter fails", func(c *status.Cluster) {
 		c.Members, c.Margin = Members(1), 0
 		c.Findings = []status.Finding{{Severity: "notice", Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
 			Remedy: "etcdha member add NAME --peer-urls=URL --wait 10m"}}

@@ -196,7 +196,10 @@ func (set *settings) render(path string) (string, error) {
 			return []byte(set.contents[filepath.Join(secretsDir, filepath.Base(name))]), nil
 		},
 	})
-	return content.String(), fail.WithHint(fail.As(fail.ErrUsage, err), "nothing was written: correct the flags")
+	if err != nil {
+		return "", fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the flags would give a wrong configuration: %w", err)), "no file was written: correct --store, --cluster or --webhook")
+	}
+	return content.String(), nil
 }
 
 // comments matches lines that say nothing to the daemon.

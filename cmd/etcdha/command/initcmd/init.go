@@ -72,7 +72,7 @@ type setup struct {
 
 func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error) {
 	if o.config, err = filepath.Abs(o.config); err != nil || len(c.Args) > 0 {
-		return cmp.Or(err, c.NoArgs())
+		return cmp.Or(err, fail.WithHint(c.NoArgs(), "etcdha init --store URL"))
 	}
 	s := &setup{o, c, c.Stdout}
 	if o.print != "" {
@@ -113,7 +113,7 @@ func (s *setup) keepConfig() error {
 		"webhook": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.URL.Reveal() == s.webhook }),
 	} {
 		if s.IsTyped(flag) && !has {
-			return fail.WithHint(fail.Usagef("%s exists, and does not have this --%s", s.config, flag), "edit that file, and run etcdha init%s again", s.Repeat("config"))
+			return fail.WithHint(fail.Usagef("%s exists, and does not have this --%s", s.config, flag), "edit that file, or the file of secrets that it names, and run etcdha init%s again", s.Repeat("config"))
 		}
 	}
 	s.ok("configuration", "%s exists, and is kept", s.config)

@@ -3,11 +3,13 @@ package option
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -18,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -189,6 +192,23 @@ func (d *defaults) setStores(cluster *config.Cluster) {
 	}
 	d.set("cluster", cluster.Name)
 	d.setKeys(cluster)
+	d.setKeep(cluster.Keep)
+}
+
+// setKeep sets all rules of retention or none, because a mixture would be nobody's policy.
+func (d *defaults) setKeep(p retention.Policy) {
+	hours := func(d time.Duration) string { return fmt.Sprintf("%.0fh", d.Hours()) }
+	rules := map[string]any{"keep-last": p.Last, "keep-hourly": p.Hourly, "keep-daily": p.Daily, "keep-weekly": p.Weekly,
+		"keep-monthly": p.Monthly, "keep-yearly": p.Yearly, "keep-within": hours(p.Within), "keep-moments": hours(p.Moments)}
+	if d.Command.Name != "prune" || slices.ContainsFunc(slices.Collect(maps.Keys(rules)), d.IsSet) {
+		return
+	}
+	for flag, value := range rules {
+		if value != 0 && value != hours(0) {
+			d.set(flag, fmt.Sprint(value))
+		}
+	}
+	d.set("time-zone", p.Location.String())
 }
 
 func (d *defaults) setKeys(cluster *config.Cluster) {

@@ -21,11 +21,11 @@ func deleteCommand() *cli.Command {
 	o := new(deleteOptions)
 	return &cli.Command{
 		Name:      "delete",
-		Usage:     "delete one backup, unless prune would keep it under any rule",
+		Usage:     "delete one backup, unless it is protected",
 		UsageText: "etcdha snapshot delete 20261120T235211Z-r48213-9f3a --store /var/backups/etcd",
 		ArgsUsage: "ID",
 		Description: `A backup stays if it is held, locked, the newest one, or the newest proven one. Captured
-moments after it can still be restored only if the log continues an older backup.`,
+moments after it can still be restored only if the change log continues an older backup.`,
 		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), &cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"}}, o.source.Flags()...),
 		Action: cmdline.Action(deleteBackup, o),
 	}

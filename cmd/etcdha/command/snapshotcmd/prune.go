@@ -139,7 +139,7 @@ func (o *pruneOptions) complete() (err error) {
 		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.zone), "use a name such as UTC or Europe/Berlin")
 	}
 	if err := o.policy.Check(); err != nil {
-		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)), "for example --keep-last 3 --keep-daily 14 --keep-weekly 8")
+		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)), "for example --keep-last 3 --keep-daily 14 --keep-weekly 8, or those of the daemon with --config FILE")
 	}
 	return nil
 }

@@ -90,5 +90,9 @@ func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
 	if len(c.Args) == 0 && len(o.store.URLs.Value()) > 0 {
 		return o.store.URL(c)
 	}
-	return "", fail.WithHint(fail.Usagef("storage check takes one store"), "etcdha storage check s3://bucket/prefix")
+	err := fail.Usagef("storage check takes one store")
+	if len(c.Args) == 0 {
+		err = fail.As(fail.ErrUnconfigured, err)
+	}
+	return "", fail.WithHint(err, "etcdha storage check s3://bucket/prefix")
 }
