@@ -5,8 +5,10 @@ package initcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,10 +109,14 @@ func (s *setup) keepConfig() error {
 			return err
 		}
 	}
+	_, keyErr := os.Stat(s.recoveryKey)
 	for flag, has := range map[string]bool{
 		"store":   slices.ContainsFunc(f.Stores, func(store config.Store) bool { return option.SamePlace(store.URL, url) }),
 		"cluster": slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == s.store.Cluster }),
 		"webhook": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.URL.Reveal() == s.webhook }),
+
+		"webhook-template": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.Template == s.template }),
+		"recovery-key":     s.hasRecoveryKey(f) || errors.Is(keyErr, fs.ErrNotExist), // it was taken away
 	} {
 		if s.IsTyped(flag) && !has {
 			return fail.WithHint(fail.Usagef("%s exists, and does not have this --%s", s.config, flag), "edit that file, or the file of secrets that it names, and run etcdha init%s again", s.Repeat("config"))
@@ -145,7 +151,7 @@ func (s *setup) finish(ctx context.Context) error {
 	if len(service.File().Webhooks) > 0 {
 		s.ok("webhook", "has accepted a test event")
 	}
-	return s.printEnd()
+	return s.printEnd(service.File())
 }
 
 // check prints only what is wrong or doubtful.
@@ -185,8 +191,14 @@ func (s *setup) ok(step, format string, args ...any) {
 	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.Match, Detail: fmt.Sprintf(format, args...)})
 }
 
-func (s *setup) printEnd() error {
-	if _, err := os.Stat(s.recoveryKey); err == nil {
+// hasRecoveryKey reports whether the file of --recovery-key is here, and opens the backups of a configuration.
+func (s *setup) hasRecoveryKey(f *config.File) bool {
+	k, err := loadKey(s.recoveryKey)
+	return err == nil && slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(c.Encryption.Recipients, k.recipient) })
+}
+
+func (s *setup) printEnd(f *config.File) error {
+	if s.hasRecoveryKey(f) {
 		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here.\n"+
 			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
 	}

@@ -4,6 +4,7 @@ package restorecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -128,8 +129,8 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 			return err
 		}
 	}
-	if c.Would("restore %s into %s; --preview compares it with the live cluster", src.Name, dataDirOf(o.member)) {
-		return nil
+	if c.DryRun {
+		return printDryRun(ctx, c, src, dataDirOf(o.member))
 	}
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
@@ -143,6 +144,27 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	}
 	printRestored(c.Stdout, src, o, result)
 	return o.printStart(c, src, result)
+}
+
+func printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source, dataDir string) error {
+	name, revision := src.Name, src.LogRevision()
+	if src.Moment != nil { // only the db shows whether it has that moment
+		cut, err := src.Verify(ctx, "")
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(cut.Checks.Err(), cut.Close()); err != nil {
+			return err
+		}
+		if cut.Report != nil {
+			revision = cut.Report.Revision
+		}
+	}
+	if revision > 0 {
+		name += fmt.Sprint(" at revision ", revision)
+	}
+	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDir)
+	return nil
 }
 
 const notRaisedText = "this is data of Kubernetes: without --kubernetes its revision goes back, and controllers and kubelets miss changes"
