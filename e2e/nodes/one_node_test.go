@@ -32,7 +32,7 @@ etcdha snapshot save --store=` + store)
 	if after := cp1.must(other); after != before {
 		t.Errorf("the etcd of the Pod was process %s, and is %s", before, after)
 	}
-	cp1.must("kubectl delete --namespace=kube-system pod/etcd --wait=false")
+	cp1.eventually("kubectl delete --namespace=kube-system pod/etcd --wait=false --ignore-not-found") // the load balancer has to notice that the apiserver is back
 
 	c.logf("the guard is taken back if etcd does not start, and otherwise ends when the API is back")
 	guardIsTakenBack(cp1)
@@ -40,7 +40,7 @@ etcdha snapshot save --store=` + store)
 	cp1.prints("etcdha member guard --yes", 0, "kube-apiserver of this host uses only this etcd", "done: ")
 	cp1.must("kubectl --server=https://" + cp1.address + ":6443 get --raw /readyz")
 	cp1.isGuardedHost()
-	if config := cp1.must("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, "value: existing\n") != 1 {
+	if config := cp1.eventually("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, "value: existing\n") != 1 {
 		t.Errorf("kubeadm's configuration in the cluster:\n%s", config)
 	}
 
