@@ -75,8 +75,8 @@ func (c *cluster) editsAreLogged() {
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier=front")
 	time.Sleep(5 * time.Second) // not a wait: an edit in the same second would be taken for a part of this one
 	c.must("kubectl", "-n", "shop", "label", "deployment", "web", "tier-")
-	c.must("kubectl", "-n", "shop", "scale", "deployment", "web", "--replicas=7")
-	c.waitFor("jsonpath={.status.replicas}=7", "deployment/web")
+	c.must("kubectl", "-n", "shop", "scale", "deployment", "web", "--replicas=4") // within the limits of its autoscaler, which would edit it again
+	c.waitFor("jsonpath={.status.replicas}=4", "deployment/web")
 	log := c.stdout("etcdha", "snapshot", "log", "--now", "-n", "shop", "--since", "1m")
 	const web = ` changed +deployments.apps/web -n shop`
 	if !regexp.MustCompile(web + ` +kubectl-label\n.*` + web + `\n.*` + web + ` +kubectl\n$`).MatchString(log) {
