@@ -57,8 +57,8 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	return true, nil
 }
 
-// pin returns an error if the endpoints lead to another cluster than at first, such as one that was bootstrapped by a
-// new etcd.
+// pin returns an error if the endpoints now belong to a different cluster, for example because a new etcd
+// has bootstrapped its own.
 func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {

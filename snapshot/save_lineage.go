@@ -60,7 +60,8 @@ func (c *Catalog) carriedOn(ctx context.Context, s *pb.StatusResponse, emergency
 	return p, nil
 }
 
-// fits reports whether a backup that the store did not return is no reason to doubt that the cluster with status s continues a lineage.
+// fits reports whether the unreadable backup can be ignored when a save continues lineage. That is so if it was pruned,
+// or if the store failed to return a backup of that lineage whose revision is at most the one in s.
 func (p Problem) fits(lineage string, s *pb.StatusResponse) bool {
 	pruned := errors.Is(p.Err, storage.ErrNotExist)
 	passed := p.Lineage == lineage && HighestRevision([]Listing{{ID: p.ID}}) <= s.Header.Revision

@@ -52,7 +52,7 @@ type Credentials struct {
 	Variables, Files []string
 	Usual            string // the variables that most people set, for hints
 
-	// From has the variables that stand for a secret or a parameter, by its name. The first one that is set applies.
+	// From maps the name of a secret or parameter to its environment variables, in order of precedence.
 	From map[string][]string
 }
 

@@ -28,8 +28,8 @@ type FollowOptions struct {
 	Open    func(ctx context.Context) (*snapshot.Catalog, error)
 	DataDir string
 	Name    string // of this host, for its [Report] in the store
-	// Report is called after each look at the store, with why the standby is not up to date and proven, or nil. The state is zero
-	// while there is no standby.
+	// Report is called after each poll of the store. The error is nil if the standby is up to date and proven.
+	// The State is zero if no standby exists.
 	Report func(State, error)
 	Now    func() time.Time
 	Log    *slog.Logger

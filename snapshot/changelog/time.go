@@ -30,7 +30,7 @@ func (s Span) Reaches(at time.Time) bool {
 
 // Reading is where a log was when the clock of its capture showed a time.
 type Reading struct {
-	Revision int64 // the newest one that was received
+	Revision int64 // highest revision received by that time
 	// Late is not zero if the next revision may have been written before that time, too. The capture was stopped or slow until
 	// Late, or its clock jumped there.
 	Late time.Time

@@ -64,7 +64,8 @@ func WarnOfFork(c *cmdline.Call, h *replay.History) {
 		append(attributes, "hint", "for that state, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
-// chooseLineage limits a catalog with several lineages to the one that has the moment. If several have it, the live cluster may choose.
+// chooseLineage restricts catalog to the lineage that contains the moment.
+// If several contain it, the live cluster, if any, is used to select one.
 func (o *Moment) chooseLineage(ctx context.Context, c *cmdline.Call, from *Source, catalog *snapshot.Catalog) error {
 	having, err := o.lineagesWith(ctx, catalog)
 	if len(having) == 0 {

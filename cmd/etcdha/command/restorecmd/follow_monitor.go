@@ -71,7 +71,7 @@ func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func()
 	var serving fail.Group
 	serving.Go(func() {
 		if err := listen.Serve(ctx, l, health.Routes(), m.log); err != nil {
-			m.log.Warn("the metrics are no longer served", "error", err)
+			m.log.Warn("the metrics server has stopped", "error", err)
 		}
 	})
 	return func() { cancel(); serving.Wait() }, nil

@@ -22,7 +22,7 @@ type logReader struct {
 	*cmdline.Call
 	log     *kubernetes.Log
 	since   time.Time
-	reached snapshot.Period // the last one that was read
+	reached snapshot.Period // most recently read period
 }
 
 // read adds the snapshot that from names, or a snapshot of now, or all that the store has since a time.
