@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -115,6 +116,7 @@ func (s *setup) keepConfig() error {
 		"cluster": slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == s.store.Cluster }),
 		"webhook": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.URL.Reveal() == s.webhook }),
 
+		"endpoints":        slices.ContainsFunc(f.Clusters, s.hasTypedEndpoint),
 		"webhook-template": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.Template == s.template }),
 		"recovery-key":     s.hasRecoveryKey(f) || errors.Is(keyErr, fs.ErrNotExist), // it was taken away
 	} {
@@ -124,6 +126,15 @@ func (s *setup) keepConfig() error {
 	}
 	s.ok("configuration", "%s exists, and is kept", s.config)
 	return nil
+}
+
+// hasTypedEndpoint reports whether a cluster has one of the --endpoints, which may lack their schemes.
+func (s *setup) hasTypedEndpoint(c config.Cluster) bool {
+	typed := cmdline.SplitLists(s.Typed["endpoints"]...)
+	return slices.ContainsFunc(c.Endpoints, func(url string) bool {
+		_, address, _ := strings.Cut(url, "://")
+		return slices.Contains(typed, url) || slices.Contains(typed, address)
+	})
 }
 
 // finish proves the configuration with the daemon's own code.

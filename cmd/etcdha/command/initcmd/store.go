@@ -97,6 +97,6 @@ func (s *setup) warnOfStore(ctx context.Context, set *settings, store storage.St
 	}
 	if listed, _ := (&snapshot.Catalog{Store: store, Cluster: set.Name}).Index(ctx); len(listed) > 0 {
 		s.Log.Warn("the store has backups of this name, which new keys do not open, and which the job prune will thin out", "cluster", set.Name,
-			"hint", "another node of that cluster needs a copy of its /etc/etcdha, and another cluster needs its own --cluster NAME")
+			"hint", "keep the old key for them; another node of that cluster needs a copy of its /etc/etcdha, and another cluster needs its own --cluster NAME")
 	}
 }

@@ -90,7 +90,7 @@ func AddConfig(command *cli.Command) {
 			return failure
 		}
 		if changed, err := applyConfig(c, DefaultConfig); err != nil || !changed {
-			return errors.Join(failure, err)
+			return errors.Join(err, failure)
 		}
 		cmdline.NewLog(c).Info("using the configuration", "file", DefaultConfig)
 		return action(c)
@@ -193,6 +193,9 @@ func (d *defaults) setStores(cluster *config.Cluster) {
 	d.set("cluster", cluster.Name)
 	d.setKeys(cluster)
 	d.setKeep(cluster.Keep)
+	if d.Command.Name == "rehearse" && !d.IsSet("drill") { // a drill needs members to lose
+		d.set("members", fmt.Sprint(cluster.Rehearsal.Members))
+	}
 }
 
 // setKeep sets all rules of retention or none, because a mixture would be nobody's policy.

@@ -40,8 +40,9 @@ func withoutKey(err error) error {
 	if !errors.Is(err, seal.ErrNoIdentity) {
 		return err
 	}
-	return fail.ReplaceHint(err, "%s\n%s", fail.Hint(err), "without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
-		"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
+	return fail.ReplaceHint(err, "%s\n%s\n%s", fail.Hint(err), "the flag is --identity FILE; etcdha init wrote such a key to etcdha-recovery-key.txt",
+		"without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
+			"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
 }
 
 // checkDirs refuses data directories from which this restore cannot be made.

@@ -38,6 +38,7 @@ etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
 		Description: `A snapshot has the changes since the last compaction: those of the last 5 to 10 minutes. To get
 an object back as it was, give the revision of its change to snapshot extract --before.
+Times are in UTC, cut to whole seconds.
 With --since and without FILE or ID, the changes come from all backups since that time,
 and from the log of a capture. --at and --rev show the changes before that moment.`,
 		Flags: slices.Concat([]cli.Flag{
