@@ -253,7 +253,7 @@ func judgeServers(o *observation, r *Result) {
 		case err != nil:
 			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
 		case slices.ContainsFunc(strange, named):
-			r.needs("the member behind a name in --etcd-servers=%s: on %s, type etcdha apiserver show", value, c.node)
+			r.needs("the member behind a name in --etcd-servers=%s: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0 && o.ready(c.node): // through a load balancer, or another network
 			r.needs("the members behind --etcd-servers=%s: on %s: etcdha apiserver show", value, c.node)
 		case known == 0:

@@ -35,12 +35,12 @@ func judgeFounding(o *observation, r *Result) {
 	var unseen []string
 	for _, m := range o.etcd.Listed() {
 		flags, current := o.nextFlags(m)
-		founds, known := etcdflags.Founds(flags)
+		bootstraps, known := etcdflags.Bootstraps(flags)
 		switch host := o.placeOf(m); {
-		case known && !founds && !knowsOthers(flags, m.Name):
+		case known && !bootstraps && !knowsOthers(flags, m.Name):
 		case !known || !current:
 			unseen = append(unseen, m.Label())
-		case founds:
+		case bootstraps:
 			r.fail(remedy, "if %s loses its disk, its etcd bootstraps a new, empty cluster", host).on(host)
 		default:
 			r.warn(remedy, "if %s loses its disk, its etcd can vote again without its log", host).on(host)

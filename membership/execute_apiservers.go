@@ -33,7 +33,7 @@ type Apiservers interface {
 type StillUsed struct {
 	Members []string // by name
 	Hosts   []string // of the apiservers
-	// Type has the commands for somebody to type if no agent does it, in order. Each ends with its host, as a comment.
+	// Type has the commands for somebody to run if no agent does it, in order. Each ends with its host, as a comment.
 	Type []string
 }
 
@@ -47,7 +47,7 @@ func (e *StillUsed) hint() string {
 	if len(e.Type) == 0 {
 		return "on each of these hosts, etcdha apiserver show prints its servers; --unconfirmed HOST does not wait for a host"
 	}
-	return "repeat the command, and while it waits, type:\n" + strings.Join(e.Type, "\n")
+	return "repeat the command, and while it waits, run:\n" + strings.Join(e.Type, "\n")
 }
 
 // departure is the state of the withdrawals in a run.

@@ -181,7 +181,7 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 		err.Error() != "remove m3: after 1m0s, m3 may still be used by the kube-apiservers of 192.0.2.22" {
 		t.Errorf("error %v", err)
 	}
-	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, type:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
+	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
 		t.Errorf("hint %q", hint)
 	}
 	// The minute starts when the last apiserver has followed, not when the first was asked.

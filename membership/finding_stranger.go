@@ -68,7 +68,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	return found
 }
 
-// stopFounder returns how to end the cluster that a member has founded.
+// stopFounder returns how to end the cluster that a member has bootstrapped.
 func (o *Observation) stopFounder(m *Member) string {
 	remedy := fmt.Sprintf("stop the etcd of %s, and every kube-apiserver that uses it", m.Label())
 	if o.HasQuorum {

@@ -12,8 +12,8 @@ import (
 // A member that lost its disk and was started with its first flags bootstraps a cluster of its own, in which it has the old ids
 // again. Only the histories tell the two clusters apart.
 
-// founded reports whether a is such a member, as b shows, which knows it and has newer data.
-func founded(a, b *answer) bool {
+// hasBootstrapped reports whether a is such a member, as b shows, which knows it and has newer data.
+func hasBootstrapped(a, b *answer) bool {
 	return a.list != nil && b.list != nil && b.list.has(a.id) && !a.list.has(b.id) &&
 		a.status.Leader != 0 && a.status.Leader != b.status.Leader && a.status.Revision < b.status.Revision
 }
@@ -22,7 +22,7 @@ func founded(a, b *answer) bool {
 func (l *look) setFoundersAside() {
 	var members []*answer
 	for _, a := range l.answers {
-		i := slices.IndexFunc(l.answers, func(b *answer) bool { return founded(a, b) })
+		i := slices.IndexFunc(l.answers, func(b *answer) bool { return hasBootstrapped(a, b) })
 		if i < 0 {
 			members = append(members, a)
 			continue

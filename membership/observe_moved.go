@@ -81,7 +81,7 @@ func (m *Member) peerURLsAt(host string) []string {
 // outOfReach is for a host that does not reach the peer URLs, though the members do.
 const outOfReach = "if it is only out of reach from here, repeat your command on its host"
 
-// moved describes a member that has moved, and what to type.
+// moved describes a member that has moved, and what to run.
 func (m *Member) moved() (what, command string) {
 	return fmt.Sprintf("%s runs at %s, and other members look for it at %s, where nobody answers", m.Label(), m.movedTo, strings.Join(m.PeerURLs, ",")),
 		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()), shellQuote(strings.Join(m.peerURLsAt(m.movedTo), ",")))

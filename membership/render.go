@@ -180,7 +180,7 @@ const beforeStart = `# Once, before the first start, where an old member ran on 
 `
 
 // AsideCommand returns the command that renames the old member directory, and its WAL if that is elsewhere. It leaves a directory
-// with the new name in any case: typed again, it must not move the data of the new member.
+// with the new name in any case: run again, it must not move the data of the new member.
 func (n StartedMember) AsideCommand() string {
 	command := n.aside(n.DataDir + "/member")
 	if n.WALDir != "" {

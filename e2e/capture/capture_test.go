@@ -62,7 +62,7 @@ func TestAllDisksBurn(t *testing.T) {
 	}
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...), "A restore of now would lose at most the last")
 	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("restore", "latest", "--data-dir", filepath.Join(t.TempDir(), "data"))...)
-	e2etest.ExpectAll(t, stderr, "type now in place of the backup")
+	e2etest.ExpectAll(t, stderr, "give now in place of the backup")
 }
 
 // A lease that has long expired when it is replayed loses nothing: its keys are there until the revision at which they went.

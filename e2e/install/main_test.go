@@ -66,7 +66,7 @@ func blocks(page, heading string) ([]string, error) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	found := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
 	if len(found) == 0 {
-		return nil, fmt.Errorf("%s has no lines to type under %q", page, heading)
+		return nil, fmt.Errorf("%s has no lines to run under %q", page, heading)
 	}
 	return found, nil
 }

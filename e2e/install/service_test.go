@@ -40,7 +40,7 @@ func TestService(t *testing.T) {
 // A form is a way to install the service.
 type form struct {
 	name                     string
-	install, upgrade, remove string // lines to type
+	install, upgrade, remove string // lines to run
 	manual, licence, zsh     string // where it has those files
 	kept                     string // the files that a removal leaves
 }

@@ -100,10 +100,10 @@ func (m *move) toStacked() {
 	cp1.must(m.lines("1. Tell kubeadm first"))
 	m.on("2. Add a member on each node", m.planes...)
 
-	// The last step is typed too early. It says what to type, and waits for the apiservers.
+	// The last step is run too early. It says what to run, and waits for the apiservers.
 	m.external.must("touch removal.log")
 	removal := m.external.start("set -e; exec 2>removal.log\n" + m.lines("4. Remove the external members"))
-	m.until("the removal says what to type on each node", func() error {
+	m.until("the removal says what to run on each node", func() error {
 		return m.external.run("cat removal.log; grep 'apiserver rewire .*# on cp1' removal.log && grep 'apiserver rewire .*# on cp2' removal.log").err()
 	})
 	for _, n := range m.planes {

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/e2e/e2etest"
 )
 
-// TestRunbook_long writes the runbook of a cluster, and lets the command type it on a temporary one that loses a member, its quorum
+// TestRunbook_long writes the runbook of a cluster, and lets the command run it on a temporary one that loses a member, its quorum
 // and all its data.
 func TestRunbook_long(t *testing.T) {
 	t.Parallel()

@@ -17,8 +17,8 @@ const (
 	existing            = "existing"
 )
 
-// Founds reports whether an etcd with these settings bootstraps a cluster if it has lost its data. known is false if that cannot be seen.
-func Founds(args []string) (founds, known bool) {
+// Bootstraps reports whether an etcd with these settings bootstraps a cluster if it has lost its data. known is false if that cannot be seen.
+func Bootstraps(args []string) (bootstraps, known bool) {
 	state := Setting(args, initialClusterState, "new")
 	return state != existing, state != ""
 }
@@ -143,7 +143,7 @@ func settings(args []string) map[string][]string {
 
 // Existing returns a command line with which etcd bootstraps no cluster, and that is otherwise the same.
 func Existing(args []string) []string {
-	if founds, known := Founds(args); known && !founds {
+	if bootstraps, known := Bootstraps(args); known && !bootstraps {
 		return args
 	}
 	var kept []string

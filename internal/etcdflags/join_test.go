@@ -58,7 +58,7 @@ func TestAHostJoinsAndNeverFounds(t *testing.T) {
 			t.Fatal(err)
 		}
 		setup := etcdflags.OfHost(root)
-		if founds, known := etcdflags.Founds(append([]string{"--name=m1"}, setup.Flags...)); founds || !known {
+		if bootstraps, known := etcdflags.Bootstraps(append([]string{"--name=m1"}, setup.Flags...)); bootstraps || !known {
 			t.Errorf("%s: it bootstraps a cluster with %q", c.name, setup.Flags)
 		}
 		if path, _, err := setup.Joining(members); path != "" || err != nil {

@@ -91,7 +91,7 @@ func newApiservers(r *registry, excused ...string) (*controlplane.Apiservers, *[
 	}), &told
 }
 
-// A removal waits until every apiserver has reported that it does not use the member, and says what to type
+// A removal waits until every apiserver has reported that it does not use the member, and says what to run
 // on hosts without an agent.
 func TestRemovalWaitsForApiservers(t *testing.T) {
 	r := &registry{}
@@ -125,7 +125,7 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 		"etcdha apiserver rewire --from-members  # on 192.0.2.3",
 	}
 	if diff := cmp.Diff(want, used.Type); diff != "" {
-		t.Errorf("lines to type (-want +got):\n%s", diff)
+		t.Errorf("lines to run (-want +got):\n%s", diff)
 	}
 
 	r.apiservers = nil

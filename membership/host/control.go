@@ -117,7 +117,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 			continue
 		}
 		if !s.exists {
-			return fail.WithHint(fail.Usagef("this host has no manifest and no unit of %s", p.Name), "type it on a host of %s, as root", p.Name)
+			return fail.WithHint(fail.Usagef("this host has no manifest and no unit of %s", p.Name), "run it on a host of %s, as root", p.Name)
 		}
 		again, err := p.manager.enable(ctx, c)
 		if err != nil {

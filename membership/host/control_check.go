@@ -46,7 +46,7 @@ func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 			dirs = dirs[1:]
 			continue
 		case !errors.Is(err, unix.EWOULDBLOCK):
-			return nil, fail.WithHint(err, "type it as root")
+			return nil, fail.WithHint(err, "run it as root")
 		case c.Now().Sub(began) >= c.Wait:
 			return nil, fail.Unsafef("after %s, another etcdha still stops or starts programs on this host", c.Wait)
 		}

@@ -15,9 +15,9 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// Founds reports whether the etcd of a host bootstraps a new cluster if it has lost its data. known is false if that cannot be seen.
-func Founds(s *etcdflags.Setup) (founds, known bool) {
-	return etcdflags.Founds(append([]string{"--name=default"}, s.Flags...)) // as etcd has it without a name
+// Bootstraps reports whether the etcd of a host bootstraps a new cluster if it has lost its data. known is false if that cannot be seen.
+func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
+	return etcdflags.Bootstraps(append([]string{"--name=default"}, s.Flags...)) // as etcd has it without a name
 }
 
 // Guarded returns the file to change on the host of a member, and its new text, so that its etcd refuses to start if it has lost its
@@ -27,13 +27,13 @@ func Founds(s *etcdflags.Setup) (founds, known bool) {
 // it still had its data.
 func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err error) {
 	const byHand = "set it there by hand: --initial-cluster-state=existing"
-	founds, known := Founds(s)
+	bootstraps, known := Bootstraps(s)
 	if !known {
 		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which was not read", s.Path), byHand)
 	}
 	for _, flag := range []string{"discovery", "discovery-srv", "discovery-endpoints"} {
 		if _, set := etcdflags.Value(s.Flags, flag); set {
-			if !founds {
+			if !bootstraps {
 				return "", "", nil
 			}
 			return "", "", fail.WithHint(fail.Unsafef("%s has --%s, beside which etcd refuses --initial-cluster", s.Path, flag), byHand)

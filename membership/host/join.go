@@ -96,7 +96,7 @@ func withData(s Seen) Decision {
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to member %x, which was removed", s.Owner.Member)}
-	case hasFounded(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
+	case hasBootstrapped(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
 		return Decision{Action: Refuse, Why: "belong to a new cluster, which its etcd has bootstrapped on an empty disk"}
 	case m.Learner:
 		return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
@@ -116,8 +116,8 @@ func (s Seen) isAhead() bool {
 	return s.Revision > newest || s.Owner.Cluster == s.Cluster.ClusterID && len(listed) == 1 && len(s.Members) > 1
 }
 
-// hasFounded reports whether an etcd with the ids of the member answers that has another history.
-func hasFounded(o *membership.Observation, m *membership.Member) bool {
+// hasBootstrapped reports whether an etcd with the ids of the member answers that has another history.
+func hasBootstrapped(o *membership.Observation, m *membership.Member) bool {
 	return m.Status == nil && slices.ContainsFunc(membership.Findings(o), func(f membership.Finding) bool {
 		return f.Member == m.Label() && (f.Code == "two-clusters" || f.Code == "other-cluster")
 	})

@@ -111,8 +111,8 @@ func (s *Service) join(cluster string) error {
 // isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it bootstraps no cluster, and knows no other member.
 func isGuarded(s *etcdflags.Setup) bool {
 	name, _ := etcdflags.Value(s.Flags, "name")
-	founds, known := Founds(s)
-	return known && !founds && !slices.ContainsFunc(etcdflags.Values(s.Flags, "initial-cluster"), func(member string) bool {
+	bootstraps, known := Bootstraps(s)
+	return known && !bootstraps && !slices.ContainsFunc(etcdflags.Values(s.Flags, "initial-cluster"), func(member string) bool {
 		return !strings.HasPrefix(member, cmp.Or(name, DefaultName)+"=")
 	})
 }

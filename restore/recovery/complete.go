@@ -19,7 +19,7 @@ func (v *View) complete(s *source) (*Step, error) {
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
 		return nil, fail.WithHint(fail.Unsafef("etcd serves on %s, and its files are not in %s: if they were deleted, it ends within 30 seconds", names(bare), bare[0].Etcd.DataDir),
-			"type there at once: ETCDHA_STORE= etcdha snapshot save FILE")
+			"run there at once: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
 	if step := v.secure(s); step != nil {
 		return step, nil

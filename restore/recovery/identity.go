@@ -152,7 +152,7 @@ func (v *View) checkRebuiltCAs() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the CAs on %s are those of the rebuilt cluster, and the backup keeps the old ones", names(rebuilt)),
-		"type there, and repeat the command: ETCDHA_STORE= etcdha snapshot save rebuilt.db && kubeadm reset")
+		"run there, and repeat the command: ETCDHA_STORE= etcdha snapshot save rebuilt.db && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {

@@ -67,7 +67,7 @@ func TestSituations(t *testing.T) {
 			d := v.Hosts[0].Etcd.Data
 			d.Members, d.Removed = d.Members[:1], 1
 		}, "etcdha host start etcd\netcdha host start apiserver\netcdha snapshot save"},
-		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil }, "type there at once"},
+		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil }, "run there at once"},
 		"a full disk for the WAL":            {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},
 		"a rebuilt cluster with new CAs": {"founded used", func(v *View) {
 			v.Replace, v.Backup.Files = []string{v.Hosts[0].state().Fingerprint()}, true

@@ -222,9 +222,9 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 
 // withLogs adds the end of the logs of the program that a step is about.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
-	program, hint := "etcd", "the data of an etcd that runs are not checked: type etcdha host stop etcd on its host, and repeat the command"
+	program, hint := "etcd", "the data of an etcd that runs are not checked: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
-		program, hint = "apiserver", "for more of a log, type on its host: etcdha host log apiserver"
+		program, hint = "apiserver", "for more of a log, run on its host: etcdha host log apiserver"
 	}
 	for _, h := range hosts {
 		log, _ := r.Executor.Run(ctx, &Step{Kind: k, Commands: always(etcdha("host log", "--lines=3", program))}, h, time.Minute) // err says more

@@ -2,7 +2,7 @@ package runbook
 
 import "strings"
 
-// What is typed on the host of a kube-apiserver, whether kubelet or systemd runs it.
+// What is run on the host of a kube-apiserver, whether kubelet or systemd runs it.
 var (
 	stopAPIServer  = []string{"etcdha host stop apiserver"}
 	startAPIServer = []string{"etcdha host start apiserver"}

@@ -26,7 +26,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 		}
 		o.Then = append(o.Then, rehearsal.Stage{Name: d.name, Run: func(ctx context.Context, temporary *throwaway.Cluster) (string, error) {
 			left := d.survive(len(temporary.Members))
-			t := &typist{runbook: c, cluster: temporary, etcdha: etcdha, left: temporary.Members[:left], lost: temporary.Members[left:]}
+			t := &runner{runbook: c, cluster: temporary, etcdha: etcdha, left: temporary.Members[:left], lost: temporary.Members[left:]}
 			for _, m := range t.lost {
 				temporary.KillMember(m)
 				if err := os.RemoveAll(m.DataDir); err != nil {
@@ -37,13 +37,13 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 			if err := t.recover(ctx, d.disaster); err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("%d commands; all members served again after %.1f s", t.typed, o.Now().Sub(start).Seconds()), nil
+			return fmt.Sprintf("%d commands; all members served again after %.1f s", t.ran, o.Now().Sub(start).Seconds()), nil
 		}})
 	}
 }
 
 // recover runs the commands of each step on the hosts that it names, and waits until all members serve.
-func (t *typist) recover(ctx context.Context, disaster func(*Cluster) Disaster) error {
+func (t *runner) recover(ctx context.Context, disaster func(*Cluster) Disaster) error {
 	for i, step := range disaster(t.describe(t.cluster.Members[0])).Steps {
 		for _, m := range t.on(step.On) {
 			for _, command := range disaster(t.describe(m)).Steps[i].Commands {
@@ -56,8 +56,8 @@ func (t *typist) recover(ctx context.Context, disaster func(*Cluster) Disaster) 
 	return t.cluster.WaitReady(ctx)
 }
 
-// on returns the members for whose hosts a step is typed. It returns none for hosts of kube-apiservers.
-func (t *typist) on(hosts Hosts) []*throwaway.Server {
+// on returns the members for whose hosts a step is run. It returns none for hosts of kube-apiservers.
+func (t *runner) on(hosts Hosts) []*throwaway.Server {
 	switch hosts {
 	case EveryMember, RunningMembers:
 		return t.cluster.Members

@@ -20,7 +20,7 @@ func (c *Cluster) Write(to io.Writer) error {
 	fmt.Fprintf(w, "Written on %s by etcdha %s. Write it again when members, addresses or stores change.\n\n", c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
 	c.writeFacts(w)
 	disasters := c.Disasters()
-	fmt.Fprint(w, "\nType the [settings](#settings) first. **If a command fails, stop there**: mend what it names, and type its lines again. "+
+	fmt.Fprint(w, "\nExport the [settings](#settings) first. **If a command fails, stop there**: mend what it names, and run its lines again. "+
 		"Take the first case that fits:\n\n")
 	for _, d := range disasters {
 		fmt.Fprintf(w, "- [%s](#%s)\n", d.Title, anchor(d.Title))

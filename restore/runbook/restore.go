@@ -1,6 +1,6 @@
 package runbook
 
-// join is typed on the host of a member that has lost its data, or whose data are old.
+// join is run on the host of a member that has lost its data, or whose data are old.
 const join = "etcdha member join --set-aside"
 
 // restoreOver is [Cluster.restore] for a host that can have old data. They stay in place if the restore fails.

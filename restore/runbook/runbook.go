@@ -1,4 +1,4 @@
-// Package runbook writes down how to recover one cluster: for each disaster, what to type on which host, in order. The
+// Package runbook writes down how to recover one cluster: for each disaster, what to run on which host, in order. The
 // commands have the names, addresses and stores of that cluster, so that nothing has to be looked up while it is down.
 //
 // It is not offered to other programs: see docs/testing.md.
@@ -58,14 +58,14 @@ type Disaster struct {
 	Steps []Step
 }
 
-// Step is what to type on some hosts.
+// Step is what to run on some hosts.
 type Step struct {
 	Note     string // before the commands; may be ""
 	On       Hosts
 	Commands []string // for a shell; those that begin with etcdha have to succeed
 }
 
-// Hosts are where commands are typed.
+// Hosts are where commands are run.
 type Hosts string
 
 // Hosts of a step. The step is done on all of them before the next one begins.

@@ -80,7 +80,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 	for _, err := range []error{dbErr, m.LogErr} {
 		if errors.Is(err, fs.ErrPermission) {
 			denied, _ := errors.AsType[*fs.PathError](err)
-			return fail.WithHint(denied, "type it as root")
+			return fail.WithHint(denied, "run it as root")
 		}
 	}
 	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {

@@ -11,7 +11,7 @@ import (
 // helpWidth is the number of columns of a help page.
 const helpWidth = 100
 
-// helpTemplate prints a command or a topic. Lines to type, which are its UsageText, come first.
+// helpTemplate prints a command or a topic. Lines to run, which are its UsageText, come first.
 const helpTemplate = `{{wrap (printf "%s - %s" .HelpName .Usage) 4}}
 {{with .UsageText}}
 {{indent 4 .}}

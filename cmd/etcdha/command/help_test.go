@@ -93,7 +93,7 @@ func TestLinesInTheHelp(t *testing.T) {
 	check := func(page string, c *cli.Command) {
 		lines := strings.Split(strings.ReplaceAll(c.UsageText, "\\\n", ""), "\n")
 		if len(lines) > 3 {
-			t.Errorf("%s has %d lines to type", page, len(lines))
+			t.Errorf("%s has %d lines to run", page, len(lines))
 		}
 		for _, line := range lines {
 			parses(t, page, line)

@@ -112,7 +112,7 @@ var machines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
 	if runtime.GOOS != "linux" || system != "Linux "+machines[runtime.GOARCH] {
 		return nil, fail.WithHint(fmt.Errorf("it lacks %s for %s, and the program here is for %s/%s", p.Version, system, runtime.GOOS, runtime.GOARCH),
-			"install this version there, as /usr/local/bin/etcdha, or type the command on one of the hosts")
+			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
 	}
 	self, err := os.Open(p.File)
 	if err != nil {

@@ -38,7 +38,7 @@ func fileFlag(file *string) cli.Flag {
 	return &cli.StringFlag{Name: "file", Destination: file, Usage: "manifest, unit, environment file or kubeadm configuration `FILE` (default: found on this host)"}
 }
 
-// repeatApiserver returns the flags for the same apiserver and its etcd, for a command to type next.
+// repeatApiserver returns the flags for the same apiserver and its etcd, for a command to run next.
 func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + option.RepeatConnection(c) }
 
 // findFile returns the absolute path of --file, or of the file found on this host.

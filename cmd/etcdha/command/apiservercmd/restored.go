@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-// AfterRestore says whether the kube-apiserver of this host uses the members, and what to type on the others.
+// AfterRestore says whether the kube-apiserver of this host uses the members, and what to run on the others.
 func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) string {
 	const others = "compare the etcd servers of each kube-apiserver with the members. On its host:\n    etcdha apiserver show"
 	name, err := findFile(&cmdline.Call{Line: cmdline.Line{Name: "etcdha apiserver show"}, Console: c.Console}, "")

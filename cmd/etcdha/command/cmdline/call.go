@@ -84,7 +84,7 @@ func (l *Line) IsTyped(flags ...string) bool {
 // has another meaning than the same value from the user.
 func (l *Line) IsSet(flag string) bool { return slices.Contains(l.set, flag) }
 
-// Repeat returns flags as they are on the command line, for a command to type next.
+// Repeat returns flags as they are on the command line, for a command to run next.
 func (l *Line) Repeat(flags ...string) string {
 	s := ""
 	for _, flag := range flags {

@@ -61,7 +61,7 @@ func Printf(w io.Writer, format string, args ...any) {
 	fmt.Fprintf(w, format, args...)
 }
 
-// PrintNext ends the output of a command with the next command to type.
+// PrintNext ends the output of a command with the next command to run.
 func PrintNext(w io.Writer, format string, args ...any) {
 	Printf(w, "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
 }

@@ -70,7 +70,7 @@ func clearEventsCommand() *cli.Command {
 		Usage:     "start the second etcd, " + etcdflags.Events + ", without data",
 		UsageText: "etcdha host clear-events --restore-id monday",
 		Description: `kube-apiserver does not start without the etcd of its --etcd-servers-overrides. If most
-members of that have lost their data, type this on each of its hosts. Old data are renamed.`,
+members of that have lost their data, run this on each of its hosts. Old data are renamed.`,
 		Flags: []cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.StringFlag{Name: "restore-id", Destination: &o.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes the new cluster from earlier ones"},

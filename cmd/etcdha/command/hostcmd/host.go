@@ -1,4 +1,4 @@
-// Package hostcmd has the commands that stop and start etcd and kube-apiserver on the host where they are typed.
+// Package hostcmd has the commands that stop and start etcd and kube-apiserver on the host where they are run.
 package hostcmd
 
 import (

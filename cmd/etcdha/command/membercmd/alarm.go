@@ -167,7 +167,7 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) {
 		switch {
 		case m.Ghost:
 		case m.Status == nil:
-			warn("%s is down: if its db is full, the alarm comes back with it; then type etcdha member defrag and etcdha alarm disarm again", m.Label())
+			warn("%s is down: if its db is full, the alarm comes back with it; then run etcdha member defrag and etcdha alarm disarm again", m.Label())
 		case m.Status.Full() && m.Learner:
 			warn("the db of %s is still %s of %s, and etcd does not defragment learners: the alarm will come back; etcdha member remove %s first, and add it again",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), text.Quote(m.Label()))

@@ -71,7 +71,7 @@ func compact(ctx context.Context, c *cmdline.Call, o *compactOptions) error {
 	}
 	for _, r := range requests {
 		err = r.send(ctx, config)
-		if revision == 0 && errors.Is(err, rpctypes.ErrCompacted) { // by the request to the first member, or typed twice
+		if revision == 0 && errors.Is(err, rpctypes.ErrCompacted) { // by the request to the first member, or run twice
 			err = nil
 		}
 		if err != nil {

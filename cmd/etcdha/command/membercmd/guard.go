@@ -66,7 +66,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	setup := etcdflags.OfHost("/")
 	if setup.Path == "" {
 		return fail.WithHint(errors.New("this host has no manifest and no unit of etcd"),
-			"type it on the host of a member; an etcd that something else starts needs --initial-cluster-state=existing there")
+			"run it on the host of a member; an etcd that something else starts needs --initial-cluster-state=existing there")
 	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {

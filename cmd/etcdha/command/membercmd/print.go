@@ -13,7 +13,7 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// printMemberStatus prints the state of a cluster, and next, which may be "": what to type after the command.
+// printMemberStatus prints the state of a cluster, and next, which may be "": what to run after the command.
 func printMemberStatus(w io.Writer, o *membership.Observation, findings []membership.Finding, next string) {
 	fmt.Fprintln(w, paintSummary(w, o))
 	fmt.Fprintln(w)

@@ -225,7 +225,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 	return nil
 }
 
-// next returns what to type after the command, and what to do before that, which may be "".
+// next returns what to run after the command, and what to do before that, which may be "".
 func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 	if r.last.Kind == quorum.Update && r.start.onStep == "" { // else the hook has restarted it
 		return "The URLs were not tried. Restart the etcd of " + r.last.Name + " with them, and then:", "etcdha member status"

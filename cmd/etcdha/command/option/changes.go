@@ -171,7 +171,7 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 	for _, p := range h.Periods() {
 		if p.Last > p.First {
 			c.Log.Warn("the store has changes after this backup, which are not restored", "revisions", p.Last-p.First, "until", p.Until.UTC().Format(time.RFC3339),
-				"hint", fmt.Sprintf("to restore them too, type now in place of the backup, or add --rev %d", p.Last))
+				"hint", fmt.Sprintf("to restore them too, give now in place of the backup, or add --rev %d", p.Last))
 		}
 	}
 }

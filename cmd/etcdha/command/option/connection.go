@@ -129,7 +129,7 @@ func (f ConnectionFlag) reset(o *Connection) {
 // HasTimeout reports whether the user has set a limit for requests.
 func (o *Connection) HasTimeout(c *cmdline.Call) bool { return c.IsSet("command-timeout") }
 
-// RepeatConnection returns the connection flags on the command line, for a command to type next. It omits
+// RepeatConnection returns the connection flags on the command line, for a command to run next. It omits
 // passwords.
 func RepeatConnection(c *cmdline.Call) string {
 	return c.Repeat("config") + repeatRows(c, func(ConnectionFlag) bool { return true })

@@ -2,5 +2,5 @@
 // [Source] of a restore, a [Moment] in its history, the [Format] of the output. A command has an option as a field, and
 // adds the flags of the option to its own.
 //
-// Commands to type next repeat the flags of the command that prints them; see [AddTypedFlags].
+// Commands to run next repeat the flags of the command that prints them; see [AddTypedFlags].
 package option

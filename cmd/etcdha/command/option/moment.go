@@ -40,7 +40,7 @@ func (o *Moment) Flags() []cli.Flag {
 // IsGiven reports whether the user has chosen a moment.
 func (o *Moment) IsGiven(c *cmdline.Call) bool { return c.IsSet("at") || c.IsSet("rev") }
 
-// Repeat returns the flags that choose the same moment of src, for a command to type next. A log goes on growing.
+// Repeat returns the flags that choose the same moment of src, for a command to run next. A log goes on growing.
 func (o *Moment) Repeat(c *cmdline.Call, src *source.Source) string {
 	if revision := src.LogRevision(); revision > 0 {
 		return fmt.Sprintf(" --rev %d", revision)

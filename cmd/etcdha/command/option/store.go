@@ -162,7 +162,7 @@ func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	})
 }
 
-// Repeat returns the flags for the same backups, for a command to type next.
+// Repeat returns the flags for the same backups, for a command to run next.
 func (o *Store) Repeat(c *cmdline.Call) string {
 	if urls := o.URLs.Value(); len(urls) == 1 {
 		return o.RepeatFor(c, urls[0])

@@ -85,7 +85,7 @@ func (o *Store) WithParams(rawURL string) string {
 	return u.String()
 }
 
-// urlToType returns the URL of a store for a command to type next. It includes the parameters
+// urlToType returns the URL of a store for a command to run next. It includes the parameters
 // on this command line: without them, the next command would open another store.
 func (o *Store) urlToType(c *cmdline.Call, rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return c.IsTyped(p.Name()) })

@@ -41,7 +41,7 @@ etcdha recover --hosts cp1,cp2,cp3 --dry-run`,
 		Description: `It looks at every host over ssh, says what has happened, shows what it will run on which
 host, and asks once. The newest data win: those of members, also of a minority, or else
 the newest backup with the changes that were captured after it. Nothing is deleted.
-If it is interrupted, type it again.`,
+If it is interrupted, run it again.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: cmdline.NoneEmpty("hosts"), Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated (default: this one, and those that its data name)"},
 			&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},

@@ -95,7 +95,7 @@ func isRemote(rawURL string) bool {
 	return err == nil && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()
 }
 
-// printStart prints how to start the members, and first what to type on the other hosts.
+// printStart prints how to start the members, and first what to run on the other hosts.
 func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *restore.Result) error {
 	if err := o.printOthers(c.Stdout, c, src); err != nil {
 		return err

@@ -34,14 +34,14 @@ func runbookCommand() *cli.Command {
 	o := new(runbookOptions)
 	return &cli.Command{
 		Name:  "runbook",
-		Usage: "write what to type on which host after each disaster, for this cluster",
+		Usage: "write what to run on which host after each disaster, for this cluster",
 		UsageText: `etcdha restore runbook --store /var/backups/etcd > new && mv new runbook.md
 etcdha restore runbook --store /var/backups/etcd --check`,
 		Description: `It reads the running cluster and its store, and prints Markdown. If the cluster does not
 answer, it prints the newest runbook that the daemon has stored. Keep a copy where the
 disaster does not reach it.
 
-With --check, the same commands are typed on a throwaway cluster with the newest backup.`,
+With --check, the same commands are run on a throwaway cluster with the newest backup.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "check", Destination: &o.check, Usage: "lose members of a throwaway cluster, and recover with the commands of the runbook"},
 			&cli.StringFlag{Name: "service", Destination: &o.service, Action: cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},

@@ -100,7 +100,7 @@ func sameMembers(old []dbfile.Member, o restore.Options) bool {
 	return slices.Equal(slices.Sorted(slices.Values(before)), slices.Sorted(strings.SplitSeq(o.InitialCluster, ",")))
 }
 
-// printOthers prints what to type on the other hosts of the new cluster. They need no file of --target.
+// printOthers prints what to run on the other hosts of the new cluster. They need no file of --target.
 func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.Source) error {
 	members, err := types.NewURLsMap(o.member.InitialCluster)
 	if err != nil || len(members) < 2 {

@@ -21,24 +21,24 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// typist runs the commands of a runbook for the members of a temporary cluster.
-type typist struct {
+// runner runs the commands of a runbook for the members of a temporary cluster.
+type runner struct {
 	runbook    *Cluster
 	cluster    *throwaway.Cluster
 	etcdha     string
 	left, lost []*throwaway.Server // by the disaster; the first of left has the newest data
-	typed      int                 // commands
-	variables  []string            // NAME=VALUE, that were typed
+	ran        int                 // commands
+	variables  []string            // NAME=VALUE, that were exported
 }
 
-// What the service manager of a host does, the typist does.
+// What the service manager of a host does, the runner does.
 const (
 	stopEtcd  = "stop etcd"
 	startEtcd = "start etcd"
 )
 
 // describe returns the temporary cluster, as the host of a member sees it.
-func (t *typist) describe(m *throwaway.Server) *Cluster {
+func (t *runner) describe(m *throwaway.Server) *Cluster {
 	config := t.cluster.Config()
 	c := *t.runbook
 	c.Members, c.DataDir, c.WALDir = nil, m.DataDir, ""
@@ -54,13 +54,13 @@ func (t *typist) describe(m *throwaway.Server) *Cluster {
 }
 
 // startFile returns the file that gets how to start a member.
-func (t *typist) startFile(m *throwaway.Server) string {
+func (t *runner) startFile(m *throwaway.Server) string {
 	return filepath.Join(t.cluster.Dir, m.Name+".start")
 }
 
 // do runs a command on the host of a member.
-func (t *typist) do(ctx context.Context, m *throwaway.Server, command string) error {
-	t.typed++
+func (t *runner) do(ctx context.Context, m *throwaway.Server, command string) error {
+	t.ran++
 	switch command {
 	case stopEtcd:
 		t.cluster.KillMember(m)
@@ -92,7 +92,7 @@ func oneLine(s string) string {
 }
 
 // shell returns a command line for sh, with the settings of the runbook.
-func (t *typist) shell(ctx context.Context, m *throwaway.Server, command string) (*exec.Cmd, *bytes.Buffer) {
+func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string) (*exec.Cmd, *bytes.Buffer) {
 	// A kube-apiserver that runs on this host belongs to another cluster.
 	// Nothing on it shows how a temporary member runs.
 	const wrapped = `etcdha() {
@@ -126,7 +126,7 @@ var assignment = regexp.MustCompile(`^[A-Z]+=\S*$`)
 var initialClusterFlag = regexp.MustCompile(`--initial-cluster=(\S+)`)
 
 // startWhenTold waits until a command has ended. If the command has written how to start the member, it starts it.
-func (t *typist) startWhenTold(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
+func (t *runner) startWhenTold(ctx context.Context, m *throwaway.Server, ended <-chan struct{}) error {
 	file := t.startFile(m)
 	defer func() { _ = os.Remove(file) }() // a later command writes it again
 	for started := false; ; {
