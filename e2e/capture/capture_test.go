@@ -56,7 +56,7 @@ func TestAllDisksBurn(t *testing.T) {
 	rev := fmt.Sprint(before)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...), `put -- "/shop/price" "12"`)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "rehearse", "latest", "--rev", rev, "--members=1")...), "ok    changes", "Restored and compared", "--rev "+rev)
-	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the log does not have it either")
+	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the change log does not have it either")
 	if periods := c.Periods(); len(periods) != 1 || periods[0].Last < last {
 		t.Errorf("periods: %+v", periods)
 	}

@@ -87,7 +87,7 @@ func TestDamageInALog_long(t *testing.T) {
 		if err := e2etest.FlipByte(filepath.Join(newest[0], "manifest.json"), 300); err != nil {
 			t.Fatal(err)
 		}
-		c.ExpectFailure(10, verify, id+" is newer than the log", provable(last))
+		c.ExpectFailure(10, verify, id+" is newer than the change log", provable(last))
 		e2etest.MustRun(t, "rm", "-rf", newest[0], filepath.Join(filepath.Dir(filepath.Dir(end)), "snapshots", ids[1]))
 	}
 
@@ -160,7 +160,7 @@ func TestAGapIsAHole(t *testing.T) {
 	if p := c.Periods(); len(p) != 2 || p[0].Last != before || p[1].First != compacted || p[1].Last != last {
 		t.Errorf("periods: %+v", p)
 	}
-	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the log does not have it either")
+	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the change log does not have it either")
 	if got := c.At(before).Value(t, "/a"); got != "captured" {
 		t.Errorf("before the hole: %q", got)
 	}
@@ -298,7 +298,7 @@ func TestAStandbyThatDoesNotFit_long(t *testing.T) {
 
 	copied := filepath.Join(t.TempDir(), "data")
 	e2etest.MustRun(t, "cp", "-a", site, copied)
-	c.ExpectFailure(0, []string{"restore", "now", "--data-dir", copied}, "the standby cannot be used: using the backup and the log")
+	c.ExpectFailure(0, []string{"restore", "now", "--data-dir", copied}, "the standby cannot be used: using the backup and the change log")
 	e2etest.StartEtcdha(t, follow...)
 	standbyHas(t, site, last)
 }

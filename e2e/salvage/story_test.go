@@ -93,7 +93,7 @@ func (c *crash) usesEachSource(t *testing.T) {
 		{disk{dbFile: {}}, snapshot, []string{"failed to find database snapshot file", "Used:\n  " + snapshot, everyWrite}},
 		{disk{dbFile: nil, "snap/0000000000000001.snap.db": c.earlier[0][0][dbFile]}, "", []string{"Used:", `1\.snap\.db`, everyWrite}},
 		{disk{dbFile: slices.Concat(make([]byte, 2*blockSize), d[dbFile][2*blockSize:])}, "", []string{"invalid database", everyWrite}},
-		{disk{dbFile: upper(d[dbFile], logged)}, "", []string{"differs from the log", "the WAL: 1 value", everyWrite}},
+		{disk{dbFile: upper(d[dbFile], logged)}, "", []string{"differs from the raft log", "the WAL: 1 value", everyWrite}},
 		{disk{dbFile: upper(d[dbFile], c.oldest().Value[70:120])}, snapshot, []string{"differs from other copies", everyWrite}},
 		{disk{wal: upper(d[wal], logged)}, "", []string{"walpb: crc mismatch", everyWrite}},
 		{disk{wal: nil}, "", []string{"--wal-dir", `Everything up to revision \d+, at 2026-01-01T\S+, can be recovered`}},

@@ -132,7 +132,7 @@ func (v *View) checkBackup() error {
 		return fail.WithHint(fail.Unsafef("the changes after backup %s may include a loss of data: %s", b.ID, b.Log.Suspicion),
 			"choose a moment from --rev %d, the backup, to --rev %d, the last change; etcdha snapshot log shows what happened between them", b.Revision, b.Log.Revision)
 	case v.Revision != 0 && (v.Revision < b.Revision || v.Revision > b.Log.Revision):
-		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its log have the revisions from %d to %d", v.Revision, b.ID, b.Revision, b.Log.Revision),
+		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its change log have the revisions from %d to %d", v.Revision, b.ID, b.Revision, b.Log.Revision),
 			"omit --rev for the newest one; for an older one, see etcdha restore --help")
 	}
 	return b.ContentErr

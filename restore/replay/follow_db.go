@@ -55,7 +55,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	case d.state.Lineage != old.Lineage:
 		f.Log.Warn("the standby follows a new lineage of the cluster", "lineage", d.state.Lineage, "before", old.Lineage)
 	case d.state.Revision < old.Revision:
-		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the log lead only to revision %d", b.ID, d.state.Revision)), d.close())
+		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log lead only to revision %d", b.ID, d.state.Revision)), d.close())
 	}
 	if err := f.place(ctx, d, path); err != nil {
 		return errors.Join(err, d.close())

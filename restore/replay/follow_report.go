@@ -55,7 +55,7 @@ func (s State) Problem(now time.Time) error {
 	case s.Revision == 0:
 		return errors.New("the standby is not made yet")
 	case now.Sub(s.Complete) > staleAfter:
-		return fmt.Errorf("the log ends at revision %d, at %s: is the cluster still captured?", s.Revision, s.Time.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the change log ends at revision %d, at %s: is the cluster still captured?", s.Revision, s.Time.UTC().Format(time.RFC3339))
 	}
 	return s.check()
 }

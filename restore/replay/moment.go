@@ -46,7 +46,7 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		if err == nil || errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
 			return state, err
 		}
-		m.warn("the standby cannot be used: using the backup and the log", err)
+		m.warn("the standby cannot be used: using the backup and the change log", err)
 	}
 	state, err := m.buildFromBackup(ctx, path)
 	if err != nil && state.Mismatch != "" && !m.everyHash { // to find the last HashKV that matches
@@ -92,10 +92,10 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			return State{}, err
 		}
 		if first = cmp.Or(first, err); i+1 < len(m.bases) && errors.Is(err, fail.ErrVerification) {
-			m.warn("a backup is damaged: using the one before it, and more of the log", err)
+			m.warn("a backup is damaged: using the one before it, and more of the change log", err)
 		}
 	}
-	return State{}, fmt.Errorf("the log continues no other backup: %w", first)
+	return State{}, fmt.Errorf("the change log continues no other backup: %w", first)
 }
 
 // replay applies the log to a db up to the moment, and closes the db.

@@ -115,7 +115,7 @@ func (d *db) isNearTarget(at time.Time) bool {
 
 // hole returns the error of a log that does not continue a db.
 func hole(first, last int64) error {
-	return fail.Verificationf("the log lacks revisions %d to %d", first, last)
+	return fail.Verificationf("the change log lacks revisions %d to %d", first, last)
 }
 
 // putRecords writes the records of a segment that the db does not have, and the leases that they name.
@@ -145,8 +145,8 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 	if r.Revision <= d.state.scheduled || bytes.Equal(keys.Get(r.Key), r.Value) {
 		return nil
 	}
-	return fail.WithHint(fail.Verificationf("the log and backup %s have different changes at revision %d: the history of the cluster went back", d.state.Backup, r.Revision),
-		"give the id of the backup to use it without the log")
+	return fail.WithHint(fail.Verificationf("the change log and backup %s have different changes at revision %d: the history of the cluster went back", d.state.Backup, r.Revision),
+		"give the id of the backup to use it without the change log")
 }
 
 // note applies what is true at the end of a segment.
@@ -200,7 +200,7 @@ func (s *State) check() error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
-		"if that member was damaged, and not the log, restore --skip-hash-check goes on. From the store, "+provenHint, s.Proven)
+		"if that member was damaged, and not the change log, restore --skip-hash-check goes on. From the store, "+provenHint, s.Proven)
 }
 
 const provenHint = "the newest moment that can be proven: --rev %d"

@@ -82,7 +82,7 @@ func (c *checker) compareWithLog(ctx context.Context) error {
 	last, end := c.anchorsAround(noEnd)
 	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
 	if c.wrongIndex = isAhead || c.history.contradicts(c.applied()); c.wrongIndex {
-		c.note("it does not fit entry %d of the log", c.RaftIndex)
+		c.note("it does not fit entry %d of the raft log", c.RaftIndex)
 	}
 	if isAhead {
 		return nil
@@ -125,7 +125,7 @@ func (c *checker) checkValues(ctx context.Context) error {
 			c.diverged = among.lastIndex()
 			continue
 		}
-		c.note("revision %d differs from the log", r.Main)
+		c.note("revision %d differs from the raft log", r.Main)
 		if searches++; searches > maxPatches {
 			among = nil
 		}

@@ -202,7 +202,7 @@ func (l *log) addSnapshot(at Position) {
 // err returns the first damage with which etcd must not be started.
 func (l *log) err() error {
 	if err := firstFatal(l.damage); err != nil {
-		return fmt.Errorf("the log is damaged: %w", err)
+		return fmt.Errorf("the raft log is damaged: %w", err)
 	}
 	return nil
 }

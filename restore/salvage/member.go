@@ -84,7 +84,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 		}
 	}
 	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
-		return fail.WithHint(fail.Usagef("%s is not the data directory of a member: it has no db, and there is no log in %s", m.Dir, files.WAL),
+		return fail.WithHint(fail.Usagef("%s is not the data directory of a member: it has no db, and there is no raft log in %s", m.Dir, files.WAL),
 			"name the directory that has member/ in it, such as /var/lib/etcd")
 	}
 	return nil

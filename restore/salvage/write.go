@@ -175,7 +175,7 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 		}
 	})
 	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
-		err = p.torn(fmt.Errorf("it has revision %d, and the log leads to %d", c.newestPut, m.kv.Rev()))
+		err = p.torn(fmt.Errorf("it has revision %d, and the raft log leads to %d", c.newestPut, m.kv.Rev()))
 	}
 	r.Refused, r.OverQuota = m.refused, m.overQuota
 	return r, err

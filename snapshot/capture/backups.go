@@ -100,7 +100,7 @@ func (s *session) maintain(ctx context.Context) error {
 			seen, err = names, checkReached(index, s.base.Load().Period().Last)
 		}
 		if found := s.FoundDamage(); found.After(s.base.Load().Started) && found.After(s.renewed) {
-			err = &backupNeeded{reason: "a replay of the log has failed", loss: true}
+			err = &backupNeeded{reason: "a replay of the change log has failed", loss: true}
 		}
 		if _, needed := errors.AsType[*backupNeeded](err); needed || errors.Is(err, errOtherLineage) {
 			return err
@@ -118,14 +118,14 @@ func (s *session) maintain(ctx context.Context) error {
 func (s *session) merge(ctx context.Context) *changelog.Index {
 	index, err := s.log.Merge(ctx)
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("the log was not merged", "store", s.log.Store.String(), "error", err)
+		s.Log.Warn("the change log was not merged", "store", s.log.Store.String(), "error", err)
 	}
 	if index == nil {
 		return nil
 	}
 	before := s.damage.Swap(&index.Damage)
 	if isNew := before == nil || fmt.Sprint(*before) != fmt.Sprint(index.Damage); isNew && index.Damage != nil {
-		s.Log.Warn("the log is damaged", "error", index.Damage)
+		s.Log.Warn("the change log is damaged", "error", index.Damage)
 	}
 	return index
 }

@@ -32,7 +32,7 @@ type Moment struct {
 // Flags returns --at and --rev.
 func (o *Moment) Flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + FileOrID + ", from the log or the backup that has it"},
+		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + FileOrID + ", from the change log or the backup that has it"},
 		&cli.Int64Flag{Name: "rev", Destination: &o.Revision, Usage: "the cluster as it was at revision `N`, likewise"},
 	}
 }
@@ -130,7 +130,7 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 		b, err = catalog.ResolveRevision(ctx, o.Revision, from.Live(c))
 	}
 	if errors.Is(err, fail.ErrUsage) && h != nil {
-		err = cmp.Or(h.Lost(o.Revision), fail.ReplaceHint(err, "the log does not have it either. now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.Store.Repeat(c)))
+		err = cmp.Or(h.Lost(o.Revision), fail.ReplaceHint(err, "the change log does not have it either. now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.Store.Repeat(c)))
 	}
 	if err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string,
 	if s.backups = o.listBackups(ctx, c); len(s.backups) > 0 {
 		s.Newest = s.backups[0].Backup
 	}
-	c.Log.Info("checking the logs and the dbs")
+	c.Log.Info("checking the raft logs and the dbs")
 	if s.Plan, err = salvage.OpenWith(ctx, options); err != nil {
 		return nil, err
 	}

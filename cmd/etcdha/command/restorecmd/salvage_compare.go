@@ -66,7 +66,7 @@ func (b *comparedBackup) print(w io.Writer) {
 	case b.partial:
 		console.Printf(w, "\nThe nearest backup to compare with is %s\n", b.ID)
 	case b.atLeast:
-		console.Printf(w, "\nNewer than the newest backup, %s, by %s; the log may have more revisions\n", b.ID, by)
+		console.Printf(w, "\nNewer than the newest backup, %s, by %s; the raft log may have more revisions\n", b.ID, by)
 	default:
 		console.Printf(w, "\nNewer than the newest backup, %s, by %s\n", b.ID, by)
 	}

@@ -56,7 +56,7 @@ func (s salvaged) print(w io.Writer) {
 	printList(w, "Not used, because nothing shows that it has the same history", s.Ignored)
 	s.printVerdict(w)
 	for _, m := range s.Strangers {
-		console.Printf(w, "%s does not fit the log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
+		console.Printf(w, "%s does not fit the raft log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
 	}
 	if s.result != nil {
 		printSalvageResult(w, s.result)
@@ -87,13 +87,13 @@ func (s salvaged) printDamage(w io.Writer) {
 }
 
 func (s salvaged) printVerdict(w io.Writer) {
-	voters := fmt.Sprintf("%d of %d voters are here with the end of their log", s.Survivors, s.Voters)
+	voters := fmt.Sprintf("%d of %d voters are here with the end of their raft log", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
 		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", console.Paint(w, console.Green, "Every acknowledged write can be recovered"), voters)
 	case salvage.Prefix:
 		if s.Survivors > s.Voters/2 {
-			voters = "the logs have a gap, or do not fit the db"
+			voters = "the raft logs have a gap, or do not fit the db"
 		}
 		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"), voters)
 		if s.LaterData {
@@ -113,7 +113,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 func (s salvaged) end() string {
 	switch {
 	case s.result == nil && s.Entries > 0:
-		return fmt.Sprintf("entry %d of the log", s.Last.Index)
+		return fmt.Sprintf("entry %d of the raft log", s.Last.Index)
 	case s.result == nil:
 		return fmt.Sprintf("revision %d", s.Revision)
 	case s.at.IsZero():

@@ -38,7 +38,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, catalog *
 	var trusted []*replay.History
 	for _, h := range lineages {
 		if h.Damage() != nil {
-			c.Log.Warn("the log is damaged", "error", h.Damage())
+			c.Log.Warn("the change log is damaged", "error", h.Damage())
 		}
 		for _, p := range h.Restorable() {
 			periods = append(periods, listedPeriod{p, !h.Trusted()})
