@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"io"
 	"iter"
 	"strings"
 )
@@ -52,4 +53,17 @@ func DeleteAll(ctx context.Context, s Store, keys []string) error {
 		}
 	}
 	return nil
+}
+
+// Browser is a Store that can read the files of other programs, whose names need not be valid keys.
+type Browser interface {
+	// Browse yields all files of the store, in any order. It stops at the first error.
+	Browse(ctx context.Context) iter.Seq2[File, error]
+}
+
+// File is an object with any name.
+type File struct {
+	Object
+	// Open is that of [Store] for this file.
+	Open func(ctx context.Context) (io.ReadCloser, error)
 }

@@ -7,7 +7,7 @@
 // this for each kind of store.
 //
 // Some stores also implement an optional interface of one method: [Ranger],
-// [DirLister], [BatchDeleter], [Locker], [Sweeper], [Clock] or [Prober].
+// [DirLister], [Browser], [BatchDeleter], [Locker], [Sweeper], [Clock] or [Prober].
 package storage
 
 import (

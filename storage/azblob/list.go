@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
@@ -17,20 +18,27 @@ const pageSize = 1000
 
 // List skips blobs that no Put can have created, and the directories of a hierarchical namespace.
 func (s *store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	return func(yield func(storage.Object, error) bool) {
+	return bucket.Objects(s.files(ctx, prefix))
+}
+
+// Browse implements [storage.Browser].
+func (s *store) Browse(ctx context.Context) iter.Seq2[storage.File, error] { return s.files(ctx, "") }
+
+func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File, error] {
+	return func(yield func(storage.File, error) bool) {
 		if storage.CheckKey(prefix) != nil && storage.CheckKey(prefix+"x") != nil {
 			return // no key begins like this, and a server may refuse the request
 		}
 		for marker, more := "", true; more; more = marker != "" {
 			page, err := s.listPage(ctx, prefix, marker, pageSize)
 			if err != nil {
-				yield(storage.Object{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
+				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
 				return
 			}
 			for _, item := range value(page.Segment).BlobItems {
 				p := value(item.Properties)
-				key, ok := bucket.Key(s.prefix, value(item.Name))
-				if ok && value(p.ResourceType) != "directory" && !yield(storage.Object{Key: key, Size: value(p.ContentLength), Modified: value(p.LastModified)}, nil) {
+				name, ok := strings.CutPrefix(value(item.Name), bucket.Name(s.prefix, ""))
+				if ok && value(p.ResourceType) != "directory" && !yield(s.source(name).File(value(p.ContentLength), value(p.LastModified)), nil) {
 					return
 				}
 			}

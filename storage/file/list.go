@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"iter"
 	"os"
@@ -28,6 +29,22 @@ func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Objec
 		})
 		if err != nil {
 			yield(storage.Object{}, fmt.Errorf("list %s: %w", prefix, err))
+		}
+	}
+}
+
+// Browse implements [storage.Browser]. It follows no links, and skips hidden directories and lost+found.
+func (s *Store) Browse(ctx context.Context) iter.Seq2[storage.File, error] {
+	return func(yield func(storage.File, error) bool) {
+		err := s.walkWith(&walker{ctx: ctx, anyName: true, visit: func(name string, fi fs.FileInfo) error {
+			open := func(context.Context) (io.ReadCloser, error) { return s.root.Open(name) }
+			if !yield(storage.File{Object: storage.Object{Key: name, Size: fi.Size(), Modified: fi.ModTime()}, Open: open}, nil) {
+				return fs.SkipAll
+			}
+			return nil
+		}})
+		if err != nil {
+			yield(storage.File{}, fmt.Errorf("list %s: %w", s, err))
 		}
 	}
 }
@@ -135,6 +152,7 @@ func (s *Store) walkWith(w *walker) error {
 type walker struct {
 	ctx     context.Context
 	prefix  string
+	anyName bool // also directories that cannot be part of a key are entered
 	shallow bool // directories are visited, and not entered
 	visit   func(name string, fi fs.FileInfo) error
 }
@@ -189,7 +207,8 @@ func (w *walker) entry(dir *os.Root, name string, e fs.DirEntry) error {
 
 func (w *walker) enter(dir *os.Root, name, element string) error {
 	below := name + "/"
-	if storage.CheckElement(element) != nil || !strings.HasPrefix(below, w.prefix) && !strings.HasPrefix(w.prefix, below) {
+	isWanted := storage.CheckElement(element) == nil || w.anyName && element[0] != '.' && element != "lost+found"
+	if !isWanted || !strings.HasPrefix(below, w.prefix) && !strings.HasPrefix(w.prefix, below) {
 		return nil
 	}
 	opened, err := openBelow(dir, element)

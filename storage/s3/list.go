@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -16,15 +17,22 @@ import (
 
 // List skips objects that no Put can have created.
 func (s *Store) List(ctx context.Context, prefix string) iter.Seq2[storage.Object, error] {
-	return func(yield func(storage.Object, error) bool) {
+	return bucket.Objects(s.files(ctx, prefix))
+}
+
+// Browse implements [storage.Browser].
+func (s *Store) Browse(ctx context.Context) iter.Seq2[storage.File, error] { return s.files(ctx, "") }
+
+func (s *Store) files(ctx context.Context, prefix string) iter.Seq2[storage.File, error] {
+	return func(yield func(storage.File, error) bool) {
 		for page, err := range s.pages(ctx, prefix, "") {
 			if err != nil {
-				yield(storage.Object{}, err)
+				yield(storage.File{}, err)
 				return
 			}
 			for _, o := range page.Contents {
-				key, ok := s.key(o.Key)
-				if ok && !yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified)}, nil) {
+				name, ok := strings.CutPrefix(aws.ToString(o.Key), s.prefixed(""))
+				if ok && !yield(s.source(name).File(aws.ToInt64(o.Size), aws.ToTime(o.LastModified)), nil) {
 					return
 				}
 			}

@@ -4,6 +4,7 @@ package bucket
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -37,6 +38,17 @@ func Name(prefix, key string) string {
 func Key(prefix, name string) (string, bool) {
 	key, ours := strings.CutPrefix(name, Name(prefix, ""))
 	return key, ours && storage.CheckKey(key) == nil
+}
+
+// Objects returns the files whose names are valid keys.
+func Objects(files iter.Seq2[storage.File, error]) iter.Seq2[storage.Object, error] {
+	return func(yield func(storage.Object, error) bool) {
+		for f, err := range files {
+			if (err != nil || storage.CheckKey(f.Key) == nil) && !yield(f.Object, err) {
+				return
+			}
+		}
+	}
 }
 
 // Entries returns the keys and directories of the store among the names in a page of a listing, in order.

@@ -51,6 +51,15 @@ func (s Source) Open(ctx context.Context) (io.ReadCloser, error) {
 	if err := storage.CheckKey(s.Key); err != nil {
 		return nil, err
 	}
+	return s.open(ctx)
+}
+
+// File returns the object for a [storage.Browser].
+func (s Source) File(size int64, modified time.Time) storage.File {
+	return storage.File{Object: storage.Object{Key: s.Key, Size: size, Modified: modified}, Open: s.open}
+}
+
+func (s Source) open(ctx context.Context) (io.ReadCloser, error) {
 	r := &reader{Source: s, ctx: ctx}
 	if err := r.request(); err != nil {
 		return nil, fmt.Errorf("open %s: %w", s.Key, err)
