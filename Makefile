@@ -142,7 +142,7 @@ test-kubernetes: build $(ETCD) $(KUBERNETES) $(HELM) $(VERSITYGW)
 # Needs root. Four stories at a time keep two cores busy; with more, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
 .PHONY: test-nodes
-test-nodes: lab-programs $(VERSITYGW)
+test-nodes: lab-programs $(VERSITYGW) bin/etcd34/etcd
 	$(Q)$(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
 	$(Q)go test -vet=off -timeout 40m -parallel 4 -count=1 ./e2e/nodes
@@ -330,10 +330,19 @@ $(S5CMD): e2e/tools/s5cmd/go.mod e2e/tools/s5cmd/go.sum
 
 # From conda-forge, because compiling it takes minutes. Without micromamba, copy any later goreleaser 2 to bin.
 $(GORELEASER):
+	$(call conda,goreleaser=2.11.2)
+
+# etcd 3.4 cannot be required as a Go module. Without micromamba, copy that of Debian 12.
+bin/etcd34/etcd:
+	$(call conda,etcd=3.4.16)
+
+define conda
 	$(say) fetch $@
-	$(Q)HOME=$(CURDIR)/bin/conda micromamba create -q -y -r $(CURDIR)/bin/conda -n goreleaser --override-channels -c conda-forge --no-deps goreleaser=2.11.2
-	$(Q)cp bin/conda/envs/goreleaser/bin/goreleaser $@
-	$(Q)rm -rf bin/conda
+	$(Q)mkdir -p $@.conda
+	$(Q)HOME=$(CURDIR)/$@.conda micromamba create -q -y -r $(CURDIR)/$@.conda/root -n tool --override-channels -c conda-forge --no-deps $(1)
+	$(Q)cp $@.conda/root/envs/tool/bin/$(@F) $@
+	$(Q)rm -rf $@.conda
+endef
 
 $(LINT): e2e/tools/lint/go.mod e2e/tools/lint/go.sum
 	$(call tool,lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint)

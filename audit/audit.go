@@ -83,6 +83,7 @@ func run(o *observation, checks []Check, skip map[string]string) []Result {
 			r.Verdict, r.Note = Skipped, reason
 		} else {
 			check.judge(o, &r)
+			o.adapt(&r)
 		}
 		results = append(results, r)
 	}

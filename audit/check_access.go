@@ -227,7 +227,7 @@ func judgeServerCertificates(o *observation, r *Result) {
 
 // judgeExpiry adds a finding for a certificate on a host that expires soon, with the limits of the daemon's alerts.
 func judgeExpiry(o *observation, r *Result, host string, cert *x509.Certificate, name, remedy string) {
-	expires := cert.NotAfter
+	expires, remedy := cert.NotAfter, o.renewal(r.ID, remedy)
 	var f *Finding
 	switch level := (status.Certificate{Name: name, Expires: expires}).Level(o.at); {
 	case !expires.After(o.at):

@@ -28,7 +28,7 @@ var etcdChecks = []Check{
 		Why:   "A member that is behind, cut off or forgotten is missing when another one fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
 		Title: "an etcd that has lost its disk does not start by itself",
-		Why:   "It can bootstrap a new, empty cluster with the ids of the old one, and a kube-apiserver serves an empty Kubernetes from it. With the other members in --initial-cluster, as after kubeadm join, it can vote again without its log."},
+		Why:   "It can bootstrap a new, empty cluster with the ids of the old one, and a kube-apiserver serves an empty Kubernetes from it. With the other members in --initial-cluster, as after kubeadm join, it can vote again without its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is on, etcd accepts no writes."},
@@ -123,7 +123,7 @@ func judgeMembers(o *observation, r *Result) {
 	for _, f := range membership.Findings(o.etcd) {
 		switch {
 		case findingCheck(f.Code) != r.ID:
-		case f.Code == "quorum-not-seen": // the others may be sound
+		case f.Code == "quorum-not-seen", f.Code == "client-url-loopback" && f.ByChoice: // the others may be sound
 			r.needs("a connection to every voter: %s", f.Text)
 		case f.Severity == membership.Critical:
 			r.down(f.Remedy, "%s", f.Text)
@@ -182,7 +182,7 @@ func judgeVersions(o *observation, r *Result) {
 // voterHosts returns the hosts of all voters, or with sick, the hosts of the unhealthy voters.
 func (o *observation) voterHosts(sick bool) (hosts []string) {
 	for _, m := range o.etcd.Listed() {
-		if !m.Learner && (!sick || o.etcd.Health(m) != membership.Healthy) {
+		if !m.Learner && (!sick || !o.etcd.Health(m).IsUp()) {
 			hosts = append(hosts, o.placeOf(m))
 		}
 	}

@@ -43,7 +43,7 @@ func judgeFounding(o *observation, r *Result) {
 		case bootstraps:
 			r.fail(remedy, "if %s loses its disk, its etcd bootstraps a new, empty cluster", host).on(host)
 		default:
-			r.warn(remedy, "if %s loses its disk, its etcd can vote again without its log", host).on(host)
+			r.warn(remedy, "if %s loses its disk, its etcd can vote again without its raft log", host).on(host)
 		}
 	}
 	if len(unseen) > 0 {

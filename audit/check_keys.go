@@ -18,6 +18,10 @@ func judgeKeys(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {
 		return
 	}
+	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
+		r.needs("a backup outside of this host that keeps %s (etcdha snapshot save --with-files %s --encrypt-to age1...); or --skip %s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
+		return
+	}
 	var files []string
 	for _, c := range o.components {
 		if c.name != apiserverName && c.name != controllerName {

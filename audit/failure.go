@@ -32,7 +32,7 @@ func (f *failure) findMembers() {
 		return
 	}
 	for i := range f.etcd.Members {
-		if m := &f.etcd.Members[i]; f.hits(f.placeOf(m)) && m.Status != nil {
+		if m := &f.etcd.Members[i]; f.hits(f.placeOf(m)) && (m.Status != nil || f.etcd.Health(m).IsUp()) {
 			f.members = append(f.members, m)
 			f.leader = f.leader || m.ID == f.etcd.Leader
 		}
@@ -44,7 +44,7 @@ func (f *failure) etcdCost() Cost {
 	if f.etcd == nil {
 		return c
 	}
-	state := f.etcd.State()
+	state := f.etcd.Reported()
 	unseen := f.etcd.HasQuorum && state.Count().Tolerates() < 0 // unreachable members may be healthy
 	left := slices.ContainsFunc(f.etcd.Listed(), func(m *membership.Member) bool { return !f.hits(f.placeOf(m)) })
 	state.Members = slices.Clone(state.Members)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -19,14 +20,15 @@ type observation struct {
 	at       time.Time
 	expected map[jobname.Name]time.Time // see [Options]
 
-	here       node        // this host, with the name of its node if it is one
-	nodes      []node      // of the Kubernetes API; nil: not observed
-	components []component // processes of the control plane, with their command lines
-	servers    []server    // from default/kubernetes; nil: not observed
-	unlisted   []server    // where one should be, on the other control-plane nodes: it is not listed until it is ready
-	endpoint   *endpoint   // the address for all clients; nil: none is known
-	clients    []client    // kubeconfigs
-	leases     []lease     // of the elected components; nil: not observed
+	installer  *installer.Installer // of this host, if it belongs to the cluster; may be nil
+	here       node                 // this host, with the name of its node if it is one
+	nodes      []node               // of the Kubernetes API; nil: not observed
+	components []component          // processes of the control plane, with their command lines
+	servers    []server             // from default/kubernetes; nil: not observed
+	unlisted   []server             // where one should be, on the other control-plane nodes: it is not listed until it is ready
+	endpoint   *endpoint            // the address for all clients; nil: none is known
+	clients    []client             // kubeconfigs
+	leases     []lease              // of the elected components; nil: not observed
 	webhooks   []webhook
 	schedules  []schedule // of backups
 	idle       []schedule // DaemonSets of the daemon without a Pod that runs

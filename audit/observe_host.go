@@ -94,6 +94,9 @@ func (o *observation) readProcesses(files *files, processes []process) {
 // readStarts reads the manifest or the unit of etcd. Its process can have older settings.
 func (o *observation) readStarts(files *files) {
 	setup, err := within(files, func() (*etcdflags.Setup, error) { return etcdflags.OfHost("/"), nil })
+	if err == nil && o.belongs() {
+		o.installer = setup.Installer
+	}
 	if err == nil && setup.Path != "" {
 		o.starts = append([]string{"--name=default"}, setup.Flags...)
 	}

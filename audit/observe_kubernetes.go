@@ -41,15 +41,15 @@ type kube struct {
 // podToken is the token of a Pod's ServiceAccount.
 const podToken = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
-// openKube returns a client for a kubeconfig. Without one, it uses that of kubectl or kubeadm, or the ServiceAccount of its Pod.
+// openKube returns a client for a kubeconfig. Without one, it uses that of kubectl or of the installer, or the ServiceAccount of its Pod.
 func openKube(file string) (*kube, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules() // $KUBECONFIG, ~/.kube/config
 	rules.ExplicitPath = file
 	if file == "" {
 		switch files := slices.DeleteFunc(slices.Clone(rules.Precedence), missing); len(files) {
 		case 0:
-			if !missing(kubeadmConfig) {
-				file, rules.ExplicitPath = kubeadmConfig, kubeadmConfig
+			if admin := adminConfig(); !missing(admin) {
+				file, rules.ExplicitPath = admin, admin
 			}
 		case 1:
 			file = files[0]

@@ -228,7 +228,7 @@ func (o *observation) membersOn(p place) (found []Process) {
 
 func memberState(h membership.Health) State {
 	switch h {
-	case membership.Healthy:
+	case membership.Healthy, membership.Connected:
 		return Up
 	case membership.Down, membership.NeverStarted:
 		return Down

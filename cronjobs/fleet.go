@@ -30,7 +30,7 @@ func (c *cluster) status(now time.Time) status.Cluster {
 	active, troubles := c.active(), c.electing()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := status.Cluster{Name: c.config.Name, Active: active, Here: c.here, Since: c.since, Captures: c.captureStatus(), Observation: c.observed}
+	s := status.Cluster{Name: c.config.Name, Active: active, Here: c.here, Offline: c.config.IsOffline(), Since: c.since, Captures: c.captureStatus(), Observation: c.observed}
 	if c.elector != nil { // without one, this instance cannot see which one is active
 		s.Inactive = c.absence.since
 	}

@@ -25,7 +25,10 @@ func newOpened(c *cluster, w Worker) *opened {
 // when all of this has ended. A panic in one part ends the others, and run panics with it.
 func (o *opened) run() {
 	c := o.cluster
-	e := c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(string) {}})
+	var e Elector = always{c.o.Instance}
+	if !c.config.IsOffline() { // the lock is in etcd
+		e = c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(string) {}})
+	}
 	c.mu.Lock()
 	c.elector = e
 	c.mu.Unlock()

@@ -27,6 +27,7 @@ webhooks:
 
 # Stores by name. Clusters refer to these names.
 stores:
+  old-cronjob: {url: "s3://old-backups/etcd?region=eu-central-1"}
   s3:
     url: s3://backups/etcd?region=eu-central-1
     # Without keys, etcdha uses the AWS configuration or the role of the host.
@@ -103,6 +104,11 @@ clusters:
     kubeconfigFile: secrets/audit/production  # without it, the audit looks at the Kubernetes of this host or pod
   jobs:
     audit: {schedule: "30 6 * * *"}
+    verify-foreign: {schedule: "45 * * * *"}
+  foreign:                                    # the snapshots of another tool, which are only read
+    store: old-cronjob
+    match: "etcd-*.db"
+    maxAge: 25h
   stores: [s3, local]
 
 - name: staging

@@ -227,6 +227,12 @@ func (c *EtcdClient) Members(ctx context.Context, endpoint string, linearizable 
 	if err != nil {
 		return List{}, err
 	}
+	if linearizable && c.isOld(endpoint) { // a read needs a quorum, before its permission is checked
+		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("health")})
+		if err != nil && !errors.Is(rpctypes.Error(err), rpctypes.ErrPermissionDenied) {
+			return List{}, c.explain(ctx, endpoint, err, "")
+		}
+	}
 	r, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: linearizable})
 	if err != nil {
 		return List{}, c.explain(ctx, endpoint, err, "")

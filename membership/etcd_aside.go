@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 const (
@@ -27,10 +28,12 @@ const (
 // aside has what a member tells only over HTTP.
 type aside struct {
 	clockAhead *time.Duration // nil: unknown
+	version    string         // of etcd
 	quota      int64          // bytes; 0: unknown
 	started    time.Time      // the start of its process; zero: unknown
 	flags      []string       // see [Status]
 	syncs      syncs
+	peers      map[quorum.ID]bool // whether each is connected
 }
 
 // aside returns what the status of a member lacks. It asks each endpoint only once.
@@ -42,6 +45,7 @@ func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.Stat
 		return told
 	}
 	told = c.askAside(ctx, endpoint, "/debug/vars")
+	told.version = status.Version
 	if status.DbSizeQuota == 0 && told.clockAhead != nil { // etcd 3.5, if it answers HTTP there
 		told.quota = c.askAside(ctx, endpoint, "/metrics").quota
 	}
@@ -54,6 +58,13 @@ func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.Stat
 	defer c.mu.Unlock()
 	c.asides[endpoint] = told
 	return told
+}
+
+// isOld is isOldVersion for an endpoint that has given its status.
+func (c *EtcdClient) isOld(endpoint string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return isOldVersion(c.asides[endpoint].version)
 }
 
 // flagsHere returns the settings of a member that runs on this host, also those in its environment or its configuration
@@ -124,6 +135,8 @@ func (a *aside) readMetrics(r io.Reader) {
 			a.syncs.count = int64(number)
 		case name == "process_start_time_seconds" && number > 0:
 			a.started = time.UnixMilli(int64(number * 1000))
+		default:
+			a.readPeer(name, number)
 		}
 	}
 }

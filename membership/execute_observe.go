@@ -58,7 +58,7 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 }
 
 // pin returns an error if the endpoints now belong to a different cluster, for example because a new etcd
-// has bootstrapped its own.
+// has bootstrapped its own. It also refuses a cluster that cannot be changed safely.
 func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {
@@ -72,6 +72,9 @@ func (r *run) pin(o *Observation) error {
 	if o.Conflict != "" {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict),
 			"stop the etcd that lost its data and began anew, usually the one whose list is shorter; then replace that member")
+	}
+	if o.localOnly {
+		return errLocalOnly
 	}
 	return nil
 }

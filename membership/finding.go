@@ -63,7 +63,7 @@ func SortFindings(found []Finding) {
 }
 
 func findQuorum(o *Observation) []Finding {
-	count := o.State().Count()
+	count := o.Reported().Count()
 	switch {
 	case !o.HasQuorum:
 		return quorumLost(o)

@@ -23,7 +23,11 @@ const (
 	CutOff            Health = "cut off" // answers, and does not reach the leader
 	CorruptData       Health = "corrupt"
 	Behind            Health = "behind"
+	Connected         Health = "connected" // to the member on this host; it has no client URL for other hosts
 )
+
+// IsUp reports whether a member takes part in its cluster, as far as that can be seen.
+func (h Health) IsUp() bool { return h == Healthy || h == Connected }
 
 // Health returns the state of an observed member.
 func (o *Observation) Health(m *Member) Health {
@@ -34,6 +38,12 @@ func (o *Observation) Health(m *Member) Health {
 		return Ghost
 	case !m.Started():
 		return NeverStarted
+	case m.connected && o.corrupt(m):
+		return CorruptData
+	case m.connected && m.Status == nil:
+		return Connected
+	case m.connected:
+		return Healthy
 	case isOther:
 		return WrongMember
 	case m.Status == nil && o.isNamedLeader(m):
@@ -62,8 +72,12 @@ func (o *Observation) isNamedLeader(m *Member) bool {
 // Summary describes in one line which failures the cluster tolerates. Without a visible leader no member counts
 // as healthy, so that it counts the members that answer instead.
 func (o *Observation) Summary() string {
-	count := o.State().Count()
-	if o.HasQuorum && o.Leader != 0 {
+	count := o.Reported().Count()
+	isSeen := count.Able+count.Corrupt >= count.Quorum()
+	switch {
+	case o.localOnly && count.Tolerates() >= 0:
+		return fmt.Sprintf("%s, %d connected, quorum %d: can lose %d", text.Count(count.Voters, "voter"), count.Able, count.Quorum(), count.Tolerates())
+	case o.HasQuorum && o.Leader != 0 && isSeen:
 		return count.String()
 	}
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })
@@ -77,6 +91,8 @@ func (o *Observation) Summary() string {
 	}
 	voters += fmt.Sprintf(", quorum %d: ", count.Quorum())
 	switch {
+	case o.HasQuorum && o.Leader != 0:
+		return voters + "there is quorum, but too few members are seen to be healthy from here"
 	case o.HasQuorum:
 		return voters + "there is quorum, but its leader does not answer here"
 	case missing > 1:

@@ -18,6 +18,11 @@ import (
 // versions that do not work together.
 func findVersions(o *Observation) []Finding {
 	var found []Finding
+	if m := o.find(func(m *Member) bool { return m.Status != nil && isOldVersion(m.Status.Version) }); m != nil {
+		found = append(found, Finding{Severity: Warning, Code: "version-old", ByChoice: true,
+			Text:   fmt.Sprintf("%s runs etcd %s, with which only a part of etcdha is tested: docs/hosts.md", m.Label(), m.Status.Version),
+			Remedy: "upgrade to etcd 3.5 or later"})
+	}
 	for _, bug := range bugs {
 		if bug.code == "bug-update" && !o.has(func(m *Member) bool { return m.Learner }) {
 			continue
@@ -54,9 +59,18 @@ func findVersions(o *Observation) []Finding {
 	return found
 }
 
+// isOldVersion reports whether a version of etcd is older than 3.5. Its list of members is never linearizable.
+func isOldVersion(version string) bool {
+	v, err := semver.NewVersion(version)
+	return err == nil && v.Major == 3 && v.Minor < 5
+}
+
 // findURLs looks for peer URLs and client URLs that other hosts cannot use. If all members are on this host, loopback URLs
 // are accepted.
 func findURLs(o *Observation) []Finding {
+	if o.localOnly {
+		return []Finding{{Severity: Notice, Code: "client-url-loopback", Text: localOnlyText, ByChoice: true}}
+	}
 	members := o.Listed()
 	remote := slices.ContainsFunc(members, func(m *Member) bool {
 		return slices.ContainsFunc(etcdclient.Hosts(m.PeerURLs...), func(host string) bool { return !etcdclient.IsLoopback(host) })

@@ -22,7 +22,8 @@ type Member struct {
 	Ghost      bool     // it answers, but is not in the list: it was removed and still runs
 	Unresolved []string // hosts of its client URLs that cannot be resolved
 
-	movedTo string // the host at which it runs, if the others look for it at another one in vain
+	connected bool   // see observe_loopback.go
+	movedTo   string // the host at which it runs, if the others look for it at another one in vain
 }
 
 // Observation is the observed state of a cluster.
@@ -40,6 +41,7 @@ type Observation struct {
 
 	forked    []Finding              // that members of this cluster have different histories
 	endpoints map[quorum.ID][]string // all endpoints that lead to a member
+	localOnly bool                   // see observe_loopback.go
 	verdict   *verdict               // nil: the data were not compared
 }
 

@@ -98,6 +98,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 		o.Members = append(o.Members, l.member(listed, o))
 	}
 	l.addGhosts(o)
+	l.findConnected(ctx, o)
 	l.findMoved(ctx, o)
 	l.lookUpHosts(ctx, o)
 	o.endpoints = make(map[quorum.ID][]string)

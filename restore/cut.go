@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	bolt "go.etcd.io/bbolt"
+	"go.etcd.io/etcd/server/v3/storage/backend"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -21,6 +22,12 @@ type Moment func(ctx context.Context, db *dbfile.File) (revision int64, err erro
 // CutSnapshot writes a snapshot as it was at an earlier moment of its history, in the form in which a member streams it.
 // at may be nil for the newest moment. dir is for a temporary file as large as the db.
 func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writer) (*dbfile.Report, error) {
+	return BumpSnapshot(ctx, in, at, 0, dir, w)
+}
+
+// BumpSnapshot is [CutSnapshot] that also adds to the revision, and marks everything before as compacted. Both outlast the restore
+// of another tool. The report is from before the bump.
+func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir string, w io.Writer) (*dbfile.Report, error) {
 	throwaway.Sweep(dir) // of killed processes
 	work, err := throwaway.NewDir(dir)
 	if err != nil {
@@ -39,7 +46,24 @@ func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writ
 			return nil, err
 		}
 	}
+	if by > 0 {
+		if err := bumpFile(path, report.CurrentRevision(), by); err != nil {
+			return nil, err
+		}
+	}
 	return report, stream(path, w)
+}
+
+func bumpFile(path string, revision int64, by uint64) error {
+	if err := checkBump(revision, by); err != nil {
+		return err
+	}
+	return recovered(func() error {
+		be := backend.New(backendConfig(path))
+		bump(be, revision+int64(by))
+		be.ForceCommit()
+		return be.Close()
+	})
 }
 
 // stream writes a db with its digest, as a member does.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -20,6 +21,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // firstTerm is the raft term of the entries that bootstrap a cluster.
@@ -85,6 +88,13 @@ func (p *plan) replaceMembers(be backend.Backend) error {
 	p.cluster.SetBackend(members)
 	for _, m := range p.cluster.Members() {
 		p.cluster.AddMember(m, membership.ApplyBoth)
+	}
+	return nil
+}
+
+func checkBump(revision int64, by uint64) error {
+	if by > math.MaxInt64-uint64(revision) {
+		return fail.WithHint(fail.Usagef("--bump-revision %d is too large", by), "%d is what Kubernetes needs", int64(KubernetesBump))
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"context"
 	"io"
 	"maps"
-	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -127,8 +126,8 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	if err := p.makeCluster(digest); err != nil {
 		return nil, err
 	}
-	if p.BumpRevision > math.MaxInt64-uint64(report.Revision) {
-		return nil, fail.WithHint(fail.Usagef("--bump-revision %d is too large", p.BumpRevision), "%d is what Kubernetes needs", int64(KubernetesBump))
+	if err := checkBump(report.Revision, p.BumpRevision); err != nil {
+		return nil, err
 	}
 	revision := report.Revision + int64(p.BumpRevision)
 	if err := p.writeMember(target, revision); err != nil {

@@ -37,6 +37,7 @@ type Cluster struct {
 	Keep      retention.Policy // what the job prune keeps
 	Rehearsal Rehearsal
 	Audit     Audit
+	Foreign   Foreign
 	Sample    float64 // share of the stored bytes that verify-sample reads, 0 to 1; default 1/7
 	Jobs      []Job   // only jobs with a schedule, in the order of [jobname.All]
 	// Files is a hash of the contents of the key files. The caller that watches them sets it,
@@ -56,11 +57,9 @@ const clusterShape = "a cluster"
 
 func (c *Cluster) shape() *shape {
 	c.SnapshotFrom, c.Sample = "auto", defaultSample
-	endpoints := list("endpoints", &c.Endpoints, asWritten)
-	endpoints.example = "[https://10.0.0.11:2379]"
 	return &shape{clusterShape, []key{
 		nameKey(&c.Name, "production"),
-		endpoints,
+		c.endpoints(),
 		text("local", &c.Local, asWritten),
 		withFiles(&c.WithFiles),
 		dir("dataDir", &c.DataDir),
@@ -79,6 +78,7 @@ func (c *Cluster) shape() *shape {
 		part("keep", keepShape(&c.Keep)),
 		part("rehearsal", c.Rehearsal.shape()),
 		part("audit", c.Audit.shape()),
+		part("foreign", c.Foreign.shape()),
 		scalar("sample", aText, &c.Sample, percentage),
 		c.jobs(),
 	}}
@@ -103,6 +103,7 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 		}
 		r.fill(c.shape(), append(section{m}, shared...))
 		r.checkCluster(c)
+		r.checkForeign(c)
 		seen.add(r, r.at(&c.Name))
 		all = append(all, *c)
 	}
@@ -141,7 +142,7 @@ const defaultsShape = "defaults"
 
 // defaults returns the keys that clusters can share.
 func defaults() *shape {
-	own := []string{"name", "endpoints", "local", "files"}
+	own := []string{"name", "endpoints", "local", "files", "foreign"}
 	return &shape{defaultsShape, slices.DeleteFunc(new(Cluster).shape().keys, func(k key) bool { return slices.Contains(own, k.name) })}
 }
 

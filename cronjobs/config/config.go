@@ -57,5 +57,6 @@ func (r *reader) file(root entry) *File {
 		f.Server.Line = e.line
 	}
 	r.checkServer(&f.Server)
+	r.separateForeign(f)
 	return f
 }

@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 )
 
@@ -13,14 +14,14 @@ import (
 func withFiles(field *[]string) key {
 	const name = "files"
 	several := list(name, field, func(r *reader, v value) string {
-		if v.text == kubeadm.Word {
+		if isWord(v.text) {
 			return v.text
 		}
 		return r.plainFile(v)
 	})
 	word := single(name, aText, field, func(r *reader, v value) {
-		if !v.unknown() && v.text != kubeadm.Word {
-			r.wrong(v, "must be "+kubeadm.Word+" or a list of files", "write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
+		if !v.unknown() && !isWord(v.text) {
+			r.wrong(v, "must be an installer, such as "+kubeadm.Word+" or k3s, or a list of files", "write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
 		}
 		*field = []string{v.text}
 	})
@@ -32,14 +33,17 @@ func withFiles(field *[]string) key {
 	}}
 }
 
+// isWord reports whether a text stands for the files of an installer.
+func isWord(text string) bool { return text == kubeadm.Word || installer.IsWord(text) }
+
 // checkFiles refuses to keep the keys of one Kubernetes in the backups of several clusters.
 func (r *reader) checkFiles(all []Cluster) {
 	var first string
 	for _, c := range all {
-		switch {
-		case !slices.Contains(c.WithFiles, kubeadm.Word):
+		switch word := slices.IndexFunc(c.WithFiles, isWord); {
+		case word < 0:
 		case first != "":
-			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would keep the same files of %s, those of the host of the daemon", first, c.Name, kubeadm.Word),
+			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would keep the same files of %s, those of the host of the daemon", first, c.Name, c.WithFiles[word]),
 				"set files only for the cluster of that host")
 		default:
 			first = c.Name

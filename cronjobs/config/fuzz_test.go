@@ -72,6 +72,9 @@ defaults:
     timeZone: Europe/Berlin
 `)
 	for i, job := range jobname.All {
+		if job == jobname.VerifyForeign { // it needs a store of its own
+			continue
+		}
 		fmt.Fprintf(&text, "    %s: {schedule: \"%d 2 * * *\", jitter: 5m}\n", job, i)
 	}
 	text.WriteString("clusters:\n")

@@ -19,7 +19,7 @@ type Run struct {
 
 // etcdJobs connect to etcd, if only for the lock.
 var etcdJobs = slices.DeleteFunc(slices.Clone(jobname.All), func(job jobname.Name) bool {
-	return job == jobname.Verify || job == jobname.VerifySample
+	return job == jobname.Verify || job == jobname.VerifySample || job == jobname.VerifyForeign
 })
 
 // usedBy has the keys of a cluster that only some jobs use.
@@ -29,7 +29,7 @@ var usedBy = map[string][]jobname.Name{
 	"encryption.recipients":      {jobname.Snapshot},
 	"encryption.recipientsFiles": {jobname.Snapshot},
 	"encryption.signKeyFile":     {jobname.Snapshot},
-	"encryption.identityFiles":   {jobname.Snapshot, jobname.Verify, jobname.Rehearse, jobname.Audit}, // a snapshot reads its backup back
+	"encryption.identityFiles":   {jobname.Snapshot, jobname.Verify, jobname.Rehearse, jobname.Audit, jobname.VerifyForeign}, // a snapshot reads its backup back
 	"audit.kubeconfigFile":       {jobname.Audit},
 	"tls.caFile":                 etcdJobs,
 	"tls.certFile":               etcdJobs,
@@ -107,7 +107,7 @@ func (r *Run) scope(f *File) (*scope, error) {
 		}
 		chosen := named || len(r.Clusters) == 0 && c.Has(r.Job)
 		all, s.clusters = append(all, c.Name), append(s.clusters, chosen)
-		for _, store := range c.Stores {
+		for _, store := range append(slices.Clone(c.Stores), c.Foreign.Store) {
 			if chosen {
 				s.stores = append(s.stores, store.Name)
 			}

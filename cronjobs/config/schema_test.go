@@ -64,7 +64,7 @@ func TestSchemaInAnEditor(t *testing.T) {
 	}
 	for wrong, where := range map[string]string{
 		"clusters: [{name: a, endpoint: [x]}]":                                  "'endpoint'",
-		"clusters: [{name: a}]":                                                 "'endpoints'",
+		"clusters: [{endpoints: [a]}]":                                          "'name'",
 		"concurrency: many\nclusters: []":                                       "/concurrency",
 		"clusters: []\ndefaults: {rehearsal: {kubernetes: perhaps}}":            "/defaults/rehearsal/kubernetes",
 		"clusters: []\ndefaults: {jobs: {snapshot: \"0 * * * *\"}}":             "/defaults/jobs/snapshot",

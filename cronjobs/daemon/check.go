@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	shown "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -106,7 +107,19 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		t.add("keys", "", err)
 	}
 	t.rehearsal(cluster.Rehearsal)
-	err = w.AskEndpoints(ctx)
+	if cluster.Has(jobname.VerifyForeign) {
+		newest, err := w.NewestForeign(ctx)
+		t.add("foreign", "the newest snapshot is "+newest.Key, err)
+	}
+	if cluster.IsOffline() {
+		t.doubts(s.first, cluster)
+		return
+	}
+	s.checkMembers(ctx, w, cluster, t)
+}
+
+func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster config.Cluster, t *Checked) {
+	err := w.AskEndpoints(ctx)
 	seen := w.ObserveMembers(ctx)
 	t.files(w)                         // they are compared with the cluster
 	if errors.Is(err, fail.ErrUsage) { // every other request would fail with the same error

@@ -26,8 +26,9 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	}
 	encrypted := len(c.Encryption.Recipients)+len(c.Encryption.RecipientsFiles) > 0
 	remote := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return !s.IsDirectory() })
+	onlyForeign := c.Has(jobname.VerifyForeign) && !c.Has(jobname.Snapshot)
 	switch {
-	case encrypted:
+	case encrypted, onlyForeign:
 	case len(c.Encryption.IdentityFiles) > 0:
 		t.warn("encryption", "identityFiles is set, but not recipients: backups are not encrypted")
 	case remote:
@@ -38,7 +39,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 			t.warn("jobs", "%s: %v; %s", j.Name, err, fail.Hint(err))
 		}
 	}
-	if !c.Has(jobname.Snapshot) {
+	if !c.Has(jobname.Snapshot) && !onlyForeign {
 		t.warn("jobs", "snapshot has no schedule: no backups are taken")
 	}
 	if c.Keep.Check() == nil && !c.Has(jobname.Prune) {

@@ -17,6 +17,8 @@ const (
 	Defrag       Name = "defrag"
 	Health       Name = "health"
 	Audit        Name = "audit"
+
+	VerifyForeign Name = "verify-foreign"
 )
 
 // table has one row for each job, in the order in which people read them.
@@ -32,6 +34,7 @@ var table = []struct {
 	{Defrag, Traits{Deadline: 2 * time.Hour, NeedsLock: true, Exclusive: true, ByHand: "etcdha member defrag, with the flags for its members, does it now"}},
 	{Health, Traits{Deadline: time.Minute, Urgent: true, Watch: true, ByHand: "etcdha member status, with the flags for its members, looks at them now"}},
 	{Audit, Traits{Deadline: 10 * time.Minute, CronJob: true}},
+	{VerifyForeign, Traits{Deadline: 2 * time.Hour}},
 }
 
 // Traits are the rules for a job.

@@ -86,7 +86,7 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	o := w.rehearsalOptions()
 	o.Keys = m.Backup.TotalKeys
 	checks, logs, err := source.FromMoment(&own, m, w.Now).Rehearse(ctx, o)
-	w.keepLogs(v, logs)
+	w.keepLogs(v.name, logs)
 	if err := cmp.Or(err, checks.Err()); err != nil {
 		return "", w.ofChanges(v, err)
 	}

@@ -206,7 +206,7 @@ func TestRehearsalLogsAreReplaced(t *testing.T) {
 	for i, store := range []string{"s3", "local", "s3"} {
 		log := filepath.Join(w.spool, fmt.Sprintf("etcdha-throwaway-%d-m1.log", i))
 		w.must(os.WriteFile(log, []byte(store+strconv.Itoa(i)), 0o600))
-		worker.keepLogs(w.vault(store), []string{log})
+		worker.keepLogs(store, []string{log})
 	}
 	left, err := os.ReadDir(w.spool)
 	w.must(err)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -16,7 +16,7 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 		return nil, nil
 	}
 	files, err := reading(w, "files to keep", func() (*snapshot.Files, error) {
-		names, omitted, err := kubeadm.Resolve(w.cluster.WithFiles)
+		names, omitted, err := host.KeptFiles(w.cluster.WithFiles)
 		if err != nil {
 			return nil, fail.As(fail.ErrUsage, err)
 		}

@@ -30,6 +30,9 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 // ObserveMembers is [Worker.Observe] without the stores. It has a time limit, since the files of the certificates may
 // be on a mount that hangs. It compares the members with the stores as they were last seen.
 func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
+	if w.cluster.IsOffline() {
+		return status.Observation{Observed: w.Now()}
+	}
 	var before []status.Store
 	for _, s := range w.shelves {
 		store, all := s.cache.last()
@@ -84,7 +87,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Certificates = w.certificates(nil)
 		return seen
 	}
-	count := o.State().Count()
+	count := o.Reported().Count()
 	seen.Observed, seen.ID, seen.Quorum, seen.Margin = w.Now(), fmt.Sprintf("%x", o.ClusterID), o.HasQuorum, count.Tolerates()
 	if !o.HasQuorum {
 		seen.Margin = min(seen.Margin, -1)
@@ -112,7 +115,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 func seeMember(o *membership.Observation, m *membership.Member) status.Member {
 	out := status.Member{
 		ID: m.ID.String(), Name: m.Name, Zone: m.Zone, Learner: m.Learner,
-		Leader: m.ID == o.Leader, Healthy: o.Health(m) == membership.Healthy, Lag: o.Lag(m),
+		Leader: m.ID == o.Leader, Healthy: o.Health(m).IsUp(), Lag: o.Lag(m),
 	}
 	if !out.Healthy {
 		out.Err = controlplane.Trouble(o, m)

@@ -114,7 +114,7 @@ func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) 
 		size = spool.Size()
 	}
 	checks, logs, err := rehearsal.RunVerified(ctx, found, spool, size, o)
-	w.keepLogs(v, logs)
+	w.keepLogs(v.name, logs)
 	if err != nil {
 		return err
 	}
@@ -123,10 +123,10 @@ func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) 
 
 // keepLogs renames the logs of failed members, so that the next failed rehearsal replaces them. Otherwise they would
 // fill the spool directory over time.
-func (w *Worker) keepLogs(v *vault, logs []string) {
+func (w *Worker) keepLogs(store string, logs []string) {
 	for _, name := range logs {
 		member := name[strings.LastIndexByte(name, '-')+1:] // as m1.log
-		kept := filepath.Join(filepath.Dir(name), "etcdha-rehearsal-"+w.cluster.Name+"-"+v.name+"-"+member)
+		kept := filepath.Join(filepath.Dir(name), "etcdha-rehearsal-"+w.cluster.Name+"-"+store+"-"+member)
 		if err := os.Rename(name, kept); err != nil {
 			kept = name
 		}

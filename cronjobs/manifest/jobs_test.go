@@ -15,6 +15,9 @@ import (
 func TestCronJobsFollowTheTables(t *testing.T) {
 	const gibibytes, members = 5, 1
 	for _, name := range jobname.All {
+		if name == jobname.VerifyForeign { // it needs a store of its own, and has no CronJob
+			continue
+		}
 		file, text := written(t, fmt.Sprintf(`stores: {s3: {url: "s3://backups/etcd"}}
 clusters:
 - name: c

@@ -40,7 +40,7 @@ func (s *scrape) members(c *status.Cluster) {
 		s.put(clusterUp, 0, c.Name)
 		return
 	}
-	if !c.InSight(s.now) {
+	if !c.InSight(s.now) || c.Offline {
 		return
 	}
 	s.put(clusterUp, 1, c.Name)

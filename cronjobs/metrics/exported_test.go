@@ -105,11 +105,11 @@ func TestSeriesOfACluster(t *testing.T) {
 	}
 	one := count(large("a", 100))
 	two := count(large("a", 100), large("b", 100))
-	t.Logf("%d series for a cluster of three stores, three members and seven jobs", two-one)
+	t.Logf("%d series for a cluster of three stores, three members and all jobs", two-one)
 	if more := count(large("a", 1)); more != one {
 		t.Errorf("%d series with one backup, %d with a hundred", more, one)
 	}
-	if two-one > 200 {
+	if two-one > 220 {
 		t.Errorf("%d series for a cluster", two-one)
 	}
 }

@@ -35,6 +35,13 @@ func summarize(c *status.Cluster, now time.Time) summary {
 		Name: c.Name, Link: "/cluster/" + url.PathEscape(c.Name), Verdict: status.Judge(*c, now),
 	}
 	s.Lose, s.Counted = lose(c, now)
+	if job := c.Foreign(); job != nil {
+		s.None, s.Never = "by another tool", "no"
+		if job.Last != nil && job.Last.Passed {
+			s.WhyNone, s.Never = job.Last.Summary, status.Relative(job.Last.Finished, now)
+		}
+		return s
+	}
 	latest, seen := c.Latest(status.Listed), restorable(c, now)
 	restores := seen.Latest(status.Listed)
 	switch {
@@ -86,7 +93,7 @@ func (r rung) Symbol() string { return strings.ReplaceAll(string(r), " ", "-") }
 
 func lose(c *status.Cluster, now time.Time) (words string, counted bool) {
 	switch {
-	case !c.InSight(now), c.Err != "", c.Quorum && c.Margin < 0:
+	case c.Offline, !c.InSight(now), c.Err != "", c.Quorum && c.Margin < 0:
 		return "not known", false
 	case !c.Quorum:
 		return "none: quorum is lost", false

@@ -140,6 +140,8 @@ func (j *judgement) saved() {
 
 func (j *judgement) members() {
 	switch {
+	case j.Offline && j.Err == "":
+		return
 	case j.Err != "":
 		j.addCaused(Danger, j.Hint, j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):

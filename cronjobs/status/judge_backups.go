@@ -63,6 +63,14 @@ func (c *Cluster) Job(name jobname.Name) *Job {
 	return nil
 }
 
+// Foreign returns the job verify-foreign if another tool takes all backups of the cluster, and otherwise nil.
+func (c *Cluster) Foreign() *Job {
+	if c.Job(jobname.Snapshot) != nil {
+		return nil
+	}
+	return c.Job(jobname.VerifyForeign)
+}
+
 // Proven returns when the backup was last verified or rehearsed. The first time is the end of its save, which reads it
 // back from the store. It is zero for a damaged backup.
 func (b *Backup) Proven() time.Time {
@@ -79,6 +87,12 @@ func (b *Backup) Proven() time.Time {
 
 // backups judges whether there is a backup to restore, how old it is, and whether it is proven.
 func (j *judgement) backups() {
+	if job := j.Foreign(); job != nil { // jobs reports its failures
+		if job.Last == nil {
+			j.add(Warning, ByHand(job.Name), "no snapshot of the other tool was verified yet")
+		}
+		return
+	}
 	if !j.read() {
 		if len(j.Stores) > 0 && !j.unreadable() {
 			j.add(j.unread(), "see the log of the daemon", "the stores were not read yet")
@@ -291,6 +305,9 @@ func (j *judgement) damaged() int {
 
 // holds returns the headline for a safe cluster.
 func (j *judgement) holds() string {
+	if job := j.Foreign(); job != nil {
+		return "the newest snapshot of the other tool passed a rehearsal " + Relative(job.Last.Finished, j.now)
+	}
 	var parts []string
 	if newest := j.Restorable(j.now); !newest.IsZero() {
 		parts = append(parts, "can restore to "+Relative(newest, j.now))

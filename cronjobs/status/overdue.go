@@ -18,7 +18,7 @@ func (c *Cluster) InSight(now time.Time) bool { return now.Sub(c.Observed) <= St
 
 // QuorumLost reports whether a recent observation found no quorum.
 func (c *Cluster) QuorumLost(now time.Time) bool {
-	return c.Err == "" && !c.Quorum && c.InSight(now)
+	return !c.Offline && c.Err == "" && !c.Quorum && c.InSight(now)
 }
 
 // InSight reports whether the store was read recently enough to rely on.
@@ -98,7 +98,7 @@ func (c *Cluster) Fails(j *Job) bool {
 // Disproves reports whether a job fails because it found a damaged backup.
 func (c *Cluster) Disproves(j *Job) bool {
 	switch j.Name {
-	case jobname.Verify, jobname.VerifySample, jobname.Rehearse:
+	case jobname.Verify, jobname.VerifySample, jobname.Rehearse, jobname.VerifyForeign:
 		return c.Fails(j) && j.Last.Kind == KindVerification
 	}
 	return false

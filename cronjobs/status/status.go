@@ -31,6 +31,7 @@ type Cluster struct {
 	Active   string    // the instance that runs its jobs, "" if not known
 	Inactive time.Time // since when this instance sees no active one; zero: there is one
 	Here     bool      // this instance is active
+	Offline  bool      // it has no endpoints: nothing is known of its members
 	Jobs     []Job
 	Captures []Capture // one for each store that gets every change
 	Troubles []Trouble // newest first, at most [MaxTroubles]

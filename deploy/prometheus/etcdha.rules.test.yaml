@@ -1227,3 +1227,19 @@ tests:
           A configuration file of etcdha has errors, and an older one is in use.
         description: >-
           On cp-1 cp-2. To see every error with its line: etcdha daemon check --config /etc/etcdha/config.yaml
+
+- name: the snapshots of another tool have stopped
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_job_last_run_timestamp_seconds{cluster="edge", job_name="verify-foreign", instance="a"}', values: 60x5}
+  - {series: 'etcdha_job_last_failure_timestamp_seconds{cluster="edge", job_name="verify-foreign", kind="verification", instance="a"}', values: _ _ 60x3}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: EtcdhaForeignBackupFailing}
+  - eval_time: 4m
+    alertname: EtcdhaForeignBackupFailing
+    exp_alerts:
+    - exp_labels: {cluster: edge, job_name: verify-foreign, severity: critical}
+      exp_annotations:
+        summary: The snapshots that another tool takes of edge have stopped, or are damaged.
+        description: >-
+          The page of etcdha has the error. To verify the newest one again: etcdha daemon --once verify-foreign --config /etc/etcdha/config.yaml --cluster edge

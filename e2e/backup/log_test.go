@@ -95,7 +95,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 	c.isBackedUp()
 
 	_, stderr := c.log(c.at(0))
-	c.says(stderr, "begins after --since: it does not have the changes in between\" from="+c.at(0)+" to="+c.at(2), "the log ends with the newest backup; for later changes, use --now")
+	c.says(stderr, "begins after --since: it does not have the changes in between\" from="+c.at(0)+" to="+c.at(2), "the list ends with the newest backup; for later changes, use --now")
 	if _, stderr = c.log(c.at(2)); strings.Contains(stderr, "WARN") {
 		t.Errorf("a warning, although the history has everything since minute 2:\n%s", stderr)
 	}
@@ -129,8 +129,8 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, stderr = c.log(c.at(2))
-	c.says(stderr, "a backup cannot be read, and the log may lack its changes\" id="+filepath.Base(backups[1]),
-		"the log ends with the newest backup; for later changes, use --now\" id="+filepath.Base(backups[0]))
+	c.says(stderr, "a backup cannot be read, and the list may lack its changes\" id="+filepath.Base(backups[1]),
+		"the list ends with the newest backup; for later changes, use --now\" id="+filepath.Base(backups[0]))
 }
 
 func (c *loggedCluster) says(stderr string, wanted ...string) {
@@ -164,4 +164,15 @@ func TestLogOverMidnight(t *testing.T) {
 	if out := log(); !strings.Contains(out, "\n2026-11-20 23:57:00 ±60s  ") || !strings.Contains(out, "\n2026-11-21 00:00:00 ±120s  ") {
 		t.Errorf("after midnight:\n%s", out)
 	}
+}
+
+func TestLogFindsAnotherPrefix(t *testing.T) {
+	t.Parallel()
+	c := startLogged(t)
+	c.renewed(1)
+	c.Put(t, "/clusters/a/namespaces/shop", "k8s\x00new")
+	c.renewed(2)
+	c.isBackedUp()
+	stdout, _ := c.log(c.at(0))
+	c.says(stdout, "created  namespaces/shop")
 }

@@ -127,6 +127,7 @@ func inSection(settings map[string]json.RawMessage, prefix string) (flags []stri
 	for _, key := range slices.Sorted(maps.Keys(settings)) {
 		value := string(settings[key])
 		switch value[0] {
+		case 'n': // null: a key without a value, as in etcd's sample file
 		case '{':
 			var section map[string]json.RawMessage
 			if err := json.Unmarshal(settings[key], &section); err != nil {

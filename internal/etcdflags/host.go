@@ -5,34 +5,96 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
-// Setup is how a host is set up to run etcd: by the manifest of a static pod, or by a unit of systemd.
+// Setup is how a host is set up to run an etcd: by the manifest of a static pod, by a unit of systemd, or by an installer.
 type Setup struct {
+	Name  string   // of the unit or the manifest, without its extension
 	Path  string   // of the manifest or unit; "" if the host has neither
 	Flags []string // all settings
 	Image string   // of the manifest; "" for a unit
 
-	name  string // of the unit and the manifest, without their extensions
-	host  fs.FS
-	texts map[string]string // the files with the settings, by path
+	Installer *installer.Installer // nil for kubeadm, and for an etcd that was set up by hand
+	Err       error                // why no command may stop, start or change this etcd
+
+	host    fs.FS
+	texts   map[string]string // the files with the settings, by path
+	command []string          // of a unit
+	workDir string            // of a unit; "": not known
+	volumes map[string]string // paths on the host, by those in the container; no absolute one: not known
 }
+
+// mainName is the usual name of the unit or the manifest.
+const mainName = "etcd"
 
 // Manifest is where kubelet finds the manifest of etcd.
 const Manifest = "/etc/kubernetes/manifests/etcd.yaml"
 
-// unitDirs are the directories of units, by descending priority. An image without systemd can have the unit in /root.
-var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system", "/root"}
+// OfHost returns the main etcd of the host with this root directory. That is the etcd of an installer, the one with the name etcd, or the
+// only other one. If that leaves a choice, the result has only an Err.
+func OfHost(root string) *Setup {
+	host := os.DirFS(root)
+	s, by := mainOf(host), findInstaller(host)
+	switch {
+	case by == nil:
+	case !by.RunsEtcd:
+		s.Installer = by
+	case s.Path == "", s.Image == "" && hasData(host, by): // otherwise it uses an external etcd, or was removed
+		return ofInstaller(host, by)
+	}
+	return s
+}
 
-// OfHost returns the setup of the host with this root directory. A manifest that was moved aside counts if kubelet has no other one, and systemd
-// does not start etcd at boot. An empty one does not count: a shell has opened it for the output of a command.
-func OfHost(root string) *Setup { return setupOf(os.DirFS(root), "etcd", nil) }
+func mainOf(host fs.FS) *Setup {
+	usual := setupOf(host, mainName, nil)
+	if usual.Image != "" || usual.Path != "" && isEnabled(host, mainName) {
+		return usual
+	}
+	others := otherUnits(host)
+	switch hasOwnData := usual.DataDir() != "" && exists(host, usual.DataDir()); {
+	case len(others) == 0, hasOwnData:
+		return usual
+	case len(others) == 1 && usual.Path == "":
+		return others[0]
+	}
+	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("this host has several units of etcd, such as %s, and the main one is not known", others[0].Path),
+		"remove the units that are not used; member join and member guard also choose by --endpoints")}
+}
+
+// All returns each etcd that the host has a manifest or a unit for.
+func All(root string) []*Setup {
+	host := os.DirFS(root)
+	all := append([]*Setup{setupOf(host, mainName, nil), setupOf(host, Events, nil)}, otherUnits(host)...)
+	return slices.DeleteFunc(all, func(s *Setup) bool { return s.Path == "" })
+}
+
+// otherUnits returns the units that run etcd under other names than the usual two.
+func otherUnits(host fs.FS) (found []*Setup) {
+	units := unitsLike(host, "*")
+	for _, name := range slices.Sorted(maps.Keys(units)) {
+		s := &Setup{Path: units[name], Name: name, host: host}
+		if name == mainName || name == Events || !strings.Contains(s.read(s.Path), "etcd") {
+			continue
+		}
+		if s.readUnit(); s.startsServer() {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// Reread returns the setup of the same name as it is now.
+func (s *Setup) Reread() *Setup { return setupOf(s.host, s.Name, nil) }
+
+// Empty returns the setup of a host whose etcd is about to get its first manifest or unit.
+func Empty(root string) *Setup { return &Setup{Name: mainName, host: os.DirFS(root)} }
 
 // Events is the name of a second etcd for the events of Kubernetes, as Kubespray has it.
 const Events = "etcd-events"
@@ -40,7 +102,8 @@ const Events = "etcd-events"
 // OfEvents is [OfHost] for [Events].
 func OfEvents(root string) *Setup { return setupOf(os.DirFS(root), Events, nil) }
 
-// setupOf returns the setup of a host on which some files have other texts.
+// setupOf returns the setup of a host on which some files have other texts. A manifest that was moved aside counts if kubelet has no other one,
+// and systemd does not start etcd at boot. An empty one does not count: a shell has opened it for the output of a command.
 func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 	var units []string
 	for _, dir := range unitDirs {
@@ -48,11 +111,11 @@ func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 	}
 	aside := "/etc/kubernetes/" + program + ".yaml"
 	names := []string{path.Join(path.Dir(Manifest), program+".yaml"), aside, aside + ".old"}
-	if enabled, _ := fs.Glob(host, "etc/systemd/system/*.wants/"+program+".service"); len(enabled) > 0 {
+	if isEnabled(host, program) {
 		names = slices.Insert(names, 1, units...)
 	}
 	for _, name := range append(names, units...) {
-		s := &Setup{Path: name, name: program, host: host, texts: maps.Clone(texts)}
+		s := &Setup{Path: name, Name: program, host: host, texts: maps.Clone(texts)}
 		if path.Ext(name) == ".service" {
 			s.readUnit()
 		} else {
@@ -62,7 +125,7 @@ func setupOf(host fs.FS, program string, texts map[string]string) *Setup {
 			return s
 		}
 	}
-	return &Setup{}
+	return &Setup{Name: program, host: host}
 }
 
 // read returns the text of a file, or "" if it cannot be read.
@@ -88,6 +151,11 @@ func (s *Setup) readManifest() {
 				Image         string
 				Command, Args []string
 				Env           []struct{ Name, Value string }
+				VolumeMounts  []struct{ Name, MountPath, SubPath string }
+			}
+			Volumes []struct {
+				Name     string
+				HostPath struct{ Path string }
 			}
 		}
 	}
@@ -100,96 +168,14 @@ func (s *Setup) readManifest() {
 		environment = append(environment, v.Name+"="+v.Value)
 	}
 	s.Flags, s.Image = slices.Concat(fromEnvironment(environment), c.Command, c.Args), c.Image
-}
-
-// readUnit reads a unit, its drop-ins, and the files that they name.
-func (s *Setup) readUnit() {
-	text := s.read(s.Path)
-	if text == "" {
-		return
-	}
-	for _, name := range s.dropIns() {
-		text += "\n" + s.read(name)
-	}
-	host, _ := os.Hostname()
-	specifiers := strings.NewReplacer("%%", "%", "%H", host, "%n", s.name+".service", "%N", s.name, "%p", s.name, "%i", "")
-	set := make(map[string][]string) // the values of each setting
-	for line := range strings.Lines(strings.ReplaceAll(text, "\\\n", " ")) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		set[key] = append(set[key], specifiers.Replace(value))
-		if value == "" { // it removes the earlier ones
-			set[key] = nil
-		}
-	}
-	environment := assignments(strings.Join(assignment.FindAllString(strings.Join(set["Environment"], " "), -1), "\n"))
-	for _, file := range set["EnvironmentFile"] {
-		maps.Copy(environment, assignments(s.read(strings.TrimPrefix(file, "-"))))
-	}
-	for _, name := range slices.Sorted(maps.Keys(environment)) {
-		s.Flags = append(s.Flags, fromEnvironment([]string{name + "=" + environment[name]})...)
-	}
-	s.Flags = append(s.Flags, expand(words(strings.Join(set["ExecStart"], " ")), environment)...)
-	if file, ok := Value(s.Flags, "config-file"); ok { // beside it, etcd ignores all other settings
-		s.Flags, _ = inFile([]byte(s.read(file)))
-	}
-}
-
-// dropIns returns the drop-ins of the unit in the order in which systemd reads them.
-func (s *Setup) dropIns() (names []string) {
-	for _, dir := range slices.Backward(unitDirs) {
-		found, _ := fs.Glob(s.host, filepath.Join(dir, s.name+".service.d", "*.conf")[1:])
-		for _, name := range found {
-			names = append(slices.DeleteFunc(names, func(n string) bool { return path.Base(n) == path.Base(name) }), "/"+name)
-		}
-	}
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(path.Base(a), path.Base(b)) })
-	return names
-}
-
-// words splits a text at spaces. The settings that matter here have none.
-func words(s string) []string {
-	return strings.Fields(strings.NewReplacer(`\"`, "", `"`, "", `'`, "").Replace(s))
-}
-
-// assignment is a word of Environment=, which can have spaces in quotes.
-var assignment = regexp.MustCompile(`(?:[^\s"']|"[^"]*"|'[^']*')+`)
-
-// assignments returns the variables in the lines of an environment file. Spaces after a quoted value do not belong to it.
-func assignments(text string) map[string]string {
-	all := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
-			continue
-		}
-		name, value, _ := strings.Cut(strings.Trim(line, `"'`), "=")
-		if value != "" && strings.Contains(`"'`, value[:1]) {
-			quoted, rest, _ := strings.Cut(value[1:], value[:1])
-			value = quoted + strings.TrimSpace(rest)
-		}
-		all[name] = strings.Join(words(value), " ")
-	}
-	return all
-}
-
-var variable = regexp.MustCompile(`\$\{\w+\}`)
-
-// expand replaces the variables in a command line as systemd does: $NAME by any number of words, and ${NAME} also inside a word. Unknown ones
-// stay as they are.
-func expand(command []string, known map[string]string) (all []string) {
-	for _, word := range command {
-		name, alone := strings.CutPrefix(word, "$")
-		if value, ok := known[name]; alone && ok {
-			all = append(all, words(value)...)
-			continue
-		}
-		all = append(all, variable.ReplaceAllStringFunc(word, func(found string) string {
-			if value, ok := known[strings.Trim(found, "${}")]; ok {
-				return value
+	s.volumes = make(map[string]string)
+	for _, m := range c.VolumeMounts {
+		for _, v := range pod.Spec.Volumes {
+			if v.Name == m.Name {
+				s.volumes[path.Clean(m.MountPath)] = path.Join(v.HostPath.Path, m.SubPath)
 			}
-			return found
-		}))
+		}
 	}
-	return all
 }
 
 // Value returns the value of a setting, or "".

@@ -1,6 +1,7 @@
 package etcdflags
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -35,12 +36,33 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		case after == nil:
 		case after.texts[file] == s.texts[file]:
 			return "", "", nil
-		default:
+		case !isPackaged(file):
 			return file, after.texts[file], nil
 		}
 	}
+	if text := s.joiningDropIn(cluster); text != "" {
+		return s.ownDropIn(), text, nil
+	}
+	if isPackaged(s.Path) {
+		return "", "", fail.WithHint(fail.Unsafef("%s belongs to a package, whose next update would undo the change", s.Path), "copy it to %s, and repeat the command", unitDirs[0])
+	}
 	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely, since it is composed from several places", s.Path, initialCluster),
 		"set it there by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
+}
+
+// joiningDropIn returns a drop-in with both settings for a packaged unit, or "" if that would not have the effect. etcd refuses a
+// variable beside the same flag.
+func (s *Setup) joiningDropIn(cluster string) string {
+	onLine := settings(s.command)
+	if !isPackaged(s.Path) || onLine[initialCluster] != nil || onLine[initialClusterState] != nil || s.texts[s.ownDropIn()] != "" {
+		return ""
+	}
+	text := fmt.Sprintf("[Service]\nEnvironment=ETCD_INITIAL_CLUSTER=%s\nEnvironment=ETCD_INITIAL_CLUSTER_STATE=%s\n", cluster, existing)
+	after := setupOf(s.host, s.Name, map[string]string{s.ownDropIn(): text})
+	if after.Value(initialCluster) != cluster || after.Value(initialClusterState) != existing {
+		return ""
+	}
+	return text
 }
 
 // with returns the setup with a value for a setting, and nothing else changed, or nil if this file is not the place for it. A new setting gets
@@ -48,7 +70,7 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 func (s *Setup) with(file, name, value string) *Setup {
 	for _, beside := range []string{name, initialCluster, "name", "data-dir"} {
 		old, set := Value(s.Flags, beside)
-		if !set {
+		if !set && beside != name { // a file can have the key without a value
 			continue
 		}
 		if beside == name && old == value {
@@ -57,11 +79,11 @@ func (s *Setup) with(file, name, value string) *Setup {
 		for text := range candidates(s.texts[file], beside, old, name, value) {
 			texts := maps.Clone(s.texts)
 			texts[file] = text
-			if after := setupOf(s.host, s.name, texts); after.differsIn(name, value, s) {
+			if after := setupOf(s.host, s.Name, texts); after.differsIn(name, value, s) {
 				return after
 			}
 		}
-		if beside == name {
+		if beside == name && set {
 			break
 		}
 	}
@@ -71,11 +93,14 @@ func (s *Setup) with(file, name, value string) *Setup {
 // candidates returns the text with each place changed where the setting beside can be. The reader decides which one is right.
 func candidates(text, beside, old, name, value string) func(yield func(string) bool) {
 	upper := func(name string) string { return strings.ToUpper(strings.ReplaceAll(name, "-", "_")) }
-	written := regexp.QuoteMeta(old)
+	written, lineEnd := regexp.QuoteMeta(old), "\n"
+	if strings.Contains(text, "\r\n") {
+		lineEnd = "\r\n"
+	}
 	place := regexp.MustCompile(`(["']?)(--?` + beside + `(?:=|[ \t]+)|ETCD_` + upper(beside) + `=|(?m:^)` + beside + `:[ \t]*)(["']?)` +
 		`(?:` + written + `|[^\s"']*[$%][^\s"']*)(["']{0,2})`) // systemd replaces $NAME and %H
 	return func(yield func(string) bool) {
-		if name == beside { // the value can be in a variable with any name
+		if name == beside && old != "" { // the value can be in a variable with any name
 			for _, at := range regexp.MustCompile(written).FindAllStringIndex(text, -1) {
 				if !yield(text[:at[0]] + value + text[at[1]:]) {
 					return
@@ -85,7 +110,11 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 		for _, at := range place.FindAllStringSubmatchIndex(text, -1) {
 			part := func(i int) string { return text[at[2*i]:at[2*i+1]] }
 			if name == beside {
-				if !yield(text[:at[0]] + part(1) + part(2) + part(3) + value + part(4) + text[at[1]:]) {
+				key := part(2)
+				if strings.HasSuffix(key, ":") {
+					key += " "
+				}
+				if !yield(text[:at[0]] + part(1) + key + part(3) + value + part(4) + text[at[1]:]) {
 					return
 				}
 				continue
@@ -102,7 +131,7 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 			end := at[8] + len(closing)
 			// In a line of its own, in a list, or in a command line.
 			before := text[strings.LastIndexByte(text[:at[0]], '\n')+1 : at[0]]
-			for _, between := range []string{"\n" + before, ", ", " "} {
+			for _, between := range []string{lineEnd + before, ", ", " "} {
 				if !yield(text[:end] + between + open + key + part(3) + value + closing + text[end:]) {
 					return
 				}

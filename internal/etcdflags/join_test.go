@@ -12,7 +12,7 @@ import (
 const members = "m1=https://10.0.0.1:2380,m2=https://10.0.0.2:2380"
 
 // An etcd joins its cluster after the loss of its disk, however its host starts it. Nothing else in the file changes.
-func TestAHostJoinsAndNeverFounds(t *testing.T) {
+func TestAHostJoinsAndNeverBootstraps(t *testing.T) {
 	const unit, manifest = "etc/systemd/system/etcd.service", "etc/kubernetes/manifests/etcd.yaml"
 	for _, c := range []struct {
 		name          string

@@ -11,7 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -29,6 +31,12 @@ const (
 //
 // clusterID is the id of the etcd in the backup. endpoints are its client URLs, which decide while no server of the kube-apiserver answers.
 func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpoints []string) error {
+	if slices.ContainsFunc(names, installer.IsWord) {
+		setup := etcdflags.OfHost("/")
+		if own := setup.Owner().Cluster; setup.IsManaged() && own != 0 && own != clusterID {
+			return fail.WithHint(fail.Usagef("the files of this host are those of the etcd cluster %x, and the backup is of %x", own, clusterID), keptHint)
+		}
+	}
 	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, ownFiles+"/") }) {
 		return nil
 	}

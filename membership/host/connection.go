@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -24,8 +26,7 @@ const (
 // Connection connects as the programs of this host do; see [FindEtcd]. Where they use a member on this host, that is the only endpoint. If it
 // does not answer, the other members come first.
 func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config) {
-	flags := etcdflags.OfHost("/").Flags
-	found, source := FindEtcd(FindAPIServer(), flags, KubeadmPKI)
+	found, source := OwnConnection()
 	if source == "" {
 		return
 	}
@@ -40,7 +41,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	if err == nil {
 		return
 	}
-	others := slices.DeleteFunc(slices.Concat(found.Endpoints, membersIn(ctx, log, flags)), IsLocal)
+	others := slices.DeleteFunc(slices.Concat(found.Endpoints, membersIn(ctx, log)), IsLocal)
 	slices.Sort(others)
 	if others = slices.Compact(others); len(others) > 0 {
 		log.Warn("the etcd on this host does not answer: using the other members", "error", err, "endpoints", strings.Join(others, ","))
@@ -48,17 +49,35 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	}
 }
 
-// FindEtcd returns how the programs of a host reach etcd, and what says so, or "" if nothing does. The apiserver comes first: the host may
-// run another etcd, too. Next is the etcd that kubelet or systemd runs, given its flags, and then what kubeadm writes.
-func FindEtcd(f *etcdservers.File, flags []string, pki string) (found etcdclient.Config, source string) {
+// OwnConnection is [FindEtcd] for the main etcd of this host.
+func OwnConnection() (found etcdclient.Config, source string) {
+	return FindEtcd(FindAPIServer(), etcdflags.OfHost("/"), KubeadmPKI)
+}
+
+// CheckHasEtcd returns a usage error if the Kubernetes of this host is known to keep its data elsewhere.
+func CheckHasEtcd() error {
+	setup := etcdflags.OfHost("/")
+	if !setup.UsesSQLite() {
+		return nil
+	}
+	return fail.WithHint(fail.Usagef("this %s has no etcd: it keeps its data in SQLite, in %s", setup.Installer.Name, setup.Installer.SQLite),
+		"see %s; for another etcd, give --endpoints", setup.Installer.Page)
+}
+
+// FindEtcd returns how the programs of a host reach etcd, and what says so, or "" if nothing does. An installer comes first, and then the apiserver: the host may
+// run another etcd, too. Next is the etcd that kubelet or systemd runs, and then what kubeadm writes.
+func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found etcdclient.Config, source string) {
+	if i := setup.Installer; i != nil && HasContent(i.Cert) {
+		return etcdclient.Config{Endpoints: []string{"https://" + DefaultEndpoint}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
+	}
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
 	if f != nil {
 		found.Endpoints, source = f.Servers, f.Path
 		found.CACert, found.Cert, found.Key = apiserver.Certificates(f)
-	} else if urls, ok := etcdflags.Value(flags, "listen-client-urls"); ok {
+	} else if urls := setup.Value("listen-client-urls"); urls != "" {
 		found.Endpoints, source = []string{ownURL(strings.Split(urls, ","))}, "the flags of etcd"
-		found.CACert, _ = etcdflags.Value(flags, "trusted-ca-file")
-		found.Cert, found.Key = clientCertificate(flags)
+		found.CACert = fileOf(setup, "trusted-ca-file")
+		found.Cert, found.Key = clientCertificate(setup)
 	} else if isKubeadm {
 		return kubeadm, pki
 	}
@@ -69,14 +88,19 @@ func FindEtcd(f *etcdservers.File, flags []string, pki string) (found etcdclient
 }
 
 // clientCertificate returns the certificate of etcd's server or, if that is only for servers, the one with which it connects to its peers.
-func clientCertificate(flags []string) (cert, key string) {
-	value := func(name string) string { value, _ := etcdflags.Value(flags, name); return value }
+func clientCertificate(setup *etcdflags.Setup) (cert, key string) {
+	value := func(name string) string { return fileOf(setup, name) }
 	chain, err := etcdclient.CertificatesIn(value("cert-file"))
 	onlyServer := err == nil && slices.Equal(chain[0].ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth})
 	if onlyServer && value("peer-cert-file") != "" {
 		return value("peer-cert-file"), value("peer-key-file")
 	}
 	return value("cert-file"), value("key-file")
+}
+
+// fileOf returns the file of a setting. If its path on the host is not known, the name stays, so that an error shows it.
+func fileOf(setup *etcdflags.Setup, setting string) string {
+	return cmp.Or(setup.OnHost(setup.Value(setting)), setup.Value(setting))
 }
 
 // ownURL returns the URL at which a client on the same host reaches an etcd, among those at which that listens.
@@ -86,11 +110,8 @@ func ownURL(listening []string) string {
 }
 
 // membersIn returns the client URLs of the members that the etcd on this host knew, from its data directory.
-func membersIn(ctx context.Context, log *slog.Logger, flags []string) (urls []string) {
-	dir, ok := etcdflags.Value(flags, "data-dir")
-	if !ok {
-		dir = datadir.Default
-	}
+func membersIn(ctx context.Context, log *slog.Logger) (urls []string) {
+	dir := cmp.Or(etcdflags.OfHost("/").DataDir(), datadir.Default)
 	for _, m := range ReadDB(ctx, log, datadir.In(dir).DB).Members { // if there are none, the list of the apiserver is left
 		urls = append(urls, m.ClientURLs...)
 	}

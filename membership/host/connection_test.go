@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -42,7 +43,7 @@ func TestEtcdOfHost(t *testing.T) {
 		{"only the certificates of kubeadm", nil, nil, pki, []string{own}, kubeadm},
 		{"a laptop", nil, nil, "", nil, ""},
 	} {
-		got, source := FindEtcd(c.apiserver, c.flags, c.pki)
+		got, source := FindEtcd(c.apiserver, &etcdflags.Setup{Flags: c.flags}, c.pki)
 		if !slices.Equal(got.Endpoints, c.want) || got.Cert != c.cert || (source == "") != (c.want == nil) {
 			t.Errorf("%s: %+v from %q, expected %q with %q", c.name, got, source, c.want, c.cert)
 		}

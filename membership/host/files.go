@@ -7,8 +7,15 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
@@ -31,6 +38,11 @@ func WriteFile(name, text string) error {
 }
 
 func createFile(name, text string) error {
+	if dir := filepath.Dir(name); strings.HasSuffix(dir, ".service.d") {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return err
+		}
+	}
 	f, err := atomicfile.Create(name)
 	if err != nil {
 		return err
@@ -40,4 +52,20 @@ func createFile(name, text string) error {
 		return err
 	}
 	return f.CommitNew()
+}
+
+// KeptFiles is [kubeadm.Resolve] that also replaces the word of an installer, such as k3s, by its files on this host.
+func KeptFiles(list []string) (names, omitted []string, err error) {
+	for _, name := range list {
+		if !installer.IsWord(name) {
+			names = append(names, name)
+			continue
+		}
+		i := etcdflags.OfHost("/").Installer
+		if i == nil || i.Word() != name {
+			return nil, nil, fail.WithHint(fmt.Errorf("this is not a host of %s", name), "name each file in its place, or write ./%s for a file of that name", name)
+		}
+		names = slices.Concat(names, i.Keep, slices.DeleteFunc(i.KeepIfPresent, func(name string) bool { return !HasContent(name) }))
+	}
+	return kubeadm.Resolve(names)
 }

@@ -32,7 +32,7 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which was not read", s.Path), byHand)
 	}
 	for _, flag := range []string{"discovery", "discovery-srv", "discovery-endpoints"} {
-		if _, set := etcdflags.Value(s.Flags, flag); set {
+		if s.Value(flag) != "" {
 			if !bootstraps {
 				return "", "", nil
 			}
@@ -56,8 +56,11 @@ func Process(cluster uint64, member quorum.ID) int {
 	return 0
 }
 
-// Here returns the member that runs on this host, or nil. If there are several, the setup has its name.
+// Here returns the member that runs on this host from a setup, or nil. If there are several, the setup has its name.
 func Here(s *etcdflags.Setup, o *membership.Observation) *membership.Member {
+	if owner := s.Owner(); owner.Cluster != 0 && owner.Cluster != o.ClusterID {
+		return nil
+	}
 	var running []*membership.Member
 	for _, m := range o.Listed() {
 		if Process(o.ClusterID, m.ID) != 0 {

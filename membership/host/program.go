@@ -58,21 +58,22 @@ const (
 )
 
 // Etcd returns the etcd of this host. If the host has neither a manifest nor a unit, a container of a deleted manifest may still run.
-func Etcd() *Program {
-	setup := etcdflags.OfHost("/")
-	dir, _ := etcdflags.Value(setup.Flags, "data-dir")
-	return etcdOf("etcd", setup, setup.Path != "" && setup.Image == "", cmp.Or(PathOnHost(setup, dir), datadir.Default))
-}
+func Etcd() *Program { return ProgramOf(etcdflags.OfHost("/")) }
 
 // Events returns the second etcd of this host, in which kube-apiserver keeps events.
-func Events() *Program {
-	setup := etcdflags.OfEvents("/")
-	dir, _ := etcdflags.Value(setup.Flags, "data-dir")
-	return etcdOf(etcdflags.Events, setup, setup.Path != "" && setup.Image == "", PathOnHost(setup, dir))
+func Events() *Program { return ProgramOf(etcdflags.OfEvents("/")) }
+
+// ProgramOf returns the etcd of a setup.
+func ProgramOf(setup *etcdflags.Setup) *Program {
+	dir := setup.DataDir()
+	if setup.Path == "" && setup.Name != etcdflags.Events { // an etcd that was started by hand may use it
+		dir = cmp.Or(dir, datadir.Default)
+	}
+	return etcdOf(setup, setup.Path != "" && setup.Image == "", dir)
 }
 
-func etcdOf(name string, setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
-	p := &Program{Name: name, grace: etcdGrace, exact: true, sign: func() string {
+func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
+	p := &Program{Name: cmp.Or(setup.Name, "etcd"), grace: etcdGrace, exact: true, sign: func() string {
 		if datadir.InUse(datadir.In(dataDir).DB) {
 			return "data directory " + dataDir + " is in use by a running etcd"
 		}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -41,13 +42,13 @@ func (s *Service) Files() datadir.Files {
 // reread reads the setup again: the manifest moves, and a new host gets its first one.
 func (s *Service) reread() {
 	if !s.IsForeign {
-		s.Setup = etcdflags.OfHost("/")
+		s.Setup = s.Setup.Reread()
 	}
 }
 
 func (s *Service) program() *Program {
 	s.reread()
-	p := etcdOf("etcd", s.Setup, s.IsUnit, s.DataDir)
+	p := etcdOf(s.Setup, s.IsUnit, s.DataDir)
 	if s.IsForeign {
 		p.manager = nil
 	}
@@ -57,7 +58,7 @@ func (s *Service) program() *Program {
 // Stop ends etcd, and makes sure that nothing starts it before it may join the cluster.
 func (s *Service) Stop(ctx context.Context) error {
 	p := s.program()
-	if s.IsUnit && IsBeforeStart(ctx) { // stopping the unit would end this process
+	if s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) { // stopping the unit would end this process
 		p.manager = nil
 	}
 	return s.Control.Stop(ctx, p)
@@ -65,7 +66,7 @@ func (s *Service) Stop(ctx context.Context) error {
 
 // Start starts the etcd of a member that has its data. In the ExecStartPre= of its unit, the error is [ErrStartsLater].
 func (s *Service) Start(ctx context.Context) error {
-	if s.IsUnit && IsBeforeStart(ctx) {
+	if s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return cmp.Or(ReloadUnits(ctx), ErrStartsLater)
 	}
 	return s.Control.Start(ctx, s.program())
@@ -74,7 +75,7 @@ func (s *Service) Start(ctx context.Context) error {
 // IsAside reports whether the manifest of etcd is where kubelet does not look. Its container may run all the same, until kubelet ends it.
 func (s *Service) IsAside() bool {
 	s.reread()
-	return s.Setup.Image != "" && s.Setup.Path != etcdflags.Manifest
+	return s.Setup.Image != "" && filepath.Dir(s.Setup.Path) != manifestDir
 }
 
 // StartNew starts the etcd of a member that was added, for a cluster (NAME=PEER-URL,...). If it was guarded, it is again when it has its data.
@@ -120,15 +121,15 @@ func isGuarded(s *etcdflags.Setup) bool {
 // guardNote returns the file that exists while a guarded etcd joins. To join, it has to know the other members.
 func (s *Service) guardNote() string {
 	if s.IsUnit {
-		return "/etc/systemd/system/.etcd-was-guarded"
+		return "/etc/systemd/system/." + s.Setup.Name + "-was-guarded"
 	}
-	return asideDir + "/.etcd-was-guarded"
+	return asideDir + "/." + s.Setup.Name + "-was-guarded"
 }
 
 // GuardAgain guards an etcd that was guarded before it joined, as soon as its data name the members. A static pod restarts for that, so call it
 // while the member is a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
-	if _, err := os.Stat(s.guardNote()); s.IsForeign || errors.Is(err, fs.ErrNotExist) || s.IsUnit && IsBeforeStart(ctx) {
+	if _, err := os.Stat(s.guardNote()); s.IsForeign || errors.Is(err, fs.ErrNotExist) || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
 	}
 	var own *dbfile.Member

@@ -1,15 +1,13 @@
 package host
 
 import (
+	"cmp"
 	"net"
 	"net/url"
-	"os"
-	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -21,33 +19,6 @@ const (
 	DefaultName    = "default"
 	DefaultPeerURL = "http://localhost:2380"
 )
-
-// PathOnHost returns the directory on the host that a static pod has as dir.
-func PathOnHost(setup *etcdflags.Setup, dir string) string {
-	var pod struct {
-		Spec struct {
-			Containers []struct {
-				VolumeMounts []struct{ Name, MountPath string }
-			}
-			Volumes []struct {
-				Name     string
-				HostPath struct{ Path string }
-			}
-		}
-	}
-	if text, err := os.ReadFile(setup.Path); dir == "" || setup.Image == "" || err != nil || yaml.Unmarshal(text, &pod) != nil {
-		return dir
-	}
-	for _, mount := range pod.Spec.Containers[0].VolumeMounts {
-		rest, below := strings.CutPrefix(dir+"/", strings.TrimSuffix(mount.MountPath, "/")+"/")
-		for _, v := range pod.Spec.Volumes {
-			if below && v.Name == mount.Name && v.HostPath.Path != "" {
-				return path.Join(v.HostPath.Path, rest)
-			}
-		}
-	}
-	return dir
-}
 
 // CheckDir refuses a directory that only systemd or kubelet can find: it would seem to be empty.
 func CheckDir(flag, dir string) error {
@@ -83,15 +54,42 @@ func ImageVersion(image string) string {
 	return ""
 }
 
-// Directories returns the data directory of an etcd on this host, and its WAL directory if that is set. Without a manifest or a unit, the data
-// directory is the usual one. If these do not give whole paths, the error is a [fail.ErrUsage].
+// Directories returns the data directory of an etcd that etcdha may change, and its WAL directory if that is set. A host without any etcd
+// gets the usual data directory. If one of them is not known, the error is a [fail.ErrUsage].
 func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
-	if setup.Path == "" {
+	wal, known := setup.WALDir()
+	switch {
+	case setup.Err != nil:
+		return "", "", setup.Err
+	case setup.Path == "":
 		return datadir.Default, "", nil
-	}
-	data, wal = PathOnHost(setup, setup.Value("data-dir")), PathOnHost(setup, setup.Value("wal-dir"))
-	if data == "" || CheckDir("data-dir", data) != nil || CheckDir("wal-dir", wal) != nil {
+	case setup.DataDir() == "" || !known:
 		return "", "", fail.WithHint(fail.Usagef("%s does not say where etcd has its data on this host", setup.Path), "write the whole path there, as --data-dir")
 	}
-	return data, wal, nil
+	return setup.DataDir(), wal, nil
+}
+
+// SetupFor returns the etcd of this host that belongs to the cluster at some endpoints, for a command that changes it. Several are told
+// apart by their ports. Without endpoints, it is the main one.
+func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
+	main, all := etcdflags.OfHost("/"), etcdflags.All("/")
+	if len(all) < 2 || len(endpoints) == 0 || main.IsManaged() {
+		return main, main.Err
+	}
+	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
+	if len(all) != 1 {
+		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the ports of the endpoints do not choose one"), "give only the client URLs of the members of one cluster")
+	}
+	return all[0], nil
+}
+
+// listensLike reports whether an etcd listens at the port of any endpoint.
+func listensLike(s *etcdflags.Setup, endpoints []string) bool {
+	port := func(url string) string { return strings.TrimSuffix(url[strings.LastIndexByte(url, ':')+1:], "/") }
+	for own := range strings.SplitSeq(cmp.Or(s.Value("listen-client-urls"), DefaultEndpoint), ",") {
+		if slices.ContainsFunc(endpoints, func(url string) bool { return port(url) == port(own) }) {
+			return true
+		}
+	}
+	return false
 }

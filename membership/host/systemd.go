@@ -87,8 +87,8 @@ func IsEnabled(ctx context.Context, unit string) bool {
 }
 
 // IsBeforeStart reports whether systemd runs the ExecStartPre= of etcd's unit: it starts etcd when those commands have ended.
-func IsBeforeStart(ctx context.Context) bool {
-	return properties(ctx, "etcd")["SubState"] == "start-pre"
+func IsBeforeStart(ctx context.Context, unit string) bool {
+	return properties(ctx, unit)["SubState"] == "start-pre"
 }
 
 func isLoaded(ctx context.Context, unit string) bool {

@@ -8,6 +8,9 @@ import (
 
 // Disasters returns the ways in which the cluster can be lost, the least loss first.
 func (c *Cluster) Disasters() []Disaster {
+	if c.Installer != nil {
+		return c.installerDisasters()
+	}
 	all := []Disaster{c.stopped()}
 	if len(c.Members) > 2 {
 		all = append(all, c.memberLost(), c.corrupt())
@@ -176,7 +179,7 @@ func (c *Cluster) namespaceDeleted() Disaster {
 		When:  "Put in your NAMESPACE. Within five minutes, no backup is needed. Later, put a backup in place of now.db, such as @2026-11-20T02:40:00Z. " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"`}},
-			{Note: "Take the revision from the line that says deleted.", On: OneAPIServer, Commands: withKubectl(
+			{Note: "Take the revision from the line that says deleted.", On: OneAPIServer, Commands: c.withKubectl(
 				aRevision,
 				`kubectl wait --for=delete "namespace/$NAMESPACE" --timeout=5m`,
 				`etcdha snapshot extract now.db --before "$REVISION" -n "$NAMESPACE" | kubectl apply --server-side -f -`,
@@ -194,9 +197,13 @@ const (
 	encrypted    = "If kube-apiserver encrypts Secrets, first set ETCDHA_ENCRYPTION_CONFIG to the file of its --encryption-provider-config, with export."
 )
 
-// withKubectl returns commands that use kubectl. On a host of kubeadm, root has to name a kubeconfig.
-func withKubectl(commands ...string) []string {
-	return append([]string{`[ ! -e /etc/kubernetes/admin.conf ] || export KUBECONFIG="${KUBECONFIG:-/etc/kubernetes/admin.conf}"`}, commands...)
+// withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.
+func (c *Cluster) withKubectl(commands ...string) []string {
+	file := "/etc/kubernetes/admin.conf"
+	if c.Installer != nil {
+		file = c.Installer.Kubeconfig
+	}
+	return append([]string{`[ ! -e ` + file + ` ] || export KUBECONFIG="${KUBECONFIG:-` + file + `}"`}, commands...)
 }
 
 func (c *Cluster) changed() Disaster {
@@ -205,7 +212,7 @@ func (c *Cluster) changed() Disaster {
 		When:  "Stop the job first. What it has created stays. " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{saveNow, "etcdha snapshot log now.db --since 15m"}},
-			{Note: "Take the revision from its first change. Good changes after that are undone, too. " + jobBeforeLog, On: OneAPIServer, Commands: withKubectl(
+			{Note: "Take the revision from its first change. Good changes after that are undone, too. " + jobBeforeLog, On: OneAPIServer, Commands: c.withKubectl(
 				aRevision,
 				`etcdha snapshot extract now.db --before "$REVISION" --missing | kubectl apply --server-side -f -`,
 				`etcdha snapshot extract now.db --before "$REVISION" --changed | kubectl replace -f -`,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -20,14 +21,15 @@ const kubeadmPKI = "/etc/kubernetes/pki"
 // themselves.
 func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	c.Certificate = config.Cert
-	c.addService(service)
-	c.addDirectories(dataDir)
+	setup := c.ownSetup()
+	c.addService(service, setup)
+	c.addDirectories(setup, dataDir)
 	var urls []string
 	for _, m := range c.Members {
 		urls = append(urls, m.ClientURLs...)
 	}
 	slices.Sort(urls)
-	c.Connection = []string{"ETCDCTL_ENDPOINTS=" + strings.Join(urls, ",")}
+	c.Connection = []string{"ETCDCTL_ENDPOINTS=" + strings.Join(slices.Compact(urls), ",")}
 	if config.User != "" || !slices.Contains(etcdclient.KubeadmCertificates(kubeadmPKI), config.Cert) {
 		for _, file := range [][2]string{{"ETCDCTL_CACERT", config.CACert}, {"ETCDCTL_CERT", config.Cert}, {"ETCDCTL_KEY", config.Key}} {
 			if file[1] != "" {
@@ -65,36 +67,46 @@ func StoreSettings(store, cluster string, identities, verifyKeys []string) ([]st
 	return settings, nil
 }
 
-func (c *Cluster) addService(named string) {
+// ownSetup returns the etcd of this host that has the data of the cluster, or else the main one.
+func (c *Cluster) ownSetup() *etcdflags.Setup {
+	for _, s := range etcdflags.All("/") {
+		if s.Owner().Cluster == c.ID {
+			return s
+		}
+	}
+	return etcdflags.OfHost("/")
+}
+
+func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 	pod, unit := StaticPod(), Unit()
-	switch {
-	case named == membership.RenderStaticPod, named == "" && exists(pod.File):
+	switch own := s.Owner().Cluster; {
+	case named == "" && s.IsManaged() && !s.UsesSQLite() && (own == 0 || own == c.ID):
+		c.Installer = s.Installer
+	case named == membership.RenderStaticPod, named == "" && s.Image != "":
 		c.Etcd = pod
-	case named == membership.RenderSystemd, slices.ContainsFunc(unitDirs, func(dir string) bool { return exists(filepath.Join(dir, filepath.Base(unit.File))) }):
+	case named == membership.RenderSystemd, s.Path != "":
 		c.Etcd = unit
+		c.Etcd.File = filepath.Join(filepath.Dir(unit.File), s.Name+".service")
 	case c.Stacked, strings.HasPrefix(c.Certificate, kubeadmPKI+"/"):
 		c.Etcd, c.Assumed = pod, append(c.Assumed, "that kubelet runs etcd as a static pod (if not: --service=systemd)")
 	default:
 		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not: --service=static-pod)")
 	}
+	if s.Name == etcdflags.Events {
+		c.Etcd.Stop, c.Etcd.Start = []string{"etcdha host stop events"}, []string{"etcdha host start events"}
+	}
 }
 
-// unitDirs have the units of systemd: those of the administrator, and those of packages.
-var unitDirs = []string{"/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
-}
-
-// addDirectories adds those of the cluster's member on this host.
-func (c *Cluster) addDirectories(other string) {
+// addDirectories adds those of the cluster's member on this host: from its setup, or else from its process.
+func (c *Cluster) addDirectories(s *etcdflags.Setup, other string) {
+	if s.Owner().Cluster == c.ID || c.Installer != nil {
+		c.DataDir = s.DataDir()
+		c.WALDir, _ = s.WALDir()
+		return
+	}
 	for _, files := range datadir.Running() {
-		if owner, err := files.Owner(); err != nil || owner.Cluster != c.ID {
-			continue
-		}
 		dir, isMember := strings.CutSuffix(onHost(files.DB), "/member/snap/db")
-		if !isMember {
+		if owner, err := files.Owner(); err != nil || owner.Cluster != c.ID || !isMember {
 			continue
 		}
 		c.DataDir = dir
@@ -109,8 +121,13 @@ func (c *Cluster) addDirectories(other string) {
 	}
 }
 
-// onHost returns a path in the root directory of a process, below /proc, as the process sees it.
+// onHost returns a path in the root directory of a process, below /proc, as the process sees it. It returns "" if the host has
+// another file there, as for a container.
 func onHost(file string) string {
 	_, inside, _ := strings.Cut(file, "/root/")
+	theirs, _ := os.Stat(file)
+	if ours, _ := os.Stat("/" + inside); !os.SameFile(theirs, ours) {
+		return ""
+	}
 	return "/" + inside
 }

@@ -92,6 +92,9 @@ func (c *Cluster) writeSettings(w io.Writer) {
 	if slices.ContainsFunc(c.Connection, func(s string) bool { return strings.HasPrefix(s, "ETCDCTL_USER=") }) {
 		fmt.Fprint(w, "    # and the password of this user: ETCDHA_PASSWORD\n")
 	}
+	if c.Installer != nil { // its commands name no member
+		return
+	}
 	for _, m := range c.Members {
 		fmt.Fprintf(w, "\nOn %s:\n\n    %s\n", plain(m.Name), c.Settings(m))
 	}

@@ -1,5 +1,10 @@
 package runbook
 
+import (
+	"path/filepath"
+	"strings"
+)
+
 // join is run on the host of a member that has lost its data, or whose data are old.
 const join = "etcdha member join --set-aside"
 
@@ -20,7 +25,7 @@ func (c *Cluster) restore(source string, flags ...string) string {
 		words = append(words, flag("wal-dir", c.WALDir))
 	}
 	if c.Etcd.Form == unit { // a new disk belongs to root, and etcd often runs as another user
-		words = append(words, `--owner="$(systemctl show -p User --value etcd | grep . || echo root)"`)
+		words = append(words, `--owner="$(systemctl show -p User --value `+strings.TrimSuffix(filepath.Base(c.Etcd.File), ".service")+` | grep . || echo root)"`)
 	}
 	if c.Kubernetes {
 		words = append(words, "--kubernetes")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -27,6 +28,8 @@ type Cluster struct {
 	WALDir  string              // of each, if it is not in the data directory
 	Etcd    Service             // how their hosts run etcd
 	Assumed []string            // what of this was not seen
+
+	Installer *installer.Installer // runs etcd in place of the Service; nil: none does
 
 	Kubernetes bool     // etcd stores Kubernetes objects
 	APIServers []string // hosts that run a kube-apiserver

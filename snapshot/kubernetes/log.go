@@ -50,10 +50,11 @@ type Log struct {
 	emit     func([]Change) error
 	revision int64 // of the last record
 
-	seen   *dbfile.KeyMap // the last known version of each object: see version
-	recent recent
-	held   []*heldChange
-	ending map[string]*heldChange // deletions of namespaces, by name, while they are held
+	seen     *dbfile.KeyMap // the last known version of each object: see version
+	recent   recent
+	prefixes objects.PrefixFinder
+	held     []*heldChange
+	ending   map[string]*heldChange // deletions of namespaces, by name, while they are held
 }
 
 // heldChange is a change that was not emitted yet.
@@ -70,6 +71,9 @@ const maxHeld = 4096
 func NewLog(o LogOptions, emit func([]Change) error) *Log {
 	return &Log{options: o, emit: emit, seen: dbfile.NewKeyMap(), ending: make(map[string]*heldChange)}
 }
+
+// FoundPrefix is [objects.PrefixFinder.Prefix] for the records that were added.
+func (l *Log) FoundPrefix() (string, error) { return l.prefixes.Prefix() }
 
 // Revision returns that of the last record which was added.
 func (l *Log) Revision() int64 { return l.revision }
@@ -106,6 +110,7 @@ func (l *Log) AddDB(ctx context.Context, db *dbfile.File, until int64) (e Extent
 // [LogOptions.Since] show which deletions had begun.
 func (l *Log) Add(r dbfile.Record, from, to time.Time) error {
 	l.revision = r.Main
+	l.prefixes.Add(r)
 	id, ok := objects.ParseKey(l.options.Prefix, r.Key)
 	if !ok || !l.options.Selector.Selects(id) {
 		return nil

@@ -46,6 +46,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 			continue
 		}
 		if len(arg) > 1 && arg[0] == '-' {
+			arg = separateValue(arg, flags)
 			a.flags = append(a.flags, arg)
 			name, value, inline := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			takesValue, known := flags[name]
@@ -78,6 +79,15 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		a.help = at
 	}
 	return a, nil
+}
+
+// separateValue turns a short flag with its value attached, such as -wtable, into -w=table.
+func separateValue(arg string, takesValue map[string]bool) string {
+	name, _, _ := strings.Cut(arg[1:], "=")
+	if _, isFlag := takesValue[name]; isFlag || !takesValue[arg[1:2]] {
+		return arg
+	}
+	return arg[:2] + "=" + arg[2:]
 }
 
 // asksForHelp reports whether an argument is the flag --help. It is never the value of another flag.

@@ -68,6 +68,7 @@ var told = map[string]string{
 	"quorum-not-seen":        "there is quorum, but from here",
 	"settings-differ":        "m3 has --quota-backend-bytes=2147483648, and other members have",
 	"two-clusters":           untold("the cluster in memory is a single cluster"),
+	"version-old":            "- e2e/nodes.TestEtcd34 shows it with a real etcd 3.4",
 	"version-skew":           "more than one minor version apart",
 	"wrong-member":           "cannot be asked: at its client URL",
 	"zone-quorum":            "so does quorum",

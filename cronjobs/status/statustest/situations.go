@@ -159,6 +159,11 @@ var Situations = []Situation{
 		c.Job(jobname.VerifySample).Last.Finished = Now.Add(-2 * time.Hour)
 		failed(c.Job(jobname.VerifySample), status.KindVerification, "m2 is damaged", "")
 	}},
+	{"foreign snapshots stopped", status.Danger, "the snapshots have stopped", func(c *status.Cluster) {
+		j := c.Job(jobname.VerifySample)
+		j.Name, j.Last.Job = jobname.VerifyForeign, jobname.VerifyForeign
+		failed(j, status.KindVerification, "the snapshots have stopped", "")
+	}},
 	{"verification interrupted", status.Warning, "verify failed", func(c *status.Cluster) {
 		failed(c.Job(jobname.Verify), "deadline", "the deadline of 24h has passed", "")
 	}},

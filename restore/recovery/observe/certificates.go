@@ -57,8 +57,8 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 	checkFile := func(name string, urls ...string) { check(recovery.Certificate{File: name}, readIfAny(name), urls...) }
 	checkFile(host.KubeadmPKI + "/apiserver.crt")
 	checkFile(host.KubeadmPKI + "/apiserver-etcd-client.crt")
-	checkFile(host.PathOnHost(setup, setup.Value("cert-file")), e.ClientURLs...)
-	checkFile(host.PathOnHost(setup, setup.Value("peer-cert-file")), e.PeerURLs...)
+	checkFile(setup.OnHost(setup.Value("cert-file")), e.ClientURLs...)
+	checkFile(setup.OnHost(setup.Value("peer-cert-file")), e.PeerURLs...)
 	return all
 }
 

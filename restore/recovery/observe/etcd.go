@@ -22,7 +22,7 @@ import (
 
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
 func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) recovery.Etcd {
-	e, program := settingsOf(setup), host.Etcd()
+	e, program := settingsOf(setup), host.ProgramOf(setup)
 	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
 	e.Runs, e.User = inUse || program.HasProcess(ctx), program.User(ctx)
 	switch e.Service {
@@ -30,7 +30,7 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) r
 		e.Enabled = setup.Path == etcdflags.Manifest // kubelet may be stopped, but not for ever
 		e.Aside = e.Runs && !e.Enabled
 	case membership.RenderSystemd:
-		e.Enabled = e.Runs || !host.IsStopped(ctx, "etcd") || host.IsEnabled(ctx, "etcd")
+		e.Enabled = e.Runs || !host.IsStopped(ctx, setup.Name) || host.IsEnabled(ctx, setup.Name)
 	}
 	if e.Enabled = e.Enabled || e.Runs; e.Runs {
 		askOwn(ctx, setup, &e)
@@ -85,11 +85,11 @@ func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bo
 
 // clientOf returns how the commands of etcdha connect on this host, with its own member as the endpoint.
 func clientOf(setup *etcdflags.Setup) etcdclient.Config {
-	config, source := host.FindEtcd(nil, setup.Flags, host.KubeadmPKI)
+	config, source := host.FindEtcd(nil, setup, host.KubeadmPKI)
 	if source == "" {
 		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}
-	if other, _ := host.FindEtcd(host.FindAPIServer(), setup.Flags, host.KubeadmPKI); other.Cert != "" {
+	if other, _ := host.FindEtcd(host.FindAPIServer(), setup, host.KubeadmPKI); other.Cert != "" {
 		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
 	}
 	return config

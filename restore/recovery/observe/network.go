@@ -25,7 +25,6 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -87,7 +86,7 @@ func stateAfter(err error) recovery.LinkState {
 
 // askPeer connects to a peer URL as the etcd of this host does. A member answers there also without a quorum.
 func askPeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.Link {
-	value := func(name string) string { return host.PathOnHost(setup, setup.Value(name)) }
+	value := func(name string) string { return setup.OnHost(setup.Value(name)) }
 	config := etcdclient.Config{
 		CACert: value("peer-trusted-ca-file"),
 		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -17,6 +18,9 @@ type kubeadmTeller func(what, hint string)
 // writes the manifest from it. If the configuration has a stacked etcd, or if the list is for this host
 // only, it changes nothing and says what to do.
 func (o *siteOptions) updateKubeadm(ctx context.Context, form etcdservers.Form, servers []string, tell kubeadmTeller) error {
+	if i := etcdflags.OfHost("/").Installer; i != nil {
+		tell("the next run of "+i.Name+" can bring the old list back", i.Members)
+	}
 	client, err := o.kubeconfig.Client()
 	if err != nil {
 		return err

@@ -34,9 +34,6 @@ const (
 	events    = "events"
 )
 
-// arguments has them by the names of their programs.
-var arguments = map[string]string{"etcd": etcd, "kube-apiserver": apiServer, etcdflags.Events: events}
-
 // controlOptions are the flags of host stop, start and restart.
 type controlOptions struct{ wait time.Duration }
 
@@ -95,6 +92,7 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 		return err
 	}
 	var stopped []string
+	arguments := map[string]string{host.Etcd().Name: etcd, "kube-apiserver": apiServer, etcdflags.Events: events}
 	for _, p := range all {
 		switch arg := arguments[p.Name]; {
 		case arg == "":
@@ -151,11 +149,15 @@ func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err er
 	if len(c.Args) == 0 {
 		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
 	}
+	setup := etcdflags.OfHost("/")
+	if setup.IsManaged() || setup.Err != nil && slices.Contains(c.Args, etcd) {
+		return nil, setup.Err
+	}
 	if slices.Contains(c.Args, apiServer) {
 		all = host.APIServer(ctx)
 	}
 	if slices.Contains(c.Args, etcd) {
-		all = append(all, host.Etcd())
+		all = append(all, host.ProgramOf(setup))
 	}
 	if slices.Contains(c.Args, events) {
 		all = append(all, host.Events())

@@ -24,7 +24,9 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
@@ -39,8 +41,8 @@ type settings struct {
 	Etcd        etcdclient.Config
 	Plain       bool // without TLS
 	Password    string
-	Kubernetes  bool // this host has a kube-apiserver
-	Kubeadm     bool // and its keys
+	Kubernetes  bool   // this host belongs to a control plane
+	Files       string // words for its keys, with commas
 	Audit       bool
 
 	URL            string
@@ -150,12 +152,24 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	silent := cluster.Discover(ctx)
 	members := len(cluster.Members) + len(silent)
 	set.connect(etcd)
-	set.Kubernetes = host.FindAPIServer() != nil
-	_, _, err = kubeadm.Resolve([]string{kubeadm.Word})
-	set.Kubeadm = set.Kubernetes && err == nil && option.CheckKeptFiles(ctx, []string{kubeadm.Word}, cluster) == nil
-	set.Audit = set.Kubeadm && members >= 3
+	own := etcdflags.OfHost("/")
+	set.Kubernetes = host.FindAPIServer() != nil || own.Installer != nil
+	set.Files = strings.Join(keptFiles(ctx, own, cluster), ", ")
+	set.Audit = set.Files != "" && members >= 3
 	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))
 	return nil
+}
+
+// keptFiles returns the installers whose files this host has for the cluster.
+func keptFiles(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cluster) []string {
+	words := []string{kubeadm.Word}
+	if i := own.Installer; i != nil && installer.IsWord(i.Word()) && own.Owner().Cluster == cluster.ID {
+		words = append(words, i.Word())
+	}
+	return slices.DeleteFunc(words, func(word string) bool {
+		_, _, err := host.KeptFiles([]string{word})
+		return err != nil || option.CheckKeptFiles(ctx, []string{word}, cluster) != nil
+	})
 }
 
 // connect takes a connection in the form that a configuration needs: with schemes, and with absolute paths.

@@ -151,7 +151,7 @@ func (s *setup) finish(ctx context.Context) error {
 	if err := s.check(ctx, service); err != nil {
 		return err
 	}
-	for _, job := range []jobname.Name{jobname.Snapshot, jobname.Rehearse} {
+	for _, job := range []jobname.Name{jobname.Snapshot, jobname.Rehearse, jobname.VerifyForeign} {
 		if err := s.runJob(ctx, service.File(), job); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"time"
 
@@ -63,7 +64,10 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	setup := etcdflags.OfHost("/")
+	setup, err := host.SetupFor(o.cluster.Etcd.Endpoints())
+	if err != nil {
+		return err
+	}
 	if setup.Path == "" {
 		return fail.WithHint(errors.New("this host has no manifest and no unit of etcd"),
 			"run it on the host of a member; an etcd that something else starts needs --initial-cluster-state=existing there")
@@ -133,11 +137,14 @@ func (g *guard) plan(ctx context.Context) error {
 		return err
 	}
 	if path != "" {
-		if g.old, err = os.ReadFile(path); err != nil {
+		if g.old, err = os.ReadFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in can be new
 			return err
 		}
 		g.path, g.new = path, []byte(guarded)
 		console.PrintDiff(g.Stdout, path, g.old, g.new)
+		if i := etcdflags.OfHost("/").Installer; i != nil {
+			g.warn("each run of " + i.Name + " writes this file again: guard the member again afterwards")
+		}
 	}
 	if err := g.planKubeadm(ctx); err != nil || !g.restarts() {
 		return err
@@ -226,7 +233,7 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 		if err := g.write(before, after); err != nil {
 			return err
 		}
-		if err := control.Start(ctx, host.Etcd()); err != nil && ctx.Err() == nil { // the wait for its health decides
+		if err := control.Start(ctx, host.ProgramOf(g.setup)); err != nil && ctx.Err() == nil { // the wait for its health decides
 			report.Done(text.Error(err))
 		}
 		return nil
@@ -252,11 +259,11 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 // write replaces the file, unless somebody else has changed it.
 func (g *guard) write(before, after []byte) error {
 	data, err := os.ReadFile(g.path)
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	if !bytes.Equal(data, before) {
 		return fail.WithHint(fmt.Errorf("%s was changed meanwhile", g.path), "look at it, and repeat the command")
 	}
-	return apiserver.ReplaceFile(g.path, after)
+	return host.WriteFile(g.path, string(after))
 }

@@ -26,15 +26,17 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	if len(c.Args) == 1 {
 		j.name = c.Args[0]
 	}
-	setup := new(etcdflags.Setup)
-	if o.start.render == "" {
-		setup = etcdflags.OfHost("/")
+	setup, err := host.SetupFor(o.step.cluster.Etcd.Endpoints())
+	switch {
+	case err != nil && (o.start.render == "" || o.dataDir == ""):
+		return nil, err
+	case o.start.render != "":
+		setup = etcdflags.Empty("/")
 	}
-	value := func(name string) string { value, _ := etcdflags.Value(setup.Flags, name); return value }
-	if own := value("name"); own != "" && j.name != "" && own != j.name {
+	if own := setup.Value("name"); own != "" && j.name != "" && own != j.name {
 		return nil, fail.WithHint(fail.Usagef("%s runs etcd with the name %s, not %s", setup.Path, own, j.name), "omit the name, or change it there")
 	}
-	j.name = cmp.Or(j.name, value("name"))
+	j.name = cmp.Or(j.name, setup.Value("name"))
 	if len(j.urls) == 0 {
 		j.urls = etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	}
@@ -42,13 +44,9 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	if !c.IsSet("endpoints") && !c.IsSet("discovery-srv") {
 		o.step.cluster.Others = host.OtherClientURLs(setup.Flags)
 	}
-	if setup.Path != "" && o.dataDir == "" && value("data-dir") == "" {
-		return nil, fail.WithHint(fail.Usagef("%s does not say where etcd has its data", setup.Path), "give --data-dir")
-	}
-	j.service = host.Service{
-		Control: *option.HostControl(c, o.wait), Setup: setup,
-		DataDir: cmp.Or(o.dataDir, host.PathOnHost(setup, value("data-dir")), datadir.Default),
-		WALDir:  cmp.Or(o.walDir, host.PathOnHost(setup, value("wal-dir"))),
+	j.service = host.Service{Control: *option.HostControl(c, o.wait), Setup: setup}
+	if err := j.findDirectories(setup); err != nil {
+		return nil, err
 	}
 	if setup.Path == "" && o.start.render == "" {
 		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
@@ -62,6 +60,22 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	j.service.IsUnit = setup.Path != "" && setup.Image == "" || o.start.out == host.UnitFile
 	j.service.IsForeign = setup.Path == "" && o.start.out != host.UnitFile && o.start.out != etcdflags.Manifest
 	return j, errors.Join(host.CheckDir("data-dir", j.service.DataDir), host.CheckDir("wal-dir", j.service.WALDir))
+}
+
+// findDirectories takes the directories from the flags, or else from the setup.
+func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
+	own := setup.DataDir()
+	wal, walKnown := setup.WALDir()
+	switch db := datadir.In(own).DB; {
+	case setup.Path != "" && j.dataDir == "" && own == "":
+		return fail.WithHint(fail.Usagef("%s does not say where etcd has its data on this host", setup.Path), "give --data-dir")
+	case j.walDir == "" && !walKnown:
+		return fail.WithHint(fail.Usagef("%s does not say where etcd has its WAL on this host", setup.Path), "give --wal-dir")
+	case j.dataDir != "" && datadir.InUse(db) && !option.SameFile(db, datadir.In(j.dataDir).DB):
+		return fail.WithHint(fail.Usagef("the etcd of %s runs, and its data are not in the directory %s, but in %s", setup.Path, j.dataDir, own), "omit --data-dir")
+	}
+	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
+	return nil
 }
 
 // identify finds the name and the peer URLs of the member on this host, unless they are known: those of a listed member at one of its

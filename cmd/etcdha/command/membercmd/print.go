@@ -18,7 +18,7 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 	fmt.Fprintln(w, paintSummary(w, o))
 	fmt.Fprintln(w)
 	printMemberTable(w, o)
-	if zones := o.State().Zones(); len(zones) > 0 {
+	if zones := o.Reported().Zones(); len(zones) > 0 {
 		fmt.Fprintln(w)
 		printZones(w, zones)
 	}
@@ -36,7 +36,7 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 // paintSummary returns the line that says which failures the cluster survives.
 func paintSummary(w io.Writer, o *membership.Observation) string {
 	colour := console.Green
-	switch count := o.State().Count(); {
+	switch count := o.Reported().Count(); {
 	case count.Tolerates() < 0:
 		colour = console.Red
 	case count.Tolerates() == 0 && count.Voters > 1:

@@ -141,7 +141,7 @@ type memberStateJSON struct {
 }
 
 func statusOf(o *membership.Observation, findings []membership.Finding) memberStatusJSON {
-	state := o.State()
+	state := o.Reported()
 	out := memberStatusJSON{
 		Cluster: quorum.ID(o.ClusterID).String(), HasQuorum: o.HasQuorum, Quorum: countOf(state.Count()),
 		Members: []memberStateJSON{}, Zones: zonesOutput(state), Findings: append([]membership.Finding{}, findings...),

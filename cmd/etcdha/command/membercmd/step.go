@@ -127,6 +127,9 @@ func (ch *memberChange) run(ctx context.Context) error {
 			m.Zones[name] = zone
 		}
 	}
+	if err := ch.checkInstaller(ctx, m); err != nil {
+		return err
+	}
 	report := newStepReporter(ch)
 	e := membership.Executor{
 		Client: m.Client, Endpoints: m.Endpoints, Zones: m.Zones, Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,

@@ -85,7 +85,7 @@ type whatIfQuestion struct {
 
 // answer returns the states of the cluster, beginning with the present one.
 func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
-	moments := []moment{{"now", o.State(), nil}}
+	moments := []moment{{"now", o.Reported(), nil}}
 	for _, arg := range q.remove {
 		m, err := o.Named(arg)
 		if err != nil {
@@ -95,9 +95,9 @@ func (q whatIfQuestion) answer(o *membership.Observation) ([]moment, error) {
 		if o, refused, err = withoutMember(o, m); err != nil {
 			return nil, err
 		}
-		moments = append(moments, moment{"after remove " + m.Label(), o.State(), refused})
+		moments = append(moments, moment{"after remove " + m.Label(), o.Reported(), refused})
 	}
-	state := o.State()
+	state := o.Reported()
 	for i, name := range q.add {
 		refused := quorum.Check(state, quorum.Step{Kind: quorum.AddLearner})
 		// No member of a cluster has so small an id.

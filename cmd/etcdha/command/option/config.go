@@ -17,7 +17,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/retention"
@@ -63,7 +62,7 @@ func isUnknown(values ...string) bool {
 }
 
 func hostConnection() etcdclient.Config {
-	found, _ := host.FindEtcd(host.FindAPIServer(), etcdflags.OfHost("/").Flags, host.KubeadmPKI)
+	found, _ := host.OwnConnection()
 	return found
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -170,6 +169,9 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 		}
 		config.Endpoints = []string{host.DefaultEndpoint}
 		if !identified {
+			if err := host.CheckHasEtcd(); err != nil && config.Answers(ctx, host.DefaultEndpoint) != nil {
+				return config, fail.As(fail.ErrUnconfigured, err)
+			}
 			host.Connection(ctx, c.Log, &config)
 		}
 		if slices.Equal(config.Endpoints, []string{host.DefaultEndpoint}) && !identified && HasDefaultConfig() {
@@ -179,7 +181,7 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {
 			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
-		} else if found, source := host.FindEtcd(host.FindAPIServer(), etcdflags.OfHost("/").Flags, host.KubeadmPKI); found.Cert != "" {
+		} else if found, source := host.OwnConnection(); found.Cert != "" {
 			c.Log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
@@ -187,10 +189,13 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 	return config, o.readPassword(ctx, c, &config)
 }
 
+// Endpoints returns the endpoints that the user has given.
+func (o *Connection) Endpoints() []string { return cmdline.SplitLists(o.endpoints.Value()...) }
+
 // findEndpoints sets --endpoints, or finds the members by --discovery-srv, which has priority as in
 // etcdctl. The flag --endpoints has priority over the variable of --discovery-srv.
 func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
-	config.Endpoints = cmdline.SplitLists(o.endpoints.Value()...)
+	config.Endpoints = o.Endpoints()
 	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // never shown
 		return fail.WithHint(fail.Usagef("--endpoints: a URL must not hold a password"), "give --user, and --password-file or ETCDHA_PASSWORD")
 	}

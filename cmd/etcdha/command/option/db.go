@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -22,7 +23,7 @@ import (
 // DB has the flags of a command that looks at the Kubernetes objects of a snapshot: a backup, a file, a data directory, or a new
 // snapshot of the running cluster.
 type DB struct {
-	Prefix   string // of kube-apiserver's keys
+	Prefix   Prefix
 	Now      bool
 	spoolDir string
 	Source   Source
@@ -32,14 +33,30 @@ type DB struct {
 func (o *DB) Flags() []cli.Flag {
 	return append([]cli.Flag{
 		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "take a snapshot of the running cluster first, and look at that; it is not stored"},
-		EtcdPrefixFlag(&o.Prefix),
+		o.Prefix.Flag(),
 		SpoolFlag(&o.spoolDir),
 	}, o.Source.Flags()...)
 }
 
-// EtcdPrefixFlag returns --etcd-prefix.
-func EtcdPrefixFlag(prefix *string) cli.Flag {
-	return &cli.StringFlag{Name: "etcd-prefix", Destination: prefix, Value: objects.DefaultPrefix, Usage: "`PREFIX` of kube-apiserver's keys: its --etcd-prefix"}
+// Prefix is the prefix of kube-apiserver's keys.
+type Prefix struct {
+	Value   string
+	IsKnown bool // it was given or found, and is not just the default
+}
+
+// Flag returns --etcd-prefix.
+func (p *Prefix) Flag() cli.Flag {
+	return &cli.StringFlag{Name: "etcd-prefix", Destination: &p.Value, Value: objects.DefaultPrefix, DefaultText: "found in the snapshot",
+		Usage: "`PREFIX` of kube-apiserver's keys: its --etcd-prefix", Action: func(*cli.Context, string) error { p.IsKnown = true; return nil }}
+}
+
+// In returns the prefix that the user has given, or else that of a db.
+func (p *Prefix) In(ctx context.Context, db *dbfile.File) (_ string, err error) {
+	if !p.IsKnown {
+		p.Value, err = objects.FindPrefix(ctx, db)
+		p.IsKnown = err == nil
+	}
+	return p.Value, err
 }
 
 // NamespaceFlag returns --namespace.

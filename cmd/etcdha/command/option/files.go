@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -70,12 +70,12 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 // WithFilesFlag returns --with-files.
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
-		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; may be repeated"}
+		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; also k3s, rke2, k0s, kubespray; may be repeated"}
 }
 
 // ReadKeptFiles reads the files that the flag names; nil if there are none.
 func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
-	names, omitted, err := kubeadm.Resolve(values)
+	names, omitted, err := host.KeptFiles(values)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -146,4 +148,21 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 		defer cluster.Close()
 		return cluster.Newest().Status
 	}
+}
+
+// KubernetesBump returns a bump that leads above every revision in the backups of the cluster. A backup can be restored a
+// second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
+func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
+	if src.Backup == nil {
+		c.Log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
+		return restore.KubernetesBump, nil
+	}
+	highest, err := src.HighestRevision(ctx)
+	if err != nil {
+		return 0, err
+	}
+	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
+	c.Log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
+		"hint", fmt.Sprintf("--bump-revision %d, and %d more for each further restore", bump+restore.KubernetesBump, restore.KubernetesBump))
+	return bump, nil
 }

@@ -30,6 +30,7 @@ type Store struct {
 	Identities cli.StringSlice
 	VerifyKeys cli.StringSlice
 	params     []*StoreParam
+	identities *seal.Identities // once they were read: a pipe gives them only once
 }
 
 // Flags returns --store, --cluster, the keys, and the parameters of all kinds of store.
@@ -133,7 +134,10 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	if catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value()); err != nil {
 		return nil, err
 	}
-	catalog.Identities, err = o.readIdentities(ctx)
+	if o.identities == nil || o.identities.Len() == 0 {
+		o.identities, err = o.readIdentities(ctx)
+	}
+	catalog.Identities = o.identities
 	return catalog, err
 }
 

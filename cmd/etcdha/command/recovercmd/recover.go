@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -48,7 +49,7 @@ If it is interrupted, run it again.`,
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
 			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
 			&cli.StringSliceFlag{Name: "replace", Destination: &o.replace, Action: cmdline.NoneEmpty("replace"), Usage: "replace this other `CLUSTER` on the hosts, named as recover has shown it, and lose its objects"},
-			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the log"},
+			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the change log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "ask nothing: --gone and --lose-after have the answers"},
 		}, o.store.Flags(), o.seal.KeyFlags()),
@@ -63,6 +64,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	if c.IsSet("rev") && o.revision < 1 {
 		return fail.Usagef("--rev %d: revisions begin at 1", o.revision)
+	}
+	if setup := etcdflags.OfHost("/"); setup.IsManaged() && len(o.hosts.Value()) == 0 {
+		return setup.Err
 	}
 	if !o.hasStore() && option.HasDefaultConfig() {
 		c.Log.Info("only the data on the hosts are used at first", "hint", "to compare them with the backups: --config "+option.DefaultConfig)

@@ -167,7 +167,11 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := host.ReadKubeadmCluster(ctx, db, revision, o.look.Prefix, keys.Decrypt)
+	prefix, err := o.look.Prefix.In(ctx, db)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := host.ReadKubeadmCluster(ctx, db, revision, prefix, keys.Decrypt)
 	if err == nil && cluster.Configuration == "" {
 		return nil, fail.WithHint(errors.New("the data have no ConfigMap kube-system/kubeadm-config"), "if kubeadm has set up this cluster, give the --etcd-prefix of its kube-apiserver")
 	}

@@ -52,6 +52,10 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 		return withoutKey(err)
 	}
 	defer back.Close()
+	prefix, err := o.without.prefix.In(ctx, back.DB)
+	if err != nil {
+		return err
+	}
 	without, err := o.without.keys(ctx, back.DB, back.Report.CurrentRevision())
 	if err != nil {
 		return err
@@ -65,12 +69,12 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 	if present != nil {
 		presentDB = present.DB
 	}
-	p, err := preview.New(ctx, o.without.prefix, back.DB, presentDB, without...)
+	p, err := preview.New(ctx, prefix, back.DB, presentDB, without...)
 	if err != nil {
 		return fmt.Errorf("preview %s: %w", src.Name, err)
 	}
 	if len(p.Back) == 0 && len(p.Gone) == 0 {
-		return fail.Usagef("--preview: no Kubernetes objects found below %s", o.without.prefix)
+		return fail.Usagef("--preview: no Kubernetes objects found below %s", prefix)
 	}
 	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
 	return nil

@@ -111,7 +111,7 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	option.WarnOfLaterChanges(ctx, c, src)
 	o.member.Moment = src.Moment
 	if o.kubernetes && o.member.BumpRevision == 0 {
-		if o.member.BumpRevision, err = kubernetesBump(ctx, c, src); err != nil {
+		if o.member.BumpRevision, err = option.KubernetesBump(ctx, c, src); err != nil {
 			return err
 		}
 	}
@@ -168,23 +168,6 @@ func printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source, dataD
 }
 
 const notRaisedText = "this is data of Kubernetes: without --kubernetes its revision goes back, and controllers and kubelets miss changes"
-
-// kubernetesBump returns a bump that leads above every revision in the backups of the cluster. A backup can be restored a
-// second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
-func kubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
-	if src.Backup == nil {
-		c.Log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
-		return restore.KubernetesBump, nil
-	}
-	highest, err := src.HighestRevision(ctx)
-	if err != nil {
-		return 0, err
-	}
-	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.Log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
-		"hint", fmt.Sprintf("--bump-revision %d, and %d more for each further restore", bump+restore.KubernetesBump, restore.KubernetesBump))
-	return bump, nil
-}
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {

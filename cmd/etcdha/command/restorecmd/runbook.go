@@ -146,6 +146,9 @@ func storeSettings(o *option.Store, catalog *snapshot.Catalog) ([]string, error)
 
 // rehearse runs the commands on a throwaway cluster.
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
+	if book.Installer != nil {
+		return fail.WithHint(fail.Usagef("--check cannot run the commands of %s", book.Installer.Name), "to prove the backup: etcdha restore rehearse latest --kubernetes")
+	}
 	if book.Backup == nil {
 		return fail.WithHint(fail.As(fail.ErrUnconfigured, fail.Usagef("--check needs a backup")), "give --store, or set ETCDHA_STORE")
 	}

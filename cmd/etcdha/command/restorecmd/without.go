@@ -23,7 +23,7 @@ import (
 type withoutOptions struct {
 	names     cli.StringSlice
 	namespace string
-	prefix    string       // of kube-apiserver's keys
+	prefix    option.Prefix
 	found     []objects.ID // set by the selection
 }
 
@@ -34,7 +34,7 @@ func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "leave out the object `TYPE/NAME`, or all admission " + webhooks + ", and keep the values as files; may be repeated"},
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace, Usage: "`NAMESPACE` of the objects of --without"},
-		option.EtcdPrefixFlag(&o.prefix),
+		o.prefix.Flag(),
 	}
 }
 
@@ -59,9 +59,13 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 		return nil, nil
 	}
 	return func(ctx context.Context, db *dbfile.File, revision int64) (keys [][]byte, err error) {
+		prefix, err := o.prefix.In(ctx, db)
+		if err != nil {
+			return nil, err
+		}
 		known := false
 		err = db.ForEachLiveAt(ctx, revision, func(r dbfile.Record) error {
-			id, ok := objects.ParseKey(o.prefix, r.Key)
+			id, ok := objects.ParseKey(prefix, r.Key)
 			known = known || ok
 			if ok && selected(wanted, id) {
 				o.found = append(o.found, id)
@@ -70,7 +74,7 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 			return nil
 		})
 		if err == nil && !known {
-			err = fail.Usagef("--without: the snapshot has no objects of Kubernetes below %s", o.prefix)
+			err = fail.Usagef("--without: the snapshot has no objects of Kubernetes below %s", prefix)
 		}
 		for _, w := range wanted {
 			if err == nil {

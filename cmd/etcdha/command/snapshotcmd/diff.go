@@ -51,7 +51,7 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	if len(c.Args) != want {
 		return fail.WithHint(fail.Usagef("snapshot diff compares two snapshots, or one with the running cluster"), "etcdha snapshot diff FILE|ID FILE|ID, or etcdha snapshot diff FILE|ID --now")
 	}
-	d := kubernetes.DiffOptions{Prefix: o.look.Prefix, All: o.all}
+	d := kubernetes.DiffOptions{All: o.all}
 	var err error
 	if d.Selector, err = objects.NewSelector("", o.namespace); err != nil {
 		return err
@@ -71,6 +71,9 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 		return err
 	}
 	defer after.Close()
+	if d.Prefix, err = o.look.Prefix.In(ctx, before.DB); err != nil {
+		return err
+	}
 	if o.format.ForPeople() {
 		return kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error {
 			printDifference(c, found)

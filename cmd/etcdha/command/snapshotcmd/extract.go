@@ -81,6 +81,9 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 	if o.keys != "" {
 		return extractKeys(ctx, in.DB, o.keys, e.Revision, out)
 	}
+	if e.Prefix, err = o.look.Prefix.In(ctx, in.DB); err != nil {
+		return err
+	}
 	e.Present = in.DB
 	if (o.missing || o.changed) && !o.look.Now {
 		present, err := o.look.Take(ctx, c)
@@ -109,7 +112,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 		return e, fail.Usagef("--raw prints what was stored: it does not go with --missing and --changed")
 	}
 	e = kubernetes.ExtractOptions{
-		Prefix: o.look.Prefix, MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
+		MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
 	}
 	if e.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
 		return e, fail.As(fail.ErrUsage, err)

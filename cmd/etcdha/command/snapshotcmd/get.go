@@ -22,8 +22,10 @@ import (
 
 // getOptions are the flags of snapshot get.
 type getOptions struct {
-	moment option.Moment
-	source option.Source
+	kubernetes bool
+	bump       uint64
+	moment     option.Moment
+	source     option.Source
 }
 
 func getCommand() *cli.Command {
@@ -33,8 +35,12 @@ func getCommand() *cli.Command {
 		Usage:     "write a backup to a file that etcdutl can restore",
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
 		ArgsUsage: "ID FILE",
-		Flags:     append(slices.Concat(o.moment.Flags(), o.source.Flags()), cmdline.DryRunFlag()),
-		Action:    cmdline.Action(get, o),
+		Flags: slices.Concat([]cli.Flag{
+			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "raise the revision as Kubernetes needs it, for the restore of k3s, RKE2, k0s or Talos"},
+			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump, Usage: "`N` to add to the revision, in place of what --kubernetes adds"},
+			cmdline.DryRunFlag(),
+		}, o.moment.Flags(), o.source.Flags()),
+		Action: cmdline.Action(get, o),
 	}
 }
 
@@ -50,7 +56,7 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 		return fail.WithHint(fail.Usagef("snapshot get takes two arguments: ID FILE"), "etcdha snapshot get latest snapshot.db")
 	}
 	id, file := c.Args[0], c.Args[1]
-	if o.moment.IsGiven(c) || id == source.Now {
+	if bumps := o.kubernetes || o.bump > 0; bumps || o.moment.IsGiven(c) || id == source.Now {
 		if option.SameFile(id, file) {
 			return fail.Usagef("%s would be replaced by a part of itself: name another FILE", file)
 		}
@@ -85,6 +91,16 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 	if err != nil {
 		return err
 	}
+	if o.kubernetes && o.bump == 0 {
+		if o.bump, err = option.KubernetesBump(ctx, c, src); err != nil {
+			return err
+		}
+	}
+	return o.write(ctx, c, src, file)
+}
+
+// write builds the snapshot beside its file.
+func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Source, file string) error {
 	in, err := src.Input(ctx, c.Progress("fetch"))
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
@@ -101,7 +117,7 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 		return err
 	}
 	defer f.Abort()
-	report, err := restore.CutSnapshot(ctx, in, src.Moment, dir, f)
+	report, err := restore.BumpSnapshot(ctx, in, src.Moment, o.bump, dir, f)
 	if err == nil {
 		err = f.Commit()
 	}
@@ -109,6 +125,9 @@ func getMoment(ctx context.Context, c *cmdline.Call, o *getOptions, id, file str
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
 	console.Printf(c.Stdout, "%s written to %s as it was at revision %d\n", src.Name, file, report.CurrentRevision())
+	if o.bump > 0 {
+		console.Printf(c.Stdout, "bumped to revision %d, all before it marked as compacted\n", report.CurrentRevision()+int64(o.bump))
+	}
 	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil
 }

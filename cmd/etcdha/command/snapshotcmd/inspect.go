@@ -13,8 +13,10 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd/treemap"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
+	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
 // inspectOptions are the flags of snapshot inspect.
@@ -51,7 +53,11 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 		return err
 	}
 	defer in.Close()
-	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, o.look.Prefix)
+	prefix, err := o.look.Prefix.In(ctx, in.DB)
+	if err != nil { // the sizes are of use without objects, too
+		c.Log.Warn("objects are not counted", "error", err, "hint", fail.Hint(err))
+	}
+	usage, err := kubernetes.Inspect(ctx, in.DB, in.Report, cmp.Or(prefix, objects.DefaultPrefix))
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
 an object back as it was, give the revision of its change to snapshot extract --before.
 Times are in UTC, cut to whole seconds.
 With --since and without FILE or ID, the changes come from all backups since that time,
-and from the log of a capture. --at and --rev show the changes before that moment.`,
+and from the change log of a capture. --at and --rev show the changes before that moment.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
@@ -56,7 +56,7 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	if err != nil {
 		return err
 	}
-	l := kubernetes.LogOptions{Prefix: o.look.Prefix, All: o.all || what != ""}
+	l := kubernetes.LogOptions{Prefix: o.look.Prefix.Value, All: o.all || what != ""}
 	if l.Selector, err = objects.NewSelector(what, o.namespace); err != nil {
 		return fail.As(fail.ErrUsage, err)
 	}
@@ -68,6 +68,11 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 			return err
 		}
 	}
+	return o.print(ctx, c, from, l)
+}
+
+// print reads the changes a second time if they turn out to have another prefix. Captured changes have no db in which to find it first.
+func (o *logOptions) print(ctx context.Context, c *cmdline.Call, from string, l kubernetes.LogOptions) error {
 	out := newChangeList(c, o.format)
 	r := &logReader{logOptions: o, Call: c, log: kubernetes.NewLog(l, out.print), since: l.Since}
 	if err := r.read(ctx, from); err != nil {
@@ -75,6 +80,14 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 			_ = r.log.Flush() // the changes before the error are true
 		}
 		return err
+	}
+	switch found, err := r.log.FoundPrefix(); {
+	case o.look.Prefix.IsKnown, found == l.Prefix:
+	case err != nil:
+		return err
+	default:
+		l.Prefix, o.look.Prefix.IsKnown = found, true
+		return o.print(ctx, c, from, l)
 	}
 	if err := r.log.Flush(); err != nil {
 		return err

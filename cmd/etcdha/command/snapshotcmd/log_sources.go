@@ -66,7 +66,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	}
 	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
 	for _, p := range unreadable {
-		r.Log.Warn("a backup cannot be read, and the log may lack its changes", "id", p.ID, "error", p.Err)
+		r.Log.Warn("a backup cannot be read, and the list may lack its changes", "id", p.ID, "error", p.Err)
 	}
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ const lookBack = 10 * time.Minute
 
 func (r *logReader) addSpan(ctx context.Context, h *replay.History, s changelog.Span) error {
 	if s.Damage != nil {
-		r.Log.Warn("the log is damaged", "error", s.Damage)
+		r.Log.Warn("the change log is damaged", "error", s.Damage)
 	}
 	before := r.log.Revision()
 	err := h.ForEachChange(ctx, s, r.since.Add(-lookBack), r.log.Add)
@@ -190,5 +190,5 @@ func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", option.InUTC(since), "newest", newest.ID)
 		return
 	}
-	c.Log.Info("the log ends with the newest backup; for later changes, use --now", "id", newest.ID)
+	c.Log.Info("the list ends with the newest backup; for later changes, use --now", "id", newest.ID)
 }

@@ -62,8 +62,19 @@ groups:
         The last run of {{ $labels.job_name }} found a faulty backup. The page of etcdha has the error. To run it again:
         etcdha daemon --once {{ $labels.job_name }} --config /etc/etcdha/config.yaml --cluster {{ $labels.cluster }}
 
+  - alert: EtcdhaForeignBackupFailing
+    expr: |-
+      max by (cluster, job_name) (etcdha_job_last_failure_timestamp_seconds{job_name="verify-foreign",kind="verification"})
+        >= max by (cluster, job_name) (etcdha_job_last_run_timestamp_seconds)
+    labels: {severity: critical}
+    annotations:
+      summary: The snapshots that another tool takes of {{ $labels.cluster }} have stopped, or are damaged.
+      description: >-
+        The page of etcdha has the error. To verify the newest one again:
+        etcdha daemon --once verify-foreign --config /etc/etcdha/config.yaml --cluster {{ $labels.cluster }}
+
   - alert: EtcdhaVerificationOverdue
-    expr: min by (cluster, job_name) (etcdha_job_overdue{job_name=~"verify|verify-sample"}) == 1
+    expr: min by (cluster, job_name) (etcdha_job_overdue{job_name=~"verify|verify-sample|verify-foreign"}) == 1
     for: 15m
     labels: {severity: warning}
     annotations:
@@ -406,7 +417,7 @@ groups:
     expr: |-
       max by (cluster, job_name) (
         etcdha_job_last_failure_timestamp_seconds{job_name=~"snapshot|prune|defrag"}
-          or etcdha_job_last_failure_timestamp_seconds{job_name=~"verify|verify-sample|rehearse",kind!="verification"}
+          or etcdha_job_last_failure_timestamp_seconds{job_name=~"verify|verify-sample|verify-foreign|rehearse",kind!="verification"}
       ) >= max by (cluster, job_name) (etcdha_job_last_run_timestamp_seconds)
     for: 5m
     labels: {severity: warning}

@@ -92,7 +92,7 @@ Of (list effective cluster job): the part of the configuration that a single run
 {{- range $name, $other := omit $cluster.jobs $job.name "timeZone" -}}{{- $_ := set $cluster.jobs $name (omit $other "pingUrl" "pingUrlFile") -}}{{- end -}}
 {{- if has "dataDir" $job.unused -}}{{- $_ := set $cluster "snapshotFrom" "stream" -}}{{- end -}}
 {{- $stores := dict -}}
-{{- range $cluster.stores -}}{{- $_ := set $stores (toString .) (get $config.stores (toString .)) -}}{{- end -}}
+{{- range compact (append ($cluster.stores | default list) (dig "foreign" "store" "" $cluster)) -}}{{- $_ := set $stores (toString .) (get $config.stores (toString .)) -}}{{- end -}}
 {{- merge (dict "clusters" (list $cluster) "stores" $stores) (omit $config "clusters" "stores" "server") | toJson -}}
 {{- end -}}
 

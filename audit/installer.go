@@ -1,0 +1,60 @@
+package audit
+
+import (
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/etcdflags"
+)
+
+// The checks write their remedies for kubeadm, and for an etcd that was set up by hand. This file adapts them to other installers.
+
+// Checks by what their remedies change.
+var (
+	changeMembers  = []string{"nodes-count", "etcd-voters", "etcd-quorum", "etcd-members", "etcd-servers", "upgrade-members"}
+	changeSettings = []string{
+		"etcd-space", "etcd-compaction", "etcd-settings", "etcd-tls", "etcd-listen", "etcd-certificate-names", "upgrade-flags",
+		"election-enabled", "election-times", "election-margins", "encryption-at-rest", "settings-differ",
+	}
+	// ownRecovery are about commands that etcdha refuses where an installer runs etcd.
+	ownRecovery = []string{"etcd-disk-loss", "recovery-tried"}
+)
+
+func (o *observation) isManaged() bool { return o.installer != nil && o.installer.RunsEtcd }
+
+// adapt gives a result the remedies of the installer.
+func (o *observation) adapt(r *Result) {
+	i := o.installer
+	if i == nil {
+		return
+	}
+	if i.RunsEtcd && slices.Contains(ownRecovery, r.ID) {
+		r.Verdict, r.Findings, r.Note = Skipped, nil, i.Name+" starts and restores etcd: "+i.Page
+	}
+	for k := range r.Findings {
+		switch f := &r.Findings[k]; {
+		case slices.Contains(changeSettings, r.ID):
+			f.Remedy += "\n" + i.Configure
+		case !slices.Contains(changeMembers, r.ID):
+		case i.RunsEtcd:
+			f.Remedy = "start " + i.Name + " where it is stopped, and read its log\n" + i.Members
+		default:
+			f.Remedy += "\n" + i.Members
+		}
+	}
+}
+
+// renewal returns how to renew a certificate that a check has found. Kubespray leaves all but those of etcd to kubeadm.
+func (o *observation) renewal(check, usual string) string {
+	if o.isManaged() && check != "ca-certificates" || o.installer != nil && check == "etcd-certificates" {
+		return o.installer.Renew
+	}
+	return usual
+}
+
+// adminConfig returns the kubeconfig that the installer of this host writes for administrators.
+func adminConfig() string {
+	if i := etcdflags.OfHost("/").Installer; i != nil && i.Kubeconfig != "" {
+		return i.Kubeconfig
+	}
+	return kubeadmConfig
+}

@@ -1,0 +1,31 @@
+package membercmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// checkInstaller refuses to change the members of a cluster that the installer of this host manages. For another installer, it says
+// how the change outlasts its next run.
+func (ch *memberChange) checkInstaller(ctx context.Context, m *option.Cluster) error {
+	setup := etcdflags.OfHost("/")
+	switch onlyLeader := slices.Equal(ch.shows, []quorum.Kind{quorum.MoveLeader}); {
+	case setup.Installer == nil, onlyLeader, ch.forceUnsafe != "":
+		return nil
+	case !setup.IsManaged():
+		console.Printf(ch.Stderr, "%s\n", setup.Installer.Members)
+		return nil
+	case setup.UsesSQLite():
+		return nil
+	}
+	o, err := m.Observe(ctx)
+	if own := setup.Owner().Cluster; err != nil || own != 0 && own != o.ClusterID {
+		return err
+	}
+	return setup.Err
+}

@@ -1,0 +1,91 @@
+package config
+
+import (
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+)
+
+// Foreign configures the job verify-foreign, which proves the snapshots of another tool.
+type Foreign struct {
+	Store  Store         // is only read; it is not among [File.Stores]
+	Match  string        // pattern for the names of the snapshots, as for [path.Match]; "" for the usual ones
+	MaxAge time.Duration // of the newest snapshot
+}
+
+// defaultMaxAge allows a daily snapshot to be an hour late.
+const defaultMaxAge = 25 * time.Hour
+
+func (f *Foreign) shape() *shape {
+	f.MaxAge = defaultMaxAge
+	return &shape{"foreign", []key{
+		scalar("store", aText, &f.Store, func(r *reader, v value) (Store, bool) {
+			at := slices.IndexFunc(r.stores, func(s Store) bool { return s.Name == v.text })
+			if at < 0 {
+				r.wrong(v, "unknown store "+strconv.Quote(v.raw), fixStore(v.text, r.stores))
+				return Store{}, false
+			}
+			return r.stores[at], true
+		}),
+		scalar("match", aText, &f.Match, func(r *reader, v value) (string, bool) {
+			if _, err := path.Match(v.text, ""); err != nil || strings.Contains(v.text, "/") {
+				r.wrong(v, "must be a pattern for the name of a file, without its directory", `write for example match: "etcd-snapshot-*"`)
+			}
+			return v.text, true
+		}),
+		duration("maxAge", &f.MaxAge),
+	}}
+}
+
+// IsOffline reports whether the cluster has no endpoints, so that only the snapshots of another tool show it.
+func (c *Cluster) IsOffline() bool { return len(c.Endpoints) == 0 && c.Has(jobname.VerifyForeign) }
+
+// endpoints returns the key of that name, which a cluster with the section foreign may omit.
+func (c *Cluster) endpoints() key {
+	k := list("endpoints", &c.Endpoints, asWritten)
+	read := k.read
+	k.read = func(r *reader, from section) bool {
+		given := read(r, from)
+		if _, isForeign := from.entry("foreign"); !given && !isForeign {
+			r.missing(from, k.name, "[https://10.0.0.11:2379]")
+		}
+		return given
+	}
+	return k
+}
+
+func (r *reader) checkForeign(c *Cluster) {
+	store, scheduled := r.at(&c.Foreign.Store), c.Has(jobname.VerifyForeign)
+	needsMembers := len(c.Jobs) > 1 || len(c.Capture) > 0 || c.Local != ""
+	switch {
+	case scheduled && !store.given():
+		r.fail(c.Line, "cluster "+c.Name+": the job verify-foreign has no store to read", "write foreign: {store: NAME}")
+	case store.given() && !scheduled:
+		r.wrong(store, "no job reads this store", `write verify-foreign: {schedule: "0 * * * *"} below jobs`)
+	case c.IsOffline() && needsMembers:
+		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the job verify-foreign can run", "add endpoints, or remove local, capture and the other jobs")
+	}
+}
+
+// separateForeign removes the stores of other tools from those that the daemon checks and writes.
+func (r *reader) separateForeign(f *File) {
+	for _, c := range f.Clusters {
+		theirs := c.Foreign.Store
+		isInside := func(s Store) bool {
+			return s.Name == theirs.Name || theirs.place() != "" && strings.HasPrefix(s.place()+"/", strings.TrimSuffix(theirs.place(), "/")+"/")
+		}
+		if theirs.Name == "" {
+			continue
+		}
+		f.Stores = slices.DeleteFunc(slices.Clone(f.Stores), isInside)
+		for _, other := range f.Clusters {
+			if slices.ContainsFunc(other.Stores, isInside) {
+				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+theirs.Name+", which has the snapshots of another tool", "give it a store at another place")
+			}
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/progress"
+	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/restore/rehearsal"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/storage"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+var _ = does(jobname.VerifyForeign, (*Worker).verifyForeign)
+
+// verifyForeign verifies and rehearses the newest snapshot of another tool. It writes nothing into the store of that tool.
+func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, error) {
+	if w.cluster.IsOffline() {
+		w.pruneRecords(ctx, run)
+	}
+	newest, err := w.NewestForeign(ctx)
+	if err != nil {
+		return "", err
+	}
+	report, err := w.rehearseForeign(ctx, newest)
+	if errors.Is(err, seal.ErrNoIdentity) {
+		err = fail.ReplaceHint(fail.As(fail.ErrUsage, err), "add its private key to encryption.identityFiles")
+	}
+	if errors.Is(err, fail.ErrVerification) && w.hasChanged(ctx, newest) {
+		err = errors.New("it is still being written") // the next attempt gets all of it
+	}
+	if err != nil {
+		return "", fmt.Errorf("snapshot %s: %w", newest.Key, err)
+	}
+	return fmt.Sprintf("%s of %s UTC, at revision %d, restored and compared", newest.Key, status.Date(newest.Modified), report.CurrentRevision()), nil
+}
+
+// pruneRecords removes old records of runs, for a cluster that cannot have the job prune.
+func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
+	_, err := w.eachVault(ctx, func(ctx context.Context, v *vault) (string, error) {
+		return "", (&pruning{Worker: w, vault: v, run: run}).records(ctx)
+	})
+	if err != nil {
+		w.Log.Warn("old records were not removed", "error", err)
+	}
+}
+
+// writePause is longer than a program pauses while it writes a snapshot.
+const writePause = 3 * time.Second
+
+// hasChanged reports whether a file is no longer the newest snapshot, or has grown. Some tools write under the final name.
+func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
+	_ = timer.Sleep(ctx, min(writePause, writePause-w.Now().Sub(f.Modified))) // the listing reports the end of ctx
+	now, err := w.NewestForeign(ctx)
+	return err == nil && (now.Key != f.Key || now.Size != f.Size)
+}
+
+// NewestForeign returns the snapshot of another tool that was modified last. It ignores files that are dated in the future. If
+// there is no snapshot, or if it is too old, the error is a [fail.ErrVerification].
+func (w *Worker) NewestForeign(ctx context.Context) (newest storage.File, _ error) {
+	c := w.cluster.Foreign
+	store, err := OpenStore(ctx, c.Store, w.Now, w.Random)
+	if err != nil {
+		return newest, err
+	}
+	browser, ok := store.(storage.Browser)
+	if !ok {
+		return newest, fail.Usagef("%s cannot list the files of other tools", store)
+	}
+	for f, err := range browser.Browse(ctx) {
+		if err != nil {
+			return newest, err
+		}
+		if isSnapshot(f.Key, c.Match) && !f.Modified.Before(newest.Modified) && !w.future(f.Modified) {
+			newest = f
+		}
+	}
+	switch age := w.Now().Sub(newest.Modified); {
+	case newest.Key == "":
+		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store), "check the tool that takes them, the URL of the store, and foreign.match")
+	case age > c.MaxAge:
+		return newest, fail.WithHint(fail.Verificationf("the snapshots have stopped: the newest one, %s, is %s old", newest.Key, status.Age(age)),
+			"check the tool that takes them, or raise foreign.maxAge")
+	}
+	return newest, nil
+}
+
+// besideSnapshots matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
+var besideSnapshots = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
+
+// isSnapshot judges a file by its name, because a damaged snapshot can have any content. Hidden directories have the metadata of k3s.
+func isSnapshot(name, pattern string) bool {
+	_, base := path.Split(name)
+	if base == "" || strings.Contains("/"+name, "/.") || besideSnapshots.MatchString(base) {
+		return false
+	}
+	matches, _ := path.Match(cmp.Or(pattern, "*"), base) // the configuration has checked it
+	return matches
+}
+
+func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.Report, error) {
+	work, err := throwaway.NewDir(cmp.Or(w.SpoolDir, os.TempDir()))
+	if err != nil {
+		return nil, err
+	}
+	defer work.Close()
+	name := filepath.Join(work.Path, "snapshot")
+	if err := download(ctx, f, name); err != nil {
+		return nil, err
+	}
+	src, err := source.FromFile(name, func() (*seal.Identities, error) { return w.identities, nil }, w.Now)
+	if err != nil {
+		return nil, err
+	}
+	in, err := src.Verify(ctx, w.SpoolDir)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	checks, logs, err := rehearsal.RunVerified(ctx, in.Verification, in.Plain, in.Size, w.rehearsalOptions())
+	w.keepLogs(w.cluster.Foreign.Store.Name, logs)
+	if err := cmp.Or(err, checks.Err()); err != nil {
+		return nil, err
+	}
+	if in.Report.CurrentRevision() <= 1 {
+		return nil, fail.Verificationf("it is of an empty cluster")
+	}
+	return in.Report, nil
+}
+
+func download(ctx context.Context, f storage.File, name string) error {
+	if err := diskspace.Check(filepath.Dir(name), f.Size, "choose a spoolDir with more room"); err != nil {
+		return err
+	}
+	r, err := f.Open(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	w, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, atomicfile.Mode)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(progress.Writer(ctx, w, f.Size, nil), io.LimitReader(r, f.Size+1))
+	return errors.Join(err, w.Close())
+}

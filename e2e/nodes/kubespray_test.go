@@ -1,0 +1,84 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const kubespraySSL = "/etc/ssl/etcd/ssl"
+
+// asKubespray starts a unit with the files that Kubespray writes, for a program and a pair of ports.
+func asKubespray(hosts []*node, unit, program string, client, peer int) {
+	for _, n := range hosts {
+		n.must(fmt.Sprintf("mkdir -p %s; cd %[1]s; cp ~/pki/ca.crt ca.pem; cp ~/pki/ca.key ca-key.pem; cp ~/pki/peer.crt member-%s.pem; cp ~/pki/peer.key member-%[2]s-key.pem", kubespraySSL, n.name))
+		settings := fmt.Sprintf(`ETCD_NAME=%s
+ETCD_DATA_DIR=/var/lib/%s
+ETCD_LISTEN_CLIENT_URLS=https://%[3]s:%[4]d,https://127.0.0.1:%[4]d
+ETCD_ADVERTISE_CLIENT_URLS=https://%[3]s:%[4]d
+ETCD_LISTEN_PEER_URLS=https://%[3]s:%[5]d
+ETCD_INITIAL_ADVERTISE_PEER_URLS=https://%[3]s:%[5]d
+ETCD_INITIAL_CLUSTER=%[6]s
+ETCD_INITIAL_CLUSTER_STATE=new
+ETCD_HEARTBEAT_INTERVAL=300
+ETCD_ELECTION_TIMEOUT=3000
+`, n.name, unit, n.address, client, peer, strings.ReplaceAll(initialCluster(hosts), ":2380", fmt.Sprint(":", peer)))
+		for _, of := range []string{"ETCD", "ETCD_PEER"} {
+			settings += fmt.Sprintf("%s_TRUSTED_CA_FILE=%s/ca.pem\n%[1]s_CERT_FILE=%[2]s/member-%[3]s.pem\n%[1]s_KEY_FILE=%[2]s/member-%[3]s-key.pem\n", of, kubespraySSL, n.name)
+		}
+		n.write("/etc/"+unit+".env", settings)
+		n.write("/etc/systemd/system/"+unit+".service",
+			"[Service]\nEnvironmentFile=/etc/"+unit+".env\nExecStart="+program+"\nRestart=always\nRestartSec=3\n[Install]\nWantedBy=multi-user.target\n")
+		n.must("systemctl enable --now " + unit)
+	}
+	hosts[0].eventually(fmt.Sprintf("etcdha member status --endpoints=https://127.0.0.1:%d | grep '^3 voters, 3 healthy'", client))
+}
+
+// Commands for the etcd of events leave the main one alone.
+func TestKubespray(t *testing.T) {
+	t.Parallel()
+	hosts := newLab(t).bootWithoutKubeadm(3)
+	first, last := hosts[0], hosts[2]
+	asKubespray(hosts, "etcd", "/usr/bin/etcd", 2379, 2380)
+	asKubespray(hosts, "etcd-events", "/usr/bin/etcd", 2383, 2382)
+	protectWithoutFlags(first, "kubespray")
+	first.prints("etcdha restore files latest", 0, kubespraySSL+"/ca-key.pem")
+
+	const main = "cat /etc/etcd.env; systemctl show etcd -p MainPID"
+	before, events := last.must(main), " --endpoints=https://"+first.address+":2383"
+	last.prints("etcdha member guard --yes"+events, 0, "/etc/etcd-events.env", "each run of Kubespray")
+	last.must("systemctl stop etcd-events; rm -r /var/lib/etcd-events/member")
+	last.prints("etcdha member join"+events+",https://127.0.0.1:2379", 11, "several etcds")
+	last.prints("etcdha member join"+events, 0, "etcd_access_addresses", "3 voters, 3 healthy")
+	if after := last.must(main); after != before {
+		t.Errorf("the main etcd was changed:\n%s", after)
+	}
+}
+
+// etcd 3.4, under another name than etcd.service, is backed up, joined and recovered. Its loss of quorum is seen.
+func TestEtcd34(t *testing.T) {
+	t.Parallel()
+	hosts := newLab(t).bootWithoutKubeadm(3)
+	first := hosts[0]
+	program, err := os.ReadFile(filepath.Join(bin, "etcd34", "etcd"))
+	check(t, err)
+	for _, n := range hosts {
+		check(t, os.WriteFile(n.disk("/root/etcd"), program, 0o700))
+	}
+	asKubespray(hosts, "kube-store", "/root/etcd", 2379, 2380)
+	protectWithoutFlags(first, "kubespray")
+	first.prints("etcdha audit --only etcd-versions", 0, "etcd 3.4")
+	first.must("etcdha restore rehearse latest --etcd /root/etcd --kubernetes")
+
+	const lose = "etcdha host stop etcd; rm -r /var/lib/kube-store/member"
+	hosts[2].must(lose)
+	hosts[2].prints("etcdha member join", 0, "3 voters, 3 healthy")
+	atOnce(lose, hosts[1:]...)
+	first.eventually("(etcdha member status || true) | grep 'quorum is lost, 1 more'")
+	first.prints("etcdha recover --yes --lose-after 2020-01-01T00:00:00Z --config /etc/etcdha/config.yaml", 0)
+	hosts[2].must(ctl + "get /registry/configmaps/shop/last | grep -x 2")
+}

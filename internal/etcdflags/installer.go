@@ -1,0 +1,92 @@
+package etcdflags
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/installer"
+)
+
+// findInstaller returns the installer of a host, or nil. One that has data of etcd comes before the leftovers of another.
+func findInstaller(host fs.FS) (found *installer.Installer) {
+	for _, row := range installer.Table {
+		switch i := installation(host, row); {
+		case i == nil:
+		case hasData(host, i):
+			return i
+		default:
+			found = cmp.Or(found, i)
+		}
+	}
+	return found
+}
+
+// installation returns a row with the paths of a host, or nil if the host has neither its mark nor its unit.
+func installation(host fs.FS, row installer.Row) *installer.Installer {
+	usual := row("", "")
+	var unit Setup
+	var server service
+	units := unitsLike(host, usual.Units)
+	for _, name := range slices.Sorted(maps.Keys(units)) {
+		s := Setup{Path: units[name], Name: name, host: host}
+		if u := s.readService(); slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
+			unit, server = s, u
+			break
+		}
+	}
+	i := row(rootOf(host, usual, server), unit.Name)
+	switch {
+	case exists(host, i.Mark):
+	case unit.Path != "": // its disk is new
+		i.Mark = unit.Path
+	default:
+		return nil
+	}
+	return i
+}
+
+// rootOf returns the --data-dir of an installer, or "". A flag comes first, then the last drop-in that has it, the
+// configuration, and the environment (pkg/configfilearg of k3s).
+func rootOf(host fs.FS, i *installer.Installer, u service) string {
+	s, prefix := &Setup{Flags: u.command, host: host}, strings.ToUpper(i.Name)
+	if i.Config == "" {
+		return s.Value("data-dir")
+	}
+	root := u.environment[prefix+"_DATA_DIR"]
+	config := cmp.Or(u.environment[prefix+"_CONFIG_FILE"], s.Value("config"), s.Value("c"), i.Config)
+	dropIns, _ := fs.Glob(host, strings.TrimPrefix(config, "/")+".d/*.[yY]*[mM][lL]")
+	for _, name := range append([]string{config}, dropIns...) {
+		flags, _ := inFile([]byte(s.read(name))) // the installer does not start with an invalid file
+		dir, _ := Value(flags, "data-dir")
+		root = cmp.Or(dir, root)
+	}
+	return strings.TrimSuffix(cmp.Or(s.Value("data-dir"), s.Value("d"), root), "/")
+}
+
+// ofInstaller returns the etcd that an installer runs.
+func ofInstaller(host fs.FS, i *installer.Installer) *Setup {
+	s := &Setup{Name: mainName, Installer: i, Err: i.Refusal(), host: host}
+	s.Flags, _ = inFile([]byte(s.read(i.Settings))) // it is written at each start
+	s.Flags = append(s.Flags, "--data-dir="+i.DataDir)
+	return s
+}
+
+// IsManaged reports whether an installer starts this etcd, and manages its members.
+func (s *Setup) IsManaged() bool { return s.Installer != nil && s.Installer.RunsEtcd }
+
+// UsesSQLite reports whether the installer keeps its cluster in SQLite, so that the host has no etcd.
+func (s *Setup) UsesSQLite() bool {
+	return s.IsManaged() && exists(s.host, s.Installer.SQLite) && !hasData(s.host, s.Installer)
+}
+
+func hasData(host fs.FS, i *installer.Installer) bool {
+	return i.DataDir != "" && exists(host, i.DataDir+"/member")
+}
+
+func exists(host fs.FS, name string) bool {
+	_, err := fs.Stat(host, strings.TrimPrefix(name, "/"))
+	return err == nil
+}

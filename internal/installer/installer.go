@@ -1,0 +1,65 @@
+// Package installer is the table of the programs other than kubeadm that set up etcd: where each keeps its files, and how its
+// users change things. It is pure. Package etcdflags finds the installer of a host.
+package installer
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// Installer is one installation of such a program.
+type Installer struct {
+	Name string // as its makers write it
+	Page string // of the manual
+	// RunsEtcd is true if it starts etcd and manages its members. etcdha then changes neither.
+	RunsEtcd bool
+
+	Mark   string // a path that only its hosts have
+	Units  string // pattern for the unit of a server, which may have --data-dir; "": none
+	Config string // YAML file that may have data-dir, and drop-ins; "": none
+
+	DataDir           string   // of etcd; "": not known
+	Settings          string   // configuration file of etcd; "": none
+	SQLite            string   // database of a host without etcd
+	CACert, Cert, Key string   // for a client at 127.0.0.1:2379
+	Kubeconfig        string   // of an administrator
+	Keep              []string // files that a restore on new hosts needs
+	KeepIfPresent     []string
+
+	// Hints for its own way to change members, to change settings, and to renew certificates.
+	Members, Configure, Renew string
+	Recovery                  *Recovery // nil: it has no lines for a runbook
+}
+
+// SnapshotFile is the name under which [Recovery.Restore] finds the snapshot, in the working directory.
+const SnapshotFile = "etcd-snapshot.db"
+
+// Recovery has the commands of an installer for a runbook.
+type Recovery struct {
+	Start, Stop, SetAside []string
+	Restore, Rejoin       []string // on the first host, and then on each other one
+	RestoreNote           string
+	RejoinNote            string
+}
+
+// A Row returns an installation that has its files below root, and is started by a unit. For "", it uses the usual ones.
+type Row func(root, unit string) *Installer
+
+// Word returns the name in lower case. In a list of files to keep in backups, it stands for those of the installer.
+func (i *Installer) Word() string { return strings.ToLower(i.Name) }
+
+// IsWord reports whether a text is the word of an installer that has files to keep.
+func IsWord(word string) bool {
+	return slices.ContainsFunc(Table, func(row Row) bool {
+		i := row("", "")
+		return i.Word() == word && len(i.Keep) > 0
+	})
+}
+
+// Refusal returns the error for a command that would change what the installer manages.
+func (i *Installer) Refusal() error {
+	return fail.WithHint(fail.Unsafef("%s manages etcd on this host, as %s shows, and etcdha does not change it", i.Name, i.Mark),
+		"%s\nfor a restore: %s", i.Members, i.Page)
+}

@@ -1,0 +1,123 @@
+package installer
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// Table has one row for each installer. The pages of the manual say which of them were run.
+var Table = []Row{rke2, k3s, k0s, talos, openShift, kubespray}
+
+// rancher has what k3s and RKE2 share (pkg/etcd and pkg/cluster of k3s).
+func rancher(name, root, unit, joinPort string) *Installer {
+	word := strings.ToLower(name)
+	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
+	start := "systemctl start --no-block " + unit
+	return &Installer{
+		Name: name, Page: "docs/k3s.md", RunsEtcd: true, Mark: server, Config: config,
+
+		DataDir: server + "/db/etcd", Settings: server + "/db/etcd/config", SQLite: server + "/db/state.db",
+		CACert: server + "/tls/etcd/server-ca.crt", Cert: server + "/tls/etcd/client.crt", Key: server + "/tls/etcd/client.key",
+		Kubeconfig: "/etc/rancher/" + word + "/" + word + ".yaml",
+		Keep:       []string{server + "/token"},
+
+		Members:   "members come and go with the servers of " + name + ": remove one with kubectl delete node NAME, and add one with server: and token: in " + config,
+		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
+		Renew:     fmt.Sprintf("on one server after the other: systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word),
+		Recovery: &Recovery{
+			Start: []string{start}, Stop: []string{"systemctl stop " + unit}, SetAside: []string{setAside(server + "/db")},
+			RestoreNote: "Remove the key server from " + config + " on this host, if it is there. A token in that file has to be the old one.",
+			Restore: []string{
+				fmt.Sprintf(`%s server --cluster-reset --cluster-reset-restore-path="$PWD/%s" --etcd-s3=false --data-dir=%s`, word, SnapshotFile, text.Quote(root)), start,
+			},
+			RejoinNote: "**First make sure that " + config + " has the token, and `server: https://HOST:" + joinPort + "` with a host that serves.** Without that key, " + name + " bootstraps an empty cluster.",
+			Rejoin:     []string{"systemctl start " + unit},
+		},
+	}
+}
+
+func k3s(root, unit string) *Installer {
+	i := rancher("k3s", cmp.Or(root, "/var/lib/rancher/k3s"), cmp.Or(unit, "k3s"), "6443")
+	i.Units = "k3s*"
+	return i
+}
+
+func rke2(root, _ string) *Installer {
+	root = cmp.Or(root, "/var/lib/rancher/rke2")
+	i := rancher("RKE2", root, "rke2-server", "9345")
+	i.Units = "rke2-server"
+	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // its pods outlast the unit
+	return i
+}
+
+// k0s follows pkg/backup and pkg/component/controller/etcd.go of k0s.
+func k0s(root, _ string) *Installer {
+	const config = "/etc/k0s/k0s.yaml"
+	root = cmp.Or(root, "/var/lib/k0s")
+	pki := root + "/pki"
+	return &Installer{
+		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, Mark: pki, Units: "k0scontroller",
+
+		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
+		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",
+		Kubeconfig:    pki + "/admin.conf",
+		Keep:          []string{pki + "/ca.crt", pki + "/ca.key", pki + "/sa.key", pki + "/sa.pub", pki + "/etcd/ca.crt", pki + "/etcd/ca.key"},
+		KeepIfPresent: []string{config},
+
+		Members:   "members come and go with the controllers of k0s: remove one with k0s etcd leave --peer-address ADDRESS, and add one with a token of k0s token create --role=controller",
+		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
+		Renew:     "k0s renews it at each start; on one controller after the other: systemctl restart k0scontroller",
+		Recovery: &Recovery{
+			Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"}, SetAside: []string{setAside(root + "/etcd")},
+			RestoreNote: "The addresses in " + config + " have to be those of this host, and externalAddress the old one.",
+			Restore: []string{
+				"(umask 077; tar -czf k0s-backup.tar.gz " + SnapshotFile + " $([ ! -e " + config + " ] || echo -C /etc/k0s k0s.yaml))",
+				"k0s restore --data-dir=" + text.Quote(root) + " k0s-backup.tar.gz", "rm k0s-backup.tar.gz", "systemctl start k0scontroller",
+			},
+			RejoinNote: "**First run `k0s token create --role=controller` on a host that serves, and put its output into the --token-file of the unit here.** Without a token, k0s bootstraps an empty cluster.",
+			Rejoin:     []string{setAside(pki), "systemctl start k0scontroller"}, // with a CA, earlier versions do not join
+		},
+	}
+}
+
+func talos(_, _ string) *Installer {
+	return &Installer{
+		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
+
+		Members:   "members come and go with the control-plane nodes of Talos: talosctl etcd members, talosctl reset",
+		Configure: "with Talos, set flags as cluster.etcd.extraArgs and so on in the machine configuration",
+		Renew:     "Talos renews it: talosctl reboot, on one node after the other",
+	}
+}
+
+func openShift(_, _ string) *Installer {
+	return &Installer{
+		Name: "OpenShift", Page: "docs/openshift.md", RunsEtcd: true, Mark: "/etc/kubernetes/static-pod-resources/etcd-certs", DataDir: "/var/lib/etcd",
+
+		Members:   "the etcd operator of OpenShift changes members when you replace a control-plane machine",
+		Configure: "with OpenShift, its operators set the flags: oc edit etcd/cluster",
+		Renew:     "the operators of OpenShift renew it: oc get clusteroperators",
+	}
+}
+
+// kubespray follows roles/etcd of Kubespray. Its etcd is an ordinary unit.
+func kubespray(_, _ string) *Installer {
+	const ssl = "/etc/ssl/etcd/ssl"
+	return &Installer{
+		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
+		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"},
+
+		Members: "Kubespray writes the members (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the group etcd of its inventory: " +
+			"change that group, too, and set etcd_member_name for each host",
+		Configure: "with Kubespray, keep it in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, kube_kubeadm_apiserver_extra_args and so on",
+		Renew:     `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
+	}
+}
+
+// setAside returns a command that renames a directory, if it exists.
+func setAside(dir string) string {
+	return fmt.Sprintf(`[ ! -e %s ] || mv %[1]s %[1]s."$(date +%%s)"`, text.Quote(dir))
+}

@@ -1,0 +1,72 @@
+package runbook
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// installerDisasters is [Cluster.Disasters] where an installer runs etcd. etcdha makes the snapshot, and the installer restores it.
+func (c *Cluster) installerDisasters() []Disaster {
+	r := c.Installer.Recovery
+	if r == nil {
+		return []Disaster{{Title: "Members or data are lost", When: c.Installer.Name + " has its own way: see " + c.Installer.Page + " of etcdha."}}
+	}
+	all := []Disaster{{
+		Title: "No member answers, and the data directories are there", When: "As soon as a majority runs, the cluster is back, and nothing is lost.",
+		Steps: []Step{{On: EveryMember, Commands: r.Start}},
+	}}
+	if len(c.Members) > 2 {
+		all = append(all, Disaster{
+			Title: "A member is lost, and the others serve", When: "Remove its member first. The " + plain(c.Installer.Members) + ".",
+			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.SetAside, r.Rejoin)}},
+		})
+	}
+	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
+	all = append(all, Disaster{
+		Title: "Quorum is lost for good, and data are left", When: "Use the host with the newest data, which etcdha member status names. Writes that only lost members had are gone.",
+		Steps: c.installerRestore(NewestMember, salvage, getSnapshot("salvaged.db"), "rm salvaged.db"),
+	})
+	if c.Backup != nil {
+		all = append(all, c.installerDataLost())
+	}
+	if c.Kubernetes {
+		all = append(all, c.namespaceDeleted(), c.changed())
+	}
+	return all
+}
+
+func (c *Cluster) installerDataLost() Disaster {
+	d := Disaster{
+		Title: "All data are lost",
+		When: "Everything after the newest moment in the store is lost. For an earlier one, add --at TIME to snapshot get. On new hosts, first install " +
+			c.Installer.Name + " as before, and do not start it.",
+	}
+	get := []string{getSnapshot("now")}
+	if c.Backup.Files {
+		get = append(get, "[ -e "+text.Quote(c.Installer.Keep[0])+" ] || etcdha restore files latest --apply")
+	} else {
+		d.When += " **The backups lack files that new hosts need**: " + plain(strings.Join(c.Installer.Keep, ", ")) + "."
+	}
+	d.Steps = c.installerRestore(OneMember, get...)
+	return d
+}
+
+func getSnapshot(from string) string {
+	return "etcdha snapshot get " + from + " " + installer.SnapshotFile + " --kubernetes"
+}
+
+// installerRestore returns the steps around the commands that make the snapshot. No data are moved before that exists.
+func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
+	r := c.Installer.Recovery
+	steps := []Step{
+		{On: RunningMembers, Commands: r.Stop},
+		{Note: r.RestoreNote, On: on, Commands: slices.Concat(get, r.SetAside, r.Restore, []string{"rm " + installer.SnapshotFile})},
+	}
+	if len(c.Members) > 1 {
+		steps = append(steps, Step{Note: r.RejoinNote, On: OtherMembers, Commands: slices.Concat(r.SetAside, r.Rejoin)})
+	}
+	return steps
+}

@@ -1,0 +1,67 @@
+package objects
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// PrefixFinder finds the --etcd-prefix of kube-apiserver in the records that it is given. The zero value is ready to use.
+type PrefixFinder struct {
+	hasDefault bool
+	others     []string
+}
+
+// landmark matches the keys of types that every cluster has, or writes every few seconds.
+var landmark = regexp.MustCompile(`^(.*?)/(?:namespaces/[^/]+$|masterleases/|leases/kube-)`)
+
+// maxPrefixes limits the memory, and the length of an error.
+const maxPrefixes = 20
+
+// Add looks at a record.
+func (f *PrefixFinder) Add(r dbfile.Record) {
+	f.hasDefault = f.hasDefault || bytes.HasPrefix(r.Key, []byte(DefaultPrefix+"/"))
+	isObject := bytes.HasPrefix(r.Value, []byte("k8s")) // protobuf, or encrypted at rest
+	if f.hasDefault || !isObject || len(f.others) == maxPrefixes {
+		return
+	}
+	if slices.ContainsFunc(f.others, func(prefix string) bool { return bytes.HasPrefix(r.Key, []byte(prefix+"/")) }) {
+		return
+	}
+	if found := landmark.FindSubmatch(r.Key); found != nil {
+		f.others = append(f.others, string(found[1]))
+	}
+}
+
+// Prefix returns [DefaultPrefix] if a key has it, or if no other prefix was found. Several others are a usage error: Kamaji keeps
+// many clusters in one etcd.
+func (f *PrefixFinder) Prefix() (string, error) {
+	switch {
+	case f.hasDefault || len(f.others) == 0:
+		return DefaultPrefix, nil
+	case len(f.others) > 1:
+		return "", fail.WithHint(fail.Usagef("this etcd has several Kubernetes clusters: %q", slices.Sorted(slices.Values(f.others))), "choose one with --etcd-prefix")
+	}
+	return cmp.Or(f.others[0], "/"), nil
+}
+
+// FindPrefix is [PrefixFinder.Prefix] for a db. It stops reading at the first key that has the default prefix.
+func FindPrefix(ctx context.Context, db *dbfile.File) (string, error) {
+	var f PrefixFinder
+	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
+		if f.Add(r); f.hasDefault {
+			return errEnough
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return "", err
+	}
+	return f.Prefix()
+}
