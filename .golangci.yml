@@ -149,6 +149,7 @@ linters:
             - "!${base-path}/snapshot/changelog/**"
             - "!${base-path}/snapshot/dbfile/**"
             - "!${base-path}/snapshot/foreign/**"
+            - "!${base-path}/snapshot/hidden/**"
             - "!${base-path}/snapshot/keys/**"
             - "!${base-path}/snapshot/kubernetes/**"
             - "!${base-path}/snapshot/objects/**"
@@ -210,6 +211,17 @@ linters:
             - pkg: github.com/etcdha/etcdha
               desc: no such arrow from snapshot/foreign; see docs/architecture.md
 
+        snapshot-hidden:
+          list-mode: lax
+          files: ["${base-path}/snapshot/hidden/**", "!$test"]
+          allow:
+            - github.com/etcdha/etcdha/internal/fail$
+            - github.com/etcdha/etcdha/snapshot$
+            - github.com/etcdha/etcdha/snapshot/changelog$
+            - github.com/etcdha/etcdha/storage$
+          deny:
+            - pkg: github.com/etcdha/etcdha
+              desc: no such arrow from snapshot/hidden; see docs/architecture.md
         snapshot-keys:
           list-mode: lax
           files: ["${base-path}/snapshot/keys/**", "!$test"]

@@ -65,6 +65,7 @@ defaults:
     within: 2d                                # weeks, days and hours
     # moments: 7d                             # with capture: every moment of this long can be restored
     timeZone: Europe/Berlin                   # time zone in which days begin
+  extendLocks: false                          # true: prune renews the locks of the backups that it keeps
   rehearsal:
     members: 3                                # 1, 3 or 5
     kubernetes: true                          # also rehearse the restore that raises revisions for Kubernetes

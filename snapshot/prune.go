@@ -27,6 +27,7 @@ type PrunePlan struct {
 	Changes   *storage.Leftover  // the part of the log that no backup which stays needs; nil for none
 
 	catalog  *Catalog
+	retained []*Backup            // would stay without their locks, too
 	reliedOn map[string][]*Backup // by the id of a backup that goes; see reliedOn
 }
 
@@ -163,6 +164,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		readable = append(readable, inputs[i])
 	}
 	plan := retention.Plan(readable, policy, now)
+	p.retained = retained(readable, byID, policy, now)
 	var needed []int64 // revisions after which the log stays
 	for _, d := range plan {
 		if d.KeepLog {

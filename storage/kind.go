@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"log/slog"
 	"net/url"
 	"os"
 	"regexp"
@@ -82,6 +83,7 @@ type Help struct {
 type OpenOptions struct {
 	Now    func() time.Time
 	Random io.Reader
+	Log    *slog.Logger // for warnings; may be nil
 
 	// Secrets are credentials by the names in [Credentials]. Without any, the store uses those of the environment.
 	Secrets map[string]string

@@ -6,7 +6,7 @@
 // Put leaves nothing that List or Open would show. Package storagetest tests
 // this for each kind of store.
 //
-// Some stores also implement an optional interface of one method: [Ranger],
+// Some stores also implement an optional interface: [Ranger], [Versioner], [LockExtender], [Expirer],
 // [DirLister], [Browser], [BatchDeleter], [Locker], [Sweeper], [Clock] or [Prober].
 package storage
 

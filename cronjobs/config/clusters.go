@@ -33,13 +33,14 @@ type Cluster struct {
 	CaptureInterval time.Duration // between two segments; 0 for the default
 	Encryption      Encryption
 	// WithFiles are files of this host to keep in each backup, as --with-files of snapshot save; "kubeadm" stands for several.
-	WithFiles []string
-	Keep      retention.Policy // what the job prune keeps
-	Rehearsal Rehearsal
-	Audit     Audit
-	Foreign   Foreign
-	Sample    float64 // share of the stored bytes that verify-sample reads, 0 to 1; default 1/7
-	Jobs      []Job   // only jobs with a schedule, in the order of [jobname.All]
+	WithFiles   []string
+	Keep        retention.Policy // what the job prune keeps
+	ExtendLocks bool             // that job also renews the locks of what it keeps
+	Rehearsal   Rehearsal
+	Audit       Audit
+	Foreign     Foreign
+	Sample      float64 // share of the stored bytes that verify-sample reads, 0 to 1; default 1/7
+	Jobs        []Job   // only jobs with a schedule, in the order of [jobname.All]
 	// Files is a hash of the contents of the key files. The caller that watches them sets it,
 	// so that a cluster with a changed key file compares as changed.
 	Files string
@@ -76,6 +77,7 @@ func (c *Cluster) shape() *shape {
 		c.captureInterval(),
 		part("encryption", c.Encryption.shape()),
 		part("keep", keepShape(&c.Keep)),
+		boolean("extendLocks", &c.ExtendLocks),
 		part("rehearsal", c.Rehearsal.shape()),
 		part("audit", c.Audit.shape()),
 		part("foreign", c.Foreign.shape()),
@@ -104,6 +106,7 @@ func (r *reader) clusters(from section) ([]Cluster, bool) {
 		r.fill(c.shape(), append(section{m}, shared...))
 		r.checkCluster(c)
 		r.checkForeign(c)
+		r.checkLocks(c)
 		seen.add(r, r.at(&c.Name))
 		all = append(all, *c)
 	}

@@ -17,10 +17,9 @@ func TestCheckOfCapture(t *testing.T) {
 		works + "not-comparable warning: prune has no schedule":        func(c *config.Cluster) { c.Jobs = nil },
 		works + "not-comparable warning: keep.moments is not set":      func(c *config.Cluster) { c.Keep.Moments = 0 },
 		"not-comparable warning: keep.moments is set, but not capture": func(c *config.Cluster) { c.Capture = nil },
-		"mismatch the store locked locks its objects":                  func(c *config.Cluster) { c.Capture = []string{"s3", "locked"} },
 	} {
 		c := config.Cluster{Capture: []string{"s3"}, Jobs: []config.Job{{Name: jobname.Prune}},
-			Stores: []config.Store{{Name: "s3", URL: "s3://backups/a"}, {Name: "locked", URL: "s3://backups/b?lock-mode=COMPLIANCE&lock-for=30d"}}}
+			Stores: []config.Store{{Name: "s3", URL: "s3://backups/b?lock-mode=COMPLIANCE&lock-for=30d"}}}
 		c.Keep.Moments = time.Hour
 		change(&c)
 		var checked Checked

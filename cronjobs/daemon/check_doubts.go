@@ -11,7 +11,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // warn adds a warning, which does not fail the check: what it describes may be intended.
@@ -58,13 +57,7 @@ func (t *Checked) capture(c config.Cluster) {
 		}
 		return
 	}
-	var err error
-	for _, s := range c.Stores {
-		if _, u, ok := kinds.Find(s.URL); ok && u.Query().Get("lock-mode") != "" && slices.Contains(c.Capture, s.Name) {
-			err = fail.WithHint(fmt.Errorf("the store %s locks its objects, so that changes could not be merged", s.Name), "name only stores without a lock, as in capture: [NAME]")
-		}
-	}
-	t.add("capture", "every change goes to "+strings.Join(c.Capture, ", ")+", by the active daemon; not by --once or CronJobs", err)
+	t.add("capture", "every change goes to "+strings.Join(c.Capture, ", ")+", by the active daemon; not by --once or CronJobs", nil)
 	switch {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "prune has no schedule: changes are never removed")

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -27,6 +28,9 @@ type cache struct {
 	mu    sync.Mutex
 	store status.Store      // without its backups
 	known map[string]*known // by lineage and id; the map and its values are replaced, never changed
+
+	hidden hidden.View
+	search atomic.Pointer[search] // nil: none yet, or the store has no versions
 
 	log        atomic.Pointer[knownLog] // nil: not read yet, or the store gets no changes
 	logChanged atomic.Bool
@@ -67,6 +71,7 @@ func newCache(name string) *cache {
 func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known, error) {
 	err := w.refresh(ctx, s)
 	seen, backups := s.cache.last()
+	seen.Tampering = w.tampering(s)
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
@@ -104,7 +109,7 @@ func (w *Worker) read(ctx context.Context, s *shelf) error {
 	if err != nil {
 		return err
 	}
-	listed, err := c.index(ctx)
+	listed, err := w.listWithHidden(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -126,7 +131,11 @@ func (w *Worker) read(ctx context.Context, s *shelf) error {
 		}
 	}
 	err = group.Wait()
-	return v.keep(found, err, status.Store{Name: s.config.Name, URL: c.Store.String(), Read: w.Now()})
+	seen := status.Store{Name: s.config.Name, URL: c.Store.String(), Read: w.Now()}
+	if e, ok := c.plain.(storage.Expirer); ok {
+		seen.Expires = e.Expires()
+	}
+	return v.keep(found, err, seen)
 }
 
 // keep stores what was found. If interrupted is not nil, the refresh was interrupted, and found is incomplete.

@@ -76,6 +76,12 @@ func (c *capturing) through(ctx context.Context, endpoints []string) error {
 	return capture.Run(ctx, capture.Options{
 		Etcd: etcd, Catalog: c.catalog(store), Seal: c.seal, SignKey: c.signKey, Interval: c.cluster.CaptureInterval, Now: c.Now, Log: c.Log,
 		FoundDamage: func() time.Time { return *cmp.Or(c.shelf.cache.logFailed.Load(), new(time.Time)) },
+		FindHidden: func(ctx context.Context) {
+			if v, err := c.vault(ctx, c.shelf); err == nil { // the capture reports a store that does not open
+				c.findHidden(ctx, v)
+				v.cache.hidden.ForgetChanges()
+			}
+		},
 		Save: func(ctx context.Context, newLineage bool) error {
 			asked := c.Now()
 			return c.run.InTurn(ctx, func(ctx context.Context) error { return c.save(ctx, asked, newLineage) })

@@ -76,6 +76,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	if o.Stores == nil {
 		o.Stores = NewStores()
 	}
+	o.Stores.log.Store(o.Log)
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
 	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
@@ -83,7 +84,9 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	}
 	w.Stores.use(c.Stores, 1)
 	for _, s := range c.Stores {
-		w.shelves = append(w.shelves, &shelf{config: s, cache: newCache(s.Name)})
+		cache := newCache(s.Name)
+		cache.hidden.Now, cache.hidden.Log = o.Now, o.Log
+		w.shelves = append(w.shelves, &shelf{config: s, cache: cache})
 	}
 	if c.Local != "" {
 		w.local = newLocal(w.etcd, c.Local, o.Now)

@@ -71,6 +71,9 @@ func (w *Worker) readLog(ctx context.Context, s *shelf, backups []*known) (*know
 	if complete := h.Complete(); complete.Before(k.Until) {
 		k.Until = complete
 	}
+	if isLocked, _ := h.IsLocked(ctx); isLocked && !k.Broken { // after an error, no lock is claimed
+		k.Locked = k.Until
+	}
 	reports, err := replay.Reports(ctx, v.Catalog)
 	for _, r := range reports {
 		k.Followers = append(k.Followers, status.Follower{Name: r.Name, Reported: r.Time, Complete: r.Complete, Revision: r.Revision, Problem: r.Problem})

@@ -124,7 +124,7 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	w.mustDo(jobname.Verify, w.slot())
 	worker := w.worker()
 	var before []status.Backup
-	for i, want := range []int{2 + 3*2, 2, 2} { // the lineages, their backups, and the manifest and the report of each backup
+	for i, want := range []int{3 + 3*2, 2, 2} { // the lineages and their backups; at first the lock of the bucket, and two objects of each backup
 		from := len(proxy.Requests())
 		s := worker.Observe(t.Context()).Stores[0]
 		requests := proxy.Requests()[from:]

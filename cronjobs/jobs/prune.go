@@ -42,7 +42,7 @@ func (w *Worker) prune(ctx context.Context, run cronjobs.Run) (string, error) {
 		for round := 1; errors.Is(err, snapshot.ErrChanged) && round < pruneRounds; round++ {
 			err = p.backups(ctx)
 		}
-		err = errors.Join(err, p.records(ctx))
+		err = errors.Join(err, p.extendLocks(ctx), p.records(ctx))
 		return p.summary(), err
 	})
 }
@@ -53,9 +53,10 @@ type pruning struct {
 	vault *vault
 	run   cronjobs.Run
 
-	left, removed, leftovers, old int
-	changes                       string // the part of the log that was removed
-	others                        []snapshot.OtherLineage
+	plan                                    *snapshot.PrunePlan // the last one
+	left, removed, leftovers, old, extended int
+	changes                                 string // the part of the log that was removed
+	others                                  []snapshot.OtherLineage
 }
 
 func (p *pruning) backups(ctx context.Context) error {
@@ -63,6 +64,7 @@ func (p *pruning) backups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.plan = plan
 	p.left, p.others = len(plan.Decisions), plan.Others
 	for _, problem := range plan.Problems {
 		p.Log.Warn("a backup that cannot be read is not pruned", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
@@ -87,6 +89,15 @@ func (p *pruning) backups(ctx context.Context) error {
 			p.Log.Info("a leftover was removed", "store", p.vault.name, "name", name)
 		}
 	}})
+}
+
+// extendLocks renews the locks of the backups that stay, if the configuration asks for that.
+func (p *pruning) extendLocks(ctx context.Context) (err error) {
+	store, can := p.vault.plain.(storage.LockExtender)
+	if wanted := p.cluster.ExtendLocks && p.vault.locks; wanted && can && p.plan != nil {
+		p.extended, err = p.plan.ExtendLocks(ctx, store)
+	}
+	return err
 }
 
 // records removes all but the newest records of each job.
@@ -115,6 +126,9 @@ func (p *pruning) records(ctx context.Context) error {
 
 func (p *pruning) summary() string {
 	words := []string{fmt.Sprintf("%s removed, %d left", english.Plural(p.removed, "backup", ""), p.left)}
+	if p.extended > 0 {
+		words = append(words, english.Plural(p.extended, "lock", "")+" extended")
+	}
 	if p.changes != "" {
 		words = append(words, p.changes+" removed")
 	}

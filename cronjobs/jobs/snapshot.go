@@ -113,6 +113,7 @@ func (s *slot) look(ctx context.Context, on *shelf) (*kept, error) {
 		return nil, err
 	}
 	v.MayAct = s.run.MayAct
+	s.findHidden(ctx, v)
 	b, err := s.find(ctx, v)
 	return &kept{vault: v, backup: b}, err
 }

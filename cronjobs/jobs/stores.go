@@ -3,8 +3,10 @@ package jobs
 import (
 	"context"
 	"io"
+	"log/slog"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -28,8 +30,9 @@ const smallReads = 16
 // key or region in its configuration.
 type Stores struct {
 	openStore func(context.Context, config.Store, func() time.Time, io.Reader) (storage.Store, error)
-	reads     chan struct{} // has an element for each small read
-	grace     time.Duration // lateAfter; tests change it
+	log       atomic.Pointer[slog.Logger] // of the daemon, for the warnings of stores
+	reads     chan struct{}               // has an element for each small read
+	grace     time.Duration               // lateAfter; tests change it
 	silence   func(config.Store) time.Duration
 	keysWait  time.Duration // keysWait; tests change it
 
@@ -45,11 +48,15 @@ type Stores struct {
 
 // NewStores returns a Stores without open stores.
 func NewStores() *Stores {
-	return &Stores{
-		openStore: OpenStore, reads: make(chan struct{}, smallReads), grace: lateAfter, silence: maxSilence, keysWait: keysWait,
+	s := &Stores{
+		reads: make(chan struct{}, smallReads), grace: lateAfter, silence: maxSilence, keysWait: keysWait,
 		users: make(map[config.Store]int), buckets: make(map[config.Store]*watched), stale: make(map[config.Store]bool), opening: make(map[config.Store]*timer.Call[*watched]),
 		calls: make(map[config.Store]weak.Pointer[calls]), files: make(map[string]*calls),
 	}
+	s.openStore = func(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
+		return kinds.Open(ctx, c.URL, false, storage.OpenOptions{Now: now, Random: random, Secrets: c.Secrets(), Log: s.log.Load()})
+	}
+	return s
 }
 
 // silentFor is how long a call to a directory may take without progress, such as the sync of a large file on a
@@ -186,5 +193,5 @@ func small[T any](ctx context.Context, w *Worker, read func() T) (T, error) {
 // OpenStore opens a store of a configuration. It never creates a missing directory: if a
 // disk is not mounted, the backups must not fill the one below.
 func OpenStore(ctx context.Context, c config.Store, now func() time.Time, random io.Reader) (storage.Store, error) {
-	return kinds.Open(ctx, c.URL, false, storage.OpenOptions{Now: now, Random: random, Secrets: c.Secrets()})
+	return NewStores().openStore(ctx, c, now, random)
 }

@@ -20,27 +20,34 @@ type vault struct {
 	*snapshot.Catalog
 	name  string // of the configuration
 	cache *cache
-	calls *calls // to the store
+	calls *calls        // to the store
+	plain storage.Store // without hidden objects, and not watched; for the optional interfaces of buckets, which have their own timeouts
+	locks bool          // its URL asks for locks
 }
 
 // failed adds the name of the store to an error.
 func (v *vault) failed(err error) error { return inNamed(v.name, err) }
 
-// index lists the backups. It returns an error if the store is empty and had backups before: probably another file
-// system is mounted there. Captured changes show that it is the right one.
+// index lists the backups, and checks an empty result.
 func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	all, err := v.Index(ctx)
-	if err != nil || len(all) > 0 {
-		return all, err
-	}
-	_, seen := v.cache.last()
-	if len(seen) == 0 {
-		return nil, nil
-	}
-	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
+	if err != nil {
 		return nil, err
 	}
-	return nil, fail.WithHint(fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
+	return all, v.checkEmpty(ctx, all)
+}
+
+// checkEmpty returns an error if the store is empty and had backups before: probably another file system is mounted there.
+// Captured changes show that it is the right one.
+func (v *vault) checkEmpty(ctx context.Context, listed []snapshot.Listing) error {
+	_, seen := v.cache.last()
+	if len(listed) > 0 || len(seen) == 0 {
+		return nil
+	}
+	if captured, err := changelog.Exists(ctx, v.Store, v.Cluster); captured || err != nil {
+		return err
+	}
+	return fail.WithHint(fmt.Errorf("%w: it is empty, but had %s when it was last read", storage.ErrUnavailable, text.Count(len(seen), "backup")),
 		"check that the right file system is mounted; if the backups were removed on purpose, restart the daemon")
 }
 
@@ -63,7 +70,11 @@ func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &vault{Catalog: w.catalog(store), name: s.config.Name, cache: s.cache, calls: store.calls}, nil
+	v := &vault{Catalog: w.catalog(store), name: s.config.Name, cache: s.cache, calls: store.calls, plain: store.Store, locks: s.config.LockFor() > 0}
+	if _, ok := v.plain.(storage.Versioner); ok {
+		v.Store = s.cache.hidden.Show(store)
+	}
+	return v, nil
 }
 
 // catalog returns the catalog of a store, with the keys of the cluster.
@@ -83,7 +94,10 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 	var done []string
 	for i, v := range vaults {
 		share, cancel := w.share(ctx, len(vaults)-i)
-		summary, err := contained(w.Log, func() (string, error) { return do(share, v) })
+		summary, err := contained(w.Log, func() (string, error) {
+			w.findHidden(share, v)
+			return do(share, v)
+		})
 		if errors.Is(err, seal.ErrNoIdentity) { // another attempt has the same keys
 			err = fail.As(fail.ErrUsage, err)
 		}

@@ -10,6 +10,10 @@ func (s *scrape) store(c *status.Cluster, st *status.Store) {
 	if st.Err != "" || st.InSight(s.now) { // otherwise the last observation is too old
 		s.put(storeUp, bit(st.Err == ""), c.Name, st.Name)
 	}
+	s.at(storeExpiry, st.Expires, c.Name, st.Name)
+	if t := st.Tampering; t.Searched || t.Backups > 0 {
+		s.put(storeTampered, float64(t.Backups), c.Name, st.Name)
+	}
 	known := !st.Read.IsZero()
 	if late := c.BackupOverdue(st, s.now); c.Job(jobname.Snapshot) != nil && (known || late) {
 		s.put(backupOverdue, bit(late), c.Name, st.Name)

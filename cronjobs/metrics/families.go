@@ -85,6 +85,8 @@ var (
 	backupDuration = gauge("backup_duration_seconds", "Duration of the newest backup.", "cluster", "store")
 	storeBackups   = gauge("store_backups", "Number of backups in the store by kind: ordinary or emergency.", "cluster", "store", "kind")
 	storeBytes     = gauge("store_backup_bytes", "Total size of all backups in the store.", "cluster", "store")
+	storeTampered  = gauge("store_tampered_backups", "Number of backups that were deleted or overwritten, and are still locked. Absent if versions cannot be listed.", "cluster", "store")
+	storeExpiry    = gauge("store_credentials_expiry_timestamp_seconds", "End of the SAS of the store, in seconds since 1970.", "cluster", "store")
 	storeDamaged   = gauge("store_damaged_backups", "Number of backups that are known to be damaged.", "cluster", "store")
 	storeUnread    = gauge("store_unreadable_entries", "Number of entries that cannot be read as a backup.", "cluster", "store")
 )

@@ -14,6 +14,7 @@ type captureRow struct {
 	Loss      string // "" if it is not known
 	Read      moment // when Loss was true; zero: now
 	Since     moment // every moment can be restored from then on; zero: none
+	Locked    moment // the newest change that was seen to be locked; zero: none
 	Holes     []captureHole
 	Earlier   int // number of the holes that are not shown
 	Followers []followerRow
@@ -51,7 +52,7 @@ const shownHoles = 3
 func captureRows(c *status.Cluster, now time.Time) []captureRow {
 	var rows []captureRow
 	for _, v := range c.Coverages(now) {
-		row := captureRow{Coverage: v, State: captureState(v), Since: moment{v.Log.Since, now}, Earlier: max(len(v.Log.Holes)-shownHoles, 0)}
+		row := captureRow{Coverage: v, State: captureState(v), Since: moment{v.Log.Since, now}, Locked: moment{v.Log.Locked, now}, Earlier: max(len(v.Log.Holes)-shownHoles, 0)}
 		if !v.At.IsZero() && !v.Restorable.IsZero() {
 			row.Loss = status.AgeRoundedUp(v.At.Sub(v.Restorable))
 			if !v.At.Equal(now) {

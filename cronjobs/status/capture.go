@@ -19,6 +19,7 @@ type Capture struct {
 type Log struct {
 	Read   time.Time // zero: never, or the store gets no changes
 	Period           // the newest one of which every moment can be restored; zero: nothing was captured
+	Locked time.Time // of the newest change that was seen to be locked; zero: none
 	Holes  []Period  // between captured periods, oldest first
 	Damage string    // the newest damage, or ""
 	Broken bool      // the newest changes cannot be restored: no backup leads to them

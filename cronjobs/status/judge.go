@@ -51,6 +51,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	if j.QuorumLost(now) { // the cause comes first
 		j.saved()
 	}
+	j.protection()
 	j.backups()
 	if j.KeyErr != "" {
 		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)

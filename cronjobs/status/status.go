@@ -106,6 +106,17 @@ type Store struct {
 	History []Period // of which every moment can be restored, oldest first
 	Log     Log
 	Unread  int // number of backups that cannot be read
+
+	Tampering Tampering
+	Expires   time.Time // of its credentials; zero: they do not say
+}
+
+// Tampering describes the backups of a store that were deleted or overwritten, and are still locked.
+type Tampering struct {
+	Searched  bool // the last search has succeeded
+	Backups   int
+	What      string // was done to them, and when
+	Err, Hint string // why a store with locks cannot be searched
 }
 
 // Period is the time between two moments.

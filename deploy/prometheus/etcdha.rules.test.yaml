@@ -1243,3 +1243,33 @@ tests:
         summary: The snapshots that another tool takes of edge have stopped, or are damaged.
         description: >-
           The page of etcdha has the error. To verify the newest one again: etcdha daemon --once verify-foreign --config /etc/etcdha/config.yaml --cluster edge
+
+- name: EtcdhaBackupTampered fires when its limit is passed
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_store_tampered_backups{cluster="edge", store="main", instance="a"}', values: 0 0 2x3}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: EtcdhaBackupTampered}
+  - eval_time: 4m
+    alertname: EtcdhaBackupTampered
+    exp_alerts:
+    - exp_labels: {cluster: edge, store: main, severity: critical}
+      exp_annotations:
+        summary: Locked backups of edge in main were deleted or overwritten.
+        description: >-
+          They can still be restored. Replace the credentials of the store. To see what was done and when: etcdha status
+
+- name: EtcdhaStoreCredentialsExpire fires when its limit is passed
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_store_credentials_expiry_timestamp_seconds{cluster="edge", store="main", instance="a"}', values: 1209720x5}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: EtcdhaStoreCredentialsExpire}
+  - eval_time: 4m
+    alertname: EtcdhaStoreCredentialsExpire
+    exp_alerts:
+    - exp_labels: {cluster: edge, store: main, severity: warning}
+      exp_annotations:
+        summary: The credentials of edge for main end within 14 days.
+        description: >-
+          Backups stop then. Give the store a new SAS, and check it: etcdha daemon check

@@ -30,6 +30,22 @@ groups:
         Damaged backups are not restored by default, and do not count for retention. To see which ones, and what is wrong:
         etcdha snapshot list --store URL --cluster {{ $labels.cluster }}, then etcdha snapshot verify ID with the same flags
 
+  - alert: EtcdhaBackupTampered
+    expr: max by (cluster, store) (etcdha_store_tampered_backups) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: Locked backups of {{ $labels.cluster }} in {{ $labels.store }} were deleted or overwritten.
+      description: >-
+        They can still be restored. Replace the credentials of the store. To see what was done and when: etcdha status
+
+  - alert: EtcdhaStoreCredentialsExpire
+    expr: min by (cluster, store) (etcdha_store_credentials_expiry_timestamp_seconds) - time() < 14 * 86400
+    labels: {severity: warning}
+    annotations:
+      summary: The credentials of {{ $labels.cluster }} for {{ $labels.store }} end within 14 days.
+      description: >-
+        Backups stop then. Give the store a new SAS, and check it: etcdha daemon check
+
   - alert: EtcdhaWrongIdentity
     expr: max by (cluster) (etcdha_cluster_wrong_identity) == 1
     labels: {severity: critical}

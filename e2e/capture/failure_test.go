@@ -243,13 +243,6 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	if p := c.Periods(); len(p) != 1 || p[0].Backups != 1 {
 		t.Errorf("periods: %+v", p)
 	}
-
-	server.MakeLockBucket(t, "locked")
-	c.Store = server.URL("locked", "etcd").String()
-	_, stderr, code := e2etest.Etcdha(t, c.WriteArgs("snapshot", "capture", "--s3-lock-mode=GOVERNANCE", "--s3-lock-for=1h")...)
-	if code != 2 || !strings.Contains(stderr, "locks its objects") {
-		t.Errorf("exit %d\n%s", code, stderr)
-	}
 }
 
 // The capture of a cluster with authentication logs in, and signs what it stores.

@@ -15,7 +15,8 @@ import (
 // Backup is a backup in the store.
 type Backup struct {
 	ID       string           `json:"id"`
-	Name     string           `json:"name"` // of the cluster in the store
+	Name     string           `json:"name"`             // of the cluster in the store
+	Hidden   string           `json:"hidden,omitempty"` // what was done to backups of its store
 	Cluster  uint64           `json:"cluster"`
 	Started  time.Time        `json:"started"`
 	Revision int64            `json:"revision"`

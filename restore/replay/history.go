@@ -153,6 +153,14 @@ func (h *History) Complete() time.Time {
 	return newest.Started
 }
 
+// IsLocked reports whether the store locks the newest backup and the newest change.
+func (h *History) IsLocked(ctx context.Context) (bool, error) {
+	if lock, err := h.catalog.Locked(ctx, h.backups[len(h.backups)-1]); lock == "" || len(h.spans) == 0 {
+		return false, err
+	}
+	return h.log.IsLocked(ctx, h.spans[len(h.spans)-1])
+}
+
 // Lost returns a [fail.ErrVerification] if the log does not lead to a revision because a part of it is damaged or missing.
 // It returns nil for a revision in a hole of the capture, or after the end.
 func (h *History) Lost(revision int64) error {

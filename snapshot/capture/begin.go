@@ -24,6 +24,7 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.findHidden(ctx)
 	s := &session{capture: c, member: m}
 	if err := s.findStart(ctx); err != nil {
 		m.close()
@@ -31,6 +32,13 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 	}
 	c.justSaved = false
 	return s, nil
+}
+
+// findHidden keeps the capture in its lineage, and at its numbers, after somebody has hidden them.
+func (c *capture) findHidden(ctx context.Context) {
+	if c.FindHidden != nil {
+		c.FindHidden(ctx)
+	}
 }
 
 // connect returns a member that is up to date.

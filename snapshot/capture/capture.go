@@ -44,6 +44,8 @@ type Options struct {
 	Report func(Status)
 	// FoundDamage returns when a reader last failed to replay the log, or zero. It may be nil.
 	FoundDamage func() time.Time
+	// FindHidden makes the catalog show what was deleted in spite of a lock. It is called before the store is read anew, and may be nil.
+	FindHidden func(ctx context.Context)
 
 	Now func() time.Time
 	Log *slog.Logger
@@ -71,7 +73,7 @@ type capture struct {
 	abandoned int64                 // number of a segment after which a watch cannot go on; 0 for none
 	justSaved bool                  // no session has begun since the last backup, so that another one would not help
 	damage    atomic.Pointer[error] // for [Status.Damage]; a merge sets it beside the writer
-	removable bool                  // segments can be deleted, and are not locked
+	removable bool                  // segments can be deleted
 	hashAfter time.Time             // when a member is asked for its next HashKV
 	hashed    int64                 // revision of the last one
 	saved     time.Time             // when the last backup for the log ended
@@ -126,6 +128,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 		return fail.WithHint(errors.New("another capture writes to the same log"), "one is enough: stop the other one")
 	}
 	if need, ok := errors.AsType[*backupNeeded](err); ok && ctx.Err() == nil {
+		c.findHidden(ctx)
 		return c.save(ctx, need)
 	}
 	return err

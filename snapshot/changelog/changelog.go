@@ -126,16 +126,16 @@ func (lasting) Lasting() {}
 func (l lasting) MaxSize() int64 { return l.size }
 
 // CheckDeletion puts an object into the log and deletes it. Segments that stay after a merge would add up to millions.
-// If the store locks the object, the error is a [fail.ErrUsage].
+// A store with versions only hides a locked object. If a lock prevents even that, the error is a [fail.ErrUsage].
 func (l *Log) CheckDeletion(ctx context.Context) error {
 	key := l.prefix() + "check"
 	if err := l.Store.Put(ctx, key, strings.NewReader("\n")); err != nil && !errors.Is(err, storage.ErrExist) {
 		return err
 	}
-	switch err := l.Store.Delete(ctx, key); {
+	switch err := storage.DeleteAll(ctx, l.Store, []string{key}); {
 	case errors.Is(err, storage.ErrLocked):
-		return fail.WithHint(fail.Usagef("%s locks its objects, so that the segments of a log could not be merged", l.Store),
-			"capture to a second store without a lock, which gets the backups as well")
+		return fail.WithHint(fail.Usagef("%s locks its objects without keeping versions, so that segments could not be merged", l.Store),
+			"lock by lock-mode in place of a policy of the whole container, or capture to a second store")
 	case err != nil:
 		return fmt.Errorf("a capture needs the right to delete below %s: %w", l.prefix(), err)
 	}

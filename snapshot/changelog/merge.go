@@ -149,7 +149,7 @@ func (l *Log) removeCovered(ctx context.Context, o *object) error {
 	if next <= o.to || !errors.Is(err, fail.ErrVerification) {
 		return err
 	}
-	return errors.Join(fmt.Errorf("read back: %s", err.Error()), l.Store.Delete(ctx, o.key))
+	return errors.Join(fmt.Errorf("read back: %s", err.Error()), storage.DeleteAll(ctx, l.Store, []string{o.key}))
 }
 
 // Before returns the objects that end before a revision, as one thing to remove, or nil. The newest object is never among

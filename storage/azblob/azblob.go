@@ -8,10 +8,13 @@
 package azblob
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/url"
+	"sync"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blockblob"
@@ -53,7 +56,7 @@ The managed identity of a host needs auth=managed, and the login of az needs aut
 		return s.String(), s.place(), err
 	},
 	Opener: func(o storage.OpenOptions) storage.Opener {
-		return opener{now: o.Now, random: o.Random, secrets: o.Secrets, retryWait: bucket.MaxRetryWait}.open
+		return opener{log: o.Log, now: o.Now, random: o.Random, secrets: o.Secrets, retryWait: bucket.MaxRetryWait}.open
 	},
 }
 
@@ -68,6 +71,7 @@ var fromVariables = map[string][]string{
 type opener struct {
 	now       func() time.Time
 	random    io.Reader
+	log       *slog.Logger      // may be nil
 	secrets   map[string]string // if it is empty, the environment has them
 	retryWait time.Duration     // the longest one
 }
@@ -84,6 +88,7 @@ func (o opener) open(_ context.Context, u *url.URL, _ bool) (storage.Store, erro
 	}
 	settings.account, settings.endpoint = login.account, login.endpoint
 	s := &store{settings: settings, now: o.now, retryWait: o.retryWait, uploader: bucket.NewUploader(o.random, settings.rateLimit)}
+	s.log, s.dotWarning = cmp.Or(o.log, slog.New(slog.DiscardHandler)), new(sync.Once)
 	if s.client, err = s.newClient(login); err != nil {
 		return nil, fmt.Errorf("%s: %w", s, err)
 	}
@@ -93,15 +98,22 @@ func (o opener) open(_ context.Context, u *url.URL, _ bool) (storage.Store, erro
 // store is a prefix of a container. See [storage.Store].
 type store struct {
 	settings
-	client    *container.Client
-	uploader  *bucket.Uploader
-	now       func() time.Time
-	retryWait time.Duration
+	client     *container.Client
+	sender     *sender
+	log        *slog.Logger
+	dotWarning *sync.Once
+	uploader   *bucket.Uploader
+	now        func() time.Time
+	retryWait  time.Duration
 }
 
 var (
 	_ storage.DirLister    = (*store)(nil)
 	_ storage.BatchDeleter = (*store)(nil)
+	_ storage.Browser      = (*store)(nil)
+	_ storage.Versioner    = (*store)(nil)
+	_ storage.LockExtender = (*store)(nil)
+	_ storage.Expirer      = (*store)(nil)
 	_ storage.Ranger       = (*store)(nil)
 	_ storage.Locker       = (*store)(nil)
 	_ storage.Clock        = (*store)(nil)

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -20,8 +21,8 @@ import (
 )
 
 const (
-	// apiVersion has all that this package uses. The SDK would ask for its newest one, which Azurite refuses.
-	apiVersion = "2025-11-05"
+	// apiVersion has all that this package uses. The SDK would ask for its newest one, which Azurite and Azure Stack Hub refuse.
+	apiVersion = "2021-12-02"
 
 	// firstWait is the wait after the first attempt, as in the SDK.
 	firstWait = 800 * time.Millisecond
@@ -43,7 +44,8 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	retry := policy.RetryOptions{MaxRetries: cmp.Or(int32(s.retries-1), -1), RetryDelay: firstWait, MaxRetryDelay: s.retryWait} // 0 would mean the default
 
-	sender := &sender{client: client}
+	sender := &sender{client: client, now: s.now}
+	s.sender = sender
 	o := &container.ClientOptions{ClientOptions: azcore.ClientOptions{Transport: sender, Retry: retry, PerCallPolicies: []policy.Policy{versioned{}}}}
 	o.Retry.ShouldRetry = shouldRetry
 	at := l.endpoint + "/" + s.container
@@ -60,6 +62,10 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	case bySAS:
 		if sender.sas, err = parseSAS(l.credentials[bySAS]); err != nil {
 			return nil, err
+		}
+		sender.expires = expiryOf(sender.sas)
+		if left := sender.expires.Sub(s.now()); 0 < left && left < expiryWarning {
+			s.log.Warn("the SAS ends soon", "store", s.String(), "end", sender.expires.Format(time.RFC3339))
 		}
 		return container.NewClientWithNoCredential(at, o)
 	}
@@ -80,8 +86,12 @@ func (versioned) Do(r *policy.Request) (*http.Response, error) {
 
 // sender sends each attempt of a request. Only it knows the SAS, so that no URL in an error has it.
 type sender struct {
-	client *http.Client
-	sas    string // a query
+	client  *http.Client
+	now     func() time.Time
+	sas     string    // a query
+	expires time.Time // of the SAS; zero: not known
+
+	hierarchical atomic.Bool // a response has shown that the account has real directories
 }
 
 func (s *sender) Do(r *http.Request) (*http.Response, error) {
@@ -101,7 +111,10 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	response.Request = r
-	if err := check(response); err != nil {
+	if response.Header.Get("X-Ms-Resource-Type") != "" {
+		s.hierarchical.Store(true)
+	}
+	if err := cmp.Or(s.checkExpiry(response), check(response)); err != nil {
 		response.Body.Close()
 		return nil, err
 	}
@@ -139,5 +152,6 @@ func shouldRetry(response *http.Response, err error) bool {
 	}
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	_, late := errors.AsType[*stopped](err)
-	return !untrusted && !late && !bucket.IsForeign(err)
+	_, expired := errors.AsType[expiredError](err)
+	return !untrusted && !late && !expired && !bucket.IsForeign(err)
 }

@@ -2,7 +2,6 @@ package azblob
 
 import (
 	"cmp"
-	"net/url"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -41,16 +40,4 @@ func parseConnection(text string) (connection, error) {
 		c.endpoint = cmp.Or(fields["defaultendpointsprotocol"], "https") + "://" + c.account + ".blob." + cmp.Or(fields["endpointsuffix"], publicSuffix)
 	}
 	return c, nil
-}
-
-// parseSAS returns the query of a shared access signature. The portal shows it alone, after a question mark, and in a URL.
-func parseSAS(text string) (string, error) {
-	text = strings.Trim(text, `"' `)
-	query, err := url.ParseQuery(text[strings.Index(text, "?")+1:])
-	if err != nil || query.Get("sig") == "" {
-		return "", fail.WithHint(fail.Usagef("the SAS is malformed, or has no signature"),
-			"it looks like sv=...&sp=...&sig=...; a shell needs quotes around it, because of its ampersands")
-	}
-	query.Set("sig", strings.ReplaceAll(query.Get("sig"), " ", "+")) // base64 that was not escaped
-	return query.Encode(), nil
 }

@@ -4,8 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
+	"path"
+
+	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/blob"
 
 	"github.com/etcdha/etcdha/storage"
 )
@@ -21,7 +22,16 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	case lock != "":
 		return fmt.Errorf("delete %s: %w: %s", key, storage.ErrLocked, lock)
 	}
-	return s.deleteOne(ctx, key)
+	if err := s.deleteOne(ctx, key); err != nil {
+		return err
+	}
+	// With a hierarchical namespace, empty directories would stay in all listings. Azure refuses to delete one that is not empty.
+	for dir := path.Dir(key); dir != "." && s.sender.hierarchical.Load(); dir = path.Dir(dir) {
+		if _, err := s.blob(dir).Delete(ctx, nil); err != nil {
+			break
+		}
+	}
+	return nil
 }
 
 // DeleteAll implements [storage.BatchDeleter]. It takes one request a blob, for which Azure does not charge.
@@ -30,15 +40,27 @@ func (s *store) DeleteAll(ctx context.Context, keys []string) error {
 		if err := storage.CheckKey(key); err != nil {
 			return err
 		}
-		if err := s.deleteOne(ctx, key); err != nil {
+		err := s.deleteOne(ctx, key)
+		if errors.Is(err, storage.ErrLocked) && s.lockMode != "" {
+			err = s.hide(ctx, key)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// hide makes an immutable blob an old version. Azure does not delete it, but accepts a new version, which can be deleted.
+func (s *store) hide(ctx context.Context, key string) error {
+	if _, err := s.blob(key).UploadBuffer(ctx, nil, nil); err != nil && code(err) != codeImmutable {
+		return fmt.Errorf("delete %s: %w", key, failed(ctx, err))
+	}
+	return s.deleteOne(ctx, key)
+}
+
 func (s *store) deleteOne(ctx context.Context, key string) error {
-	switch _, err := s.blob(key).Delete(ctx, nil); {
+	switch _, err := s.blob(key).Delete(ctx, &blob.DeleteOptions{DeleteSnapshots: new(blob.DeleteSnapshotsOptionTypeInclude)}); {
 	case err == nil, code(err) == codeNotFound:
 		return nil
 	case code(err) == codeImmutable, code(err) == codeLegalHold:
@@ -46,33 +68,4 @@ func (s *store) deleteOne(ctx context.Context, key string) error {
 	default:
 		return fmt.Errorf("delete %s: %w", key, failed(ctx, err))
 	}
-}
-
-// Lock returns until when a blob is immutable, and whether it has a legal hold. It uses the server's clock, because the
-// server decides when a policy ends.
-func (s *store) Lock(ctx context.Context, key string) (string, error) {
-	if err := storage.CheckKey(key); err != nil {
-		return "", err
-	}
-	p, err := s.head(ctx, key)
-	if err != nil {
-		return "", fmt.Errorf("get the lock of %s: %w", key, err)
-	}
-	now := s.now()
-	if p.Date != nil {
-		now = *p.Date
-	}
-	var locks []string
-	if value(p.ImmutabilityPolicyExpiresOn).After(now) {
-		locks = append(locks, policyOf(p))
-	}
-	if value(p.LegalHold) {
-		locks = append(locks, "legal hold")
-	}
-	return strings.Join(locks, ", "), nil
-}
-
-// policyOf describes the immutability policy of a blob that has one.
-func policyOf(p properties) string {
-	return fmt.Sprintf("immutable until %s (%.20s)", p.ImmutabilityPolicyExpiresOn.UTC().Format(time.RFC3339), strings.ToLower(string(value(p.ImmutabilityPolicyMode))))
 }

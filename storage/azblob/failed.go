@@ -1,6 +1,7 @@
 package azblob
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"encoding/xml"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -60,6 +62,9 @@ func failed(ctx context.Context, err error) error {
 }
 
 func explain(err error) (text, hint string) {
+	if e, ok := errors.AsType[expiredError](err); ok {
+		return e.Error(), "make a new one: az storage container generate-sas"
+	}
 	if e, ok := errors.AsType[*tokenError](err); ok {
 		return e.Error(), wrongIdentity
 	}
@@ -77,13 +82,20 @@ func explain(err error) (text, hint string) {
 
 // message returns the message in an error document, after a colon. The response to a HEAD request has none.
 func message(response *http.Response) string {
-	var document struct{ Message string }
+	var document struct{ Message, AuthenticationErrorDetail, HeaderName string }
 	if body, err := runtime.Payload(response); err != nil || xml.Unmarshal(body, &document) != nil || document.Message == "" {
 		return ""
 	}
-	text, _, _ := strings.Cut(document.Message, "?") // a URL could have the SAS
-	return ": " + firstLine(text)
+	text := firstLine(document.Message)
+	if detail := cmp.Or(document.HeaderName, document.AuthenticationErrorDetail); detail != "" {
+		text += " (" + quoted.ReplaceAllString(firstLine(detail), "'…'") + ")"
+	}
+	text, _, _ = strings.Cut(text, "?") // a URL could have the SAS
+	return ": " + text
 }
+
+// quoted matches a signature in the detail of an error.
+var quoted = regexp.MustCompile(`'[^']*'?`)
 
 // firstLine omits the ids of the request, which follow in more lines.
 func firstLine(text string) string {

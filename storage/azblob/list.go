@@ -30,7 +30,7 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 			return // no key begins like this, and a server may refuse the request
 		}
 		for marker, more := "", true; more; more = marker != "" {
-			page, err := s.listPage(ctx, prefix, marker, pageSize)
+			page, err := s.listPage(ctx, prefix, marker, pageSize, container.ListBlobsInclude{})
 			if err != nil {
 				yield(storage.File{}, fmt.Errorf("list %q: %w", prefix, failed(ctx, err)))
 				return
@@ -38,7 +38,7 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 			for _, item := range value(page.Segment).BlobItems {
 				p := value(item.Properties)
 				name, ok := strings.CutPrefix(value(item.Name), bucket.Name(s.prefix, ""))
-				if ok && value(p.ResourceType) != "directory" && !yield(s.source(name).File(value(p.ContentLength), value(p.LastModified)), nil) {
+				if ok && value(p.ResourceType) != "directory" && !yield(s.source(name, "").File(value(p.ContentLength), value(p.LastModified)), nil) {
 					return
 				}
 			}
@@ -48,8 +48,8 @@ func (s *store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 }
 
 // listPage requests one page, which may be empty although more follow.
-func (s *store) listPage(ctx context.Context, prefix, marker string, size int32) (container.ListBlobsFlatResponse, error) {
-	o := &container.ListBlobsFlatOptions{Prefix: given(bucket.Name(s.prefix, prefix)), Marker: given(marker), MaxResults: &size}
+func (s *store) listPage(ctx context.Context, prefix, marker string, size int32, include container.ListBlobsInclude) (container.ListBlobsFlatResponse, error) {
+	o := &container.ListBlobsFlatOptions{Prefix: given(bucket.Name(s.prefix, prefix)), Marker: given(marker), MaxResults: &size, Include: include}
 	page, err := s.client.NewListBlobsFlatPager(o).NextPage(ctx)
 	if err != nil {
 		return page, err
@@ -70,9 +70,13 @@ func (s *store) checkPage(listed *string, marker string, next *string) error {
 
 // ListDir implements [storage.DirLister].
 func (s *store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return s.listDir(ctx, dir, container.ListBlobsInclude{})
+}
+
+func (s *store) listDir(ctx context.Context, dir string, include container.ListBlobsInclude) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for marker, more := "", true; more; more = marker != "" {
-			o := &container.ListBlobsHierarchyOptions{Prefix: given(bucket.Name(s.prefix, dir)), Marker: given(marker), MaxResults: new(int32(pageSize))}
+			o := &container.ListBlobsHierarchyOptions{Prefix: given(bucket.Name(s.prefix, dir)), Marker: given(marker), MaxResults: new(int32(pageSize)), Include: include}
 			page, err := s.client.NewListBlobsHierarchyPager("/", o).NextPage(ctx)
 			if err == nil {
 				err = s.checkPage(page.ContainerName, marker, page.NextMarker)
@@ -100,7 +104,7 @@ func (s *store) ListDir(ctx context.Context, dir string) iter.Seq2[string, error
 
 // Now returns the Date header of the server's response to a listing, in whole seconds.
 func (s *store) Now(ctx context.Context) (time.Time, error) {
-	page, err := s.listPage(ctx, "", "", 1)
+	page, err := s.listPage(ctx, "", "", 1, container.ListBlobsInclude{})
 	switch {
 	case err != nil:
 		return time.Time{}, fmt.Errorf("ask the server for the time: %w", failed(ctx, err))

@@ -99,6 +99,10 @@ func secretsOfEnvironment() map[string]string {
 func (l *login) locate(s settings, c connection) error {
 	named := cmp.Or(s.account, accountOf(s.endpoint))
 	l.endpoint = strings.TrimRight(cmp.Or(s.endpoint, c.endpoint, variable("AZURE_STORAGE_SERVICE_ENDPOINT", "AZURE_STORAGE_ACCOUNT_URL")), "/")
+	// The portal shows the URL of a container. An emulator has the account in its path, which may have the same name.
+	if server, ok := strings.CutSuffix(l.endpoint, "/"+s.container); ok && (accountOf(server) != "" || strings.Count(server, "/") > 2) {
+		l.endpoint = server
+	}
 	if l.endpoint != "" && !setting.IsServerURL(l.endpoint) {
 		return fail.WithHint(fail.Usagef("the endpoint in the connection string or in AZURE_STORAGE_SERVICE_ENDPOINT is invalid"),
 			"want a URL such as %s, without credentials", publicEndpoint("myaccount"))

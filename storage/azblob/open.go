@@ -15,28 +15,35 @@ import (
 
 // Open returns a reader that resumes after a broken connection, and compares the MD5 that the server stores.
 func (s *store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
-	return s.source(key).Open(ctx)
+	return s.source(key, "").Open(ctx)
 }
 
 // ReadRange implements [storage.Ranger].
 func (s *store) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
-	return s.source(key).ReadRange(ctx, p, offset)
+	return s.source(key, "").ReadRange(ctx, p, offset)
 }
 
-func (s *store) source(key string) bucket.Source {
+// source reads a version of a blob, or the current one for "".
+func (s *store) source(key, version string) bucket.Source {
 	return bucket.Source{
 		Key: key, Attempts: s.retries, Failed: failed,
 		Delay: func(broken int, _ error) (time.Duration, error) {
 			return min(firstWait<<min(broken-1, 10), s.retryWait), nil // the shift must not overflow
 		},
 		Get: func(ctx context.Context, from, end int64, etag *string) (bucket.Response, error) {
-			return s.get(ctx, key, blob.HTTPRange{Offset: from, Count: max(end-from, 0)}, (*azcore.ETag)(etag))
+			return s.get(ctx, key, version, blob.HTTPRange{Offset: from, Count: max(end-from, 0)}, (*azcore.ETag)(etag))
 		},
 	}
 }
 
-func (s *store) get(ctx context.Context, key string, part blob.HTTPRange, etag *azcore.ETag) (bucket.Response, error) {
-	out, err := s.blob(key).DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part, AccessConditions: ifMatch(etag)})
+func (s *store) get(ctx context.Context, key, version string, part blob.HTTPRange, etag *azcore.ETag) (bucket.Response, error) {
+	client, err := s.blob(key), error(nil)
+	if version != "" {
+		if client, err = client.WithVersionID(version); err != nil {
+			return bucket.Response{}, err
+		}
+	}
+	out, err := client.DownloadStream(ctx, &blob.DownloadStreamOptions{Range: part, AccessConditions: ifMatch(etag)})
 	switch {
 	case code(err) == codeCondition && etag != nil:
 		return bucket.Response{}, bucket.ErrReplaced

@@ -45,6 +45,7 @@ func immutable(proxy *faultproxy.Proxy) {
 		switch until, _ := ends.Load(r.URL.Path); {
 		case r.URL.Query().Get("comp") == "immutabilityPolicies":
 			modes.Store(r.URL.Path, strings.ToLower(r.Header.Get(modeHeader)))
+			ends.Store(r.URL.Path, r.Header.Get(untilHeader))
 			response.StatusCode = http.StatusOK
 		case response.StatusCode == http.StatusCreated && r.Header.Get(untilHeader) != "":
 			modes.Store(r.URL.Path, "unlocked")
@@ -76,7 +77,16 @@ func immutableBlobs(t *testing.T, server *azblobtest.Server) {
 			proxy.Imitate(nil, nil)
 		}
 	}
-	s := open(t, through.URL(newPrefix()))
+	prefix := newPrefix()
+	put(t, open(t, through.URL(prefix, "lock-mode=locked", "lock-for=1d")), content[:10])
+	s := open(t, through.URL(prefix, "lock-mode=unlocked", "lock-for=9d"))
+	before, _ := s.(storage.Locker).Lock(t.Context(), "object")
+	err := s.(storage.LockExtender).ExtendLock(t.Context(), "object")
+	if after, _ := s.(storage.Locker).Lock(t.Context(), "object"); err != nil || after <= before || !strings.HasSuffix(after, "(locked)") {
+		t.Errorf("extended %s to %s: %v", before, after, err)
+	}
+
+	s = open(t, through.URL(newPrefix()))
 	put(t, s, content[:10])
 	proxy.Imitate(nil, func(h http.Header) { h.Set("X-Ms-Legal-Hold", "true") })
 	fails(t, s.Delete(t.Context(), "object"), storage.ErrLocked, "legal hold")

@@ -25,6 +25,11 @@ func (s *store) Put(ctx context.Context, key string, r io.Reader) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
 	}
+	if name := bucket.Name(s.prefix, key); strings.Contains(name+"/", "./") {
+		s.dotWarning.Do(func() {
+			s.log.Warn("Azure advises against a dot at the end of a directory: rename the prefix or the cluster", "blob", name)
+		})
+	}
 	if err := s.put(ctx, key, r); err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
 	}

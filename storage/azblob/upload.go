@@ -40,7 +40,7 @@ func (s *store) newUpload(ctx context.Context, key string, r io.Reader) (u *uplo
 		sum = u.md5
 	}
 	if s.lockFor > 0 {
-		u.lockUntil = s.now().UTC().Add(s.lockFor).Truncate(time.Second)
+		u.lockUntil = s.lockEnd()
 	}
 	u.in, err = s.uploader.Begin(ctx, r, sum)
 	return u, err

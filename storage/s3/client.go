@@ -100,7 +100,8 @@ func retryable(err error) aws.Ternary {
 	if errors.Is(err, io.ErrUnexpectedEOF) { // a truncated response
 		return aws.TrueTernary
 	}
-	if c := code(err); c == codeConflict || c == codeIsDirectory {
+	switch code(err) {
+	case codeConflict, codeIsDirectory, "KMS.ThrottlingException", "XAmzContentSHA256Mismatch":
 		return aws.TrueTernary
 	}
 	return aws.UnknownTernary

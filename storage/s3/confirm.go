@@ -22,7 +22,7 @@ func (u *upload) confirm(object *s3.HeadObjectOutput) error {
 	if err := u.confirmEncryption(object); err != nil {
 		return err
 	}
-	return u.confirmLock(object)
+	return confirmLock(object, u.LockMode, u.lockUntil)
 }
 
 func (u *upload) confirmContent(object *s3.HeadObjectOutput) error {
@@ -63,17 +63,17 @@ func sameKey(asked, key string) bool {
 	return key != "" && (alias || key == asked || !isARN && (strings.HasSuffix(key, "/"+id) || strings.HasSuffix(key, ":"+id)))
 }
 
-func (u *upload) confirmLock(object *s3.HeadObjectOutput) error {
-	if u.LockMode == "" {
+func confirmLock(object *s3.HeadObjectOutput, mode types.ObjectLockMode, wanted time.Time) error {
+	if mode == "" {
 		return nil
 	}
 	until := aws.ToTime(object.ObjectLockRetainUntilDate)
-	if string(object.ObjectLockMode) != string(u.LockMode) || until.Before(u.lockUntil) {
+	if string(object.ObjectLockMode) != string(mode) || until.Before(wanted) {
 		is := "did not lock the object"
 		if object.ObjectLockMode != "" {
 			is = fmt.Sprintf("locked the object as %s until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339))
 		}
-		return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", u.LockMode, u.lockUntil.Format(time.RFC3339)), is)
+		return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", mode, wanted.Format(time.RFC3339)), is)
 	}
 	return nil
 }

@@ -5,11 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/aws/aws-sdk-go-v2/aws"
-	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -67,36 +63,4 @@ func (s *Store) DeleteAll(ctx context.Context, keys []string) error {
 		}
 	}
 	return nil
-}
-
-// Lock returns until when an object is locked, and whether it has a legal hold.
-func (s *Store) Lock(ctx context.Context, key string) (string, error) {
-	if err := storage.CheckKey(key); err != nil {
-		return "", err
-	}
-	lock, err := s.lock(ctx, key)
-	if err != nil {
-		return "", fmt.Errorf("get the lock of %s: %w", key, err)
-	}
-	return lock, nil
-}
-
-// lock uses the server's clock, because the server decides when a lock ends.
-func (s *Store) lock(ctx context.Context, key string) (string, error) {
-	object, err := s.head(ctx, key)
-	if err != nil {
-		return "", err
-	}
-	now, ok := awsmiddleware.GetServerTime(object.ResultMetadata)
-	if !ok {
-		now = s.now()
-	}
-	var locks []string
-	if until := aws.ToTime(object.ObjectLockRetainUntilDate); until.After(now) {
-		locks = append(locks, fmt.Sprintf("%s until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339)))
-	}
-	if object.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
-		locks = append(locks, "legal hold")
-	}
-	return strings.Join(locks, ", "), nil
 }

@@ -35,6 +35,14 @@ func code(err error) string {
 	return ""
 }
 
+// status returns the HTTP status of an error, or 0 if there was no response.
+func status(err error) int {
+	if e, ok := errors.AsType[*awshttp.ResponseError](err); ok {
+		return e.HTTPStatusCode()
+	}
+	return 0
+}
+
 // failed converts an error of the SDK to one of package storage, with a hint.
 func failed(ctx context.Context, err error) error {
 	switch {
@@ -44,7 +52,7 @@ func failed(ctx context.Context, err error) error {
 		return ctx.Err()
 	}
 	switch code(err) {
-	case codeNotFound, codeNoSuchKey:
+	case codeNotFound, codeNoSuchKey, "NoSuchVersion":
 		return storage.ErrNotExist
 	}
 	err, advice := fmt.Errorf("%w: %w", storage.ErrUnavailable, &answer{err}), hint(err)
@@ -64,10 +72,7 @@ func (a *answer) Error() string {
 	if missing(a.err) {
 		return "no AWS credentials were found"
 	}
-	status := 0
-	if e, ok := errors.AsType[*awshttp.ResponseError](a.err); ok {
-		status = e.HTTPStatusCode()
-	}
+	status := status(a.err)
 	if e, ok := errors.AsType[smithy.APIError](a.err); ok {
 		return fmt.Sprintf("%s: %s (HTTP status %d)", e.ErrorCode(), e.ErrorMessage(), status)
 	}
@@ -130,7 +135,7 @@ func hint(err error) string {
 	if text := network.Hint(err); text != "" {
 		return text
 	}
-	if e, ok := errors.AsType[*awshttp.ResponseError](err); ok && e.HTTPStatusCode() == http.StatusMovedPermanently {
+	if status(err) == http.StatusMovedPermanently {
 		return wrongRegion
 	}
 	if strings.Contains(err.Error(), "get credentials:") { // this error has no type

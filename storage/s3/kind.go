@@ -48,7 +48,7 @@ AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance.`,
 	},
 	Opener: func(o storage.OpenOptions) storage.Opener {
 		return Opener{
-			Now: o.Now, Random: o.Random, AccessKey: cmp.Or(o.Secrets[accessKey], o.AccessKey),
+			Now: o.Now, Log: o.Log, Random: o.Random, AccessKey: cmp.Or(o.Secrets[accessKey], o.AccessKey),
 			SecretKey: cmp.Or(o.Secrets[secretKey], o.SecretKey), SessionToken: cmp.Or(o.Secrets[sessionToken], o.SessionToken),
 		}.Open
 	},

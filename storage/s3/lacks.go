@@ -1,14 +1,12 @@
 package s3
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go/middleware"
 )
@@ -77,10 +75,24 @@ func (s *server) known() lacks {
 	return s.lacks
 }
 
-func (s *server) learn(l lacks) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.lacks = s.lacks.or(l)
+// learn remembers and logs what the server lacks, as an answer has shown.
+func (s *Store) learn(l lacks, refusal error) {
+	s.server.mu.Lock()
+	defer s.server.mu.Unlock()
+	before := s.server.lacks
+	s.server.lacks = before.or(l)
+	for _, f := range []struct {
+		isNew bool
+		name  string
+	}{
+		{l.condition && !before.condition, "If-None-Match"},
+		{l.checksum && !before.checksum, "CRC-32"},
+		{l.wholeSum && !before.wholeSum, "the CRC-32 of a whole object"},
+	} {
+		if f.isNew {
+			s.log.Warn("the server lacks a feature, which is no longer used", "store", s.String(), "feature", f.name, "answer", &answer{refusal})
+		}
+	}
 }
 
 // adapted sends a request. If the server refuses it, adapted repeats it once, because it may have
@@ -93,9 +105,13 @@ func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, 
 	if !isRefused(err) {
 		return out, err
 	}
+	refusal := err
 	corrupt := slices.Contains(refusals, code(err))
 	for _, less := range append([]lacks{{}}, without...) {
 		if less.checksum && s.named || corrupt && less != (lacks{}) && !less.wholeSum {
+			continue
+		}
+		if less.condition && code(refusal) == codeBadRequest {
 			continue
 		}
 		less = less.or(known)
@@ -103,18 +119,25 @@ func adapted[T any](s *Store, without []lacks, send func(lacks) (T, error)) (T, 
 		if isRefused(err) || less.condition && code(err) == codeDenied { // a bucket policy can require the condition
 			continue
 		}
-		if err == nil || code(err) == codeExists {
-			s.server.learn(less)
+		if accepted := err == nil || code(err) == codeExists; accepted && code(refusal) != codeBadRequest {
+			s.learn(less, refusal)
 		}
 		return out, err
 	}
 	return out, err
 }
 
+// codeBadRequest is the SDK's code for a status 400 without a document, as after a HEAD. It names no cause, so nothing is learnt from it.
+const codeBadRequest = "BadRequest"
+
+// unsupported are the codes with which servers reject a header or an element that they do not know. Other answers with the status
+// 400 pass, such as KMS.ThrottlingException and ExpiredToken.
+var unsupported = []string{"NotImplemented", "InvalidArgument", "InvalidRequest", "InvalidPart", "MalformedXML", "UnsupportedHeader", codeBadRequest}
+
 // isRefused reports whether a server did not understand or does not support a request.
 func isRefused(err error) bool {
-	e, ok := errors.AsType[*awshttp.ResponseError](err)
-	return ok && (e.HTTPStatusCode() == http.StatusBadRequest || e.HTTPStatusCode() == http.StatusNotImplemented)
+	says := slices.Contains(unsupported, code(err)) || slices.Contains(refusals, code(err))
+	return status(err) == http.StatusNotImplemented || status(err) == http.StatusBadRequest && says
 }
 
 // withoutAcceptEncoding removes a signed header, because Google changes it on the way.

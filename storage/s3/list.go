@@ -32,7 +32,7 @@ func (s *Store) files(ctx context.Context, prefix string) iter.Seq2[storage.File
 			}
 			for _, o := range page.Contents {
 				name, ok := strings.CutPrefix(aws.ToString(o.Key), s.prefixed(""))
-				if ok && !yield(s.source(name).File(aws.ToInt64(o.Size), aws.ToTime(o.LastModified)), nil) {
+				if ok && !yield(s.source(name, nil).File(aws.ToInt64(o.Size), aws.ToTime(o.LastModified)), nil) {
 					return
 				}
 			}

@@ -3,8 +3,10 @@ package s3_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -205,5 +207,29 @@ func TestServerIgnoresSettings(t *testing.T) {
 			}
 			absent(t, sound, "object")
 		})
+	}
+}
+
+// The versions of a key stay together across the pages of a listing.
+func TestVersionsAcrossPages(t *testing.T) {
+	server := startServer(t)
+	server.MakeLockBucket(t, "locked")
+	s := open(t, server.URL("locked", "prefix"))
+	for _, key := range []string{"a", "b", "c", "d"} {
+		for size := range 5 {
+			_, err := server.Client().PutObject(t.Context(), &sdk.PutObjectInput{Bucket: new("locked"), Key: new("prefix/" + key), Body: bytes.NewReader(make([]byte, size+1))})
+			must(err)
+			must(s.Delete(t.Context(), key))
+		}
+	}
+	var got []string
+	for all, err := range s.(storage.Versioner).Versions(t.Context(), "", "a") {
+		must(err)
+		if newest := all[len(all)-1]; newest.Key != "a" {
+			got = append(got, fmt.Sprint(newest.Key, len(all), all[0].Size, newest.Deleted))
+		}
+	}
+	if want := []string{"b5 1 true", "c5 1 true", "d5 1 true"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -17,26 +17,27 @@ import (
 // at the same byte of the same object. At the end it compares the content with
 // the checksum that the server stores.
 func (s *Store) Open(ctx context.Context, key string) (io.ReadCloser, error) {
-	return s.source(key).Open(ctx)
+	return s.source(key, nil).Open(ctx)
 }
 
 // ReadRange implements [storage.Ranger] with one request, and more if a connection breaks.
 func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
-	return s.source(key).ReadRange(ctx, p, offset)
+	return s.source(key, nil).ReadRange(ctx, p, offset)
 }
 
-func (s *Store) source(key string) bucket.Source {
+// source reads a version of an object, or the current one for nil.
+func (s *Store) source(key string, version *string) bucket.Source {
 	return bucket.Source{
 		Key: key, Attempts: s.Retries, Failed: failed, Delay: s.client.Options().Retryer.RetryDelay,
 		Get: func(ctx context.Context, from, end int64, etag *string) (bucket.Response, error) {
-			return s.get(ctx, s.prefixed(key), byteRange(from, end), etag)
+			return s.get(ctx, s.prefixed(key), version, byteRange(from, end), etag)
 		},
 	}
 }
 
-func (s *Store) get(ctx context.Context, name string, part, etag *string) (bucket.Response, error) {
+func (s *Store) get(ctx context.Context, name string, version, part, etag *string) (bucket.Response, error) {
 	out, err := adapted(s, readWithout, func(l lacks) (*s3.GetObjectOutput, error) {
-		in := &s3.GetObjectInput{Bucket: &s.Bucket, Key: &name, IfMatch: etag, Range: part}
+		in := &s3.GetObjectInput{Bucket: &s.Bucket, Key: &name, VersionId: version, IfMatch: etag, Range: part}
 		if part == nil { // a range has no checksum
 			in.ChecksumMode = s.checksumMode(l)
 		}

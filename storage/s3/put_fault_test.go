@@ -3,8 +3,11 @@ package s3_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -191,3 +194,34 @@ func (s sized) MaxSize() int64 { return s.size }
 type failing struct{ err error }
 
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
+
+// An error that passes turns off no feature. One that names a missing feature does, and is logged.
+func TestFeaturesAreLearntFromRefusalsOnly(t *testing.T) {
+	server := startServer(t)
+	for code, isMissing := range map[string]bool{"KMS.ThrottlingException": false, "ExpiredToken": false, "BadRequest": false, "NotImplemented": true} {
+		var puts atomic.Int64
+		var protected atomic.Bool
+		proxy := speaking(t, server, s3test.Dialect{Hear: func(r *http.Request) (int, string) {
+			if r.Method != http.MethodPut {
+				return 0, ""
+			}
+			protected.Store(r.Header.Get("If-None-Match") != "" && r.Header.Get("X-Amz-Checksum-Crc32") != "")
+			if puts.Add(1) <= 3 {
+				return http.StatusBadRequest, code
+			}
+			return 0, ""
+		}})
+		var log strings.Builder
+		logging := opener
+		logging.Log = slog.New(slog.NewTextHandler(&log, nil))
+		s, err := logging.Open(t.Context(), proxy.URL(bucket, newPrefix()), true)
+		must(err)
+		for i := range 3 {
+			_ = s.Put(t.Context(), fmt.Sprint(i), strings.NewReader("early"))
+		}
+		put(t, s, "late", []byte("late"))
+		if protected.Load() == isMissing || strings.Contains(log.String(), "feature=If-None-Match") != isMissing {
+			t.Errorf("after %s, protected is %t, and the log has %q", code, protected.Load(), &log)
+		}
+	}
+}

@@ -9,8 +9,10 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"log/slog"
 	"net/url"
 	"time"
 
@@ -24,7 +26,8 @@ import (
 // Opener opens stores on S3.
 type Opener struct {
 	Now    func() time.Time
-	Random io.Reader // for the ids of uploads
+	Random io.Reader    // for the ids of uploads
+	Log    *slog.Logger // is told which features a server lacks; may be nil
 
 	// Credentials; SessionToken is optional. If AccessKey is "", the SDK looks for
 	// credentials in the usual places of AWS tools.
@@ -46,7 +49,7 @@ func (o Opener) Open(ctx context.Context, u *url.URL, _ bool) (storage.Store, er
 	}
 	return &Store{
 		Settings: settings, client: client, server: serverOf(aws.ToString(client.Options().BaseEndpoint), settings.Bucket),
-		now: o.Now, uploader: bucket.NewUploader(o.Random, settings.RateLimit),
+		now: o.Now, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), uploader: bucket.NewUploader(o.Random, settings.RateLimit),
 	}, nil
 }
 
@@ -55,6 +58,7 @@ type Store struct {
 	Settings
 	client   *s3.Client
 	server   *server
+	log      *slog.Logger
 	now      func() time.Time
 	uploader *bucket.Uploader
 }
@@ -63,6 +67,9 @@ var (
 	_ storage.Store        = (*Store)(nil)
 	_ storage.DirLister    = (*Store)(nil)
 	_ storage.BatchDeleter = (*Store)(nil)
+	_ storage.Browser      = (*Store)(nil)
+	_ storage.Versioner    = (*Store)(nil)
+	_ storage.LockExtender = (*Store)(nil)
 	_ storage.Ranger       = (*Store)(nil)
 	_ storage.Locker       = (*Store)(nil)
 	_ storage.Sweeper      = (*Store)(nil)

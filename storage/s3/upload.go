@@ -37,7 +37,7 @@ type upload struct {
 func (s *Store) newUpload(ctx context.Context, key string, r io.Reader) (*upload, error) {
 	u := &upload{Store: s, key: key, name: s.prefixed(key), crc: crc32.NewIEEE()}
 	if s.LockFor > 0 {
-		u.lockUntil = s.now().UTC().Add(s.LockFor).Truncate(time.Second)
+		u.lockUntil = s.lockEnd()
 	}
 	var err error
 	u.in, err = s.uploader.Begin(ctx, r, u.crc)

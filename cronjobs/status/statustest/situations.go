@@ -168,6 +168,10 @@ var Situations = []Situation{
 		failed(c.Job(jobname.Verify), "deadline", "the deadline of 24h has passed", "")
 	}},
 	{"one store down", status.Warning, "the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Err, c.Stores[0].Hint = "list: 503 Service Unavailable", "" }},
+	{"tampering", status.Danger, "in the store s3, 2 locked backups were deleted", func(c *status.Cluster) {
+		c.Stores[0].Tampering = status.Tampering{Searched: true, Backups: 2, What: "2 locked backups were deleted"}
+	}},
+	{"credentials expire", status.Warning, "the credentials of the store s3 expire in 5 days", func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
 	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:20] }},
 	{"unread entry", status.Warning, "1 entry in the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Unread = 1 }},
 	{"all stores down", status.Danger, "no store can be read", func(c *status.Cluster) {
@@ -212,7 +216,7 @@ var Situations = []Situation{
 		captured(c)
 		c.Stores[0].Log.Period, c.Stores[0].History = status.Period{}, History(c.Stores[0].Backups)
 		c.Captures[0] = status.Capture{Store: "s3", Refused: true, Hint: "capture to a second store without a lock, which gets the backups as well",
-			Err: "s3://backups/etcd locks its objects, so that the segments of a log could not be merged"}
+			Err: "s3://backups/etcd locks its objects without keeping versions, so that segments could not be merged"}
 	}},
 	{"capture with a hole", status.Safe, "can restore to 1 second ago", captureWithAHole},
 	{"changes damaged", status.Warning, "changes in the store s3 are damaged", func(c *status.Cluster) {

@@ -95,8 +95,8 @@ func rightsIn(s s3.Settings) []statement {
 	}
 	bucket, keys := "arn:aws:s3:::"+s.Bucket, path.Join(s.Prefix, "*")
 	all := []statement{
-		allow(bucket, "s3:ListBucket", "s3:ListBucketMultipartUploads"), // without a condition, so that a missing object is a 404
-		allow(bucket+"/"+keys, "s3:GetObject", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
+		allow(bucket, "s3:ListBucket", "s3:ListBucketVersions", "s3:GetBucketObjectLockConfiguration", "s3:ListBucketMultipartUploads"), // without a condition, so that a missing object is a 404
+		allow(bucket+"/"+keys, "s3:GetObject", "s3:GetObjectVersion", "s3:PutObject", "s3:DeleteObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts", "s3:GetObjectRetention", "s3:GetObjectLegalHold"),
 	}
 	if s.LockMode != "" {
 		lock := allow(bucket+"/"+keys, "s3:PutObjectRetention")

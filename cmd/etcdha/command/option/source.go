@@ -40,7 +40,9 @@ type Source struct {
 const FileOrID = "FILE|ID"
 
 // Flags returns the flags of the store and of the connection.
-func (o *Source) Flags() []cli.Flag { return slices.Concat(o.Store.Flags(), o.Etcd.Flags()) }
+func (o *Source) Flags() []cli.Flag {
+	return slices.Concat(o.Store.Flags(), []cli.Flag{o.Store.DeletedFlag()}, o.Etcd.Flags())
+}
 
 // OpenOnly opens the only argument.
 func (o *Source) OpenOnly(ctx context.Context, c *cmdline.Call) (*source.Source, error) {

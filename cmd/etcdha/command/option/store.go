@@ -29,6 +29,7 @@ type Store struct {
 	Cluster    string // NAME or NAME/LINEAGE
 	Identities cli.StringSlice
 	VerifyKeys cli.StringSlice
+	Deleted    bool // also use backups that were deleted without a lock
 	params     []*StoreParam
 	identities *seal.Identities // once they were read: a pipe gives them only once
 }
@@ -53,6 +54,11 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 		flags = append(flags, p.Flag())
 	}
 	return flags
+}
+
+// DeletedFlag returns --deleted.
+func (o *Store) DeletedFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "deleted", Destination: &o.Deleted, Usage: "in a store with versions, also use deleted backups and changes that were not locked"}
 }
 
 // KeyFlags returns the flags for the keys that open and verify backups.
@@ -102,7 +108,7 @@ func (o *Store) OpenCatalogToRead(ctx context.Context, c *cmdline.Call) (*snapsh
 	if err != nil {
 		return catalog, err
 	}
-	return catalog, o.FindCluster(ctx, c, catalog)
+	return catalog, o.findBackups(ctx, c, catalog)
 }
 
 // FindCluster chooses the cluster for a command that removes nothing. Without --cluster, a store that has no
@@ -143,7 +149,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 
 // Open opens one store. With create, it creates a missing directory for a first backup.
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
-	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Secrets: o.Secrets(c, rawURL)})
+	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(c, rawURL)})
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
@@ -169,7 +175,7 @@ func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 // Repeat returns the flags for the same backups, for a command to run next.
 func (o *Store) Repeat(c *cmdline.Call) string {
 	if urls := o.URLs.Value(); len(urls) == 1 {
-		return o.RepeatFor(c, urls[0])
+		return o.RepeatFor(c, urls[0]) + c.Repeat("deleted")
 	}
 	return ""
 }

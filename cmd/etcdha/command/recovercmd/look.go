@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
 )
 
 // lookCommand is what recover runs on each host.
@@ -85,7 +86,11 @@ func findBackup(ctx context.Context, c *cmdline.Call, o *option.Store, damaged [
 	}
 	for i, b := range slices.Backward(backups) {
 		if b.Trusted() && b.Kind == snapshot.KindOrdinary && !slices.Contains(damaged, b.ID) {
-			return observe.Backup(ctx, catalog, backups[i:])
+			found, err := observe.Backup(ctx, catalog, backups[i:])
+			if found != nil {
+				found.Hidden = hidden.Describe(hidden.In(catalog.Store))
+			}
+			return found, err
 		}
 	}
 	return nil, cmp.Or(err, fmt.Errorf("%s has no usable backup of the cluster %s", catalog.Store, catalog.Cluster))

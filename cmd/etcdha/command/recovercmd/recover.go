@@ -108,6 +108,9 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 // show prints the hosts and the plan, for a dry run as for a real one.
 func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan, error) {
 	printHosts(c, v)
+	if v.Backup != nil && v.Backup.Hidden != "" {
+		c.Log.Warn(v.Backup.Hidden + ": using their oldest versions")
+	}
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0 // it lists the store among the obstacles
 	if o.hasStore() && v.Backup == nil && !isTrial {          // an old disk could be taken for the newest data

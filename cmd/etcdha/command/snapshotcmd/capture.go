@@ -79,8 +79,9 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
 		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Interval: o.interval, Now: cmdline.Now, Log: c.Log,
-		Save:   func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
-		Report: func(s capture.Status) { status = s },
+		Save:       func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
+		FindHidden: option.ShowHidden(c, s.Catalogs[0]),
+		Report:     func(s capture.Status) { status = s },
 	})
 	if err != nil || status.Revision == 0 {
 		return cmp.Or(err, ctx.Err())

@@ -38,6 +38,7 @@ etcdha snapshot list --store /var/backups/etcd --history`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "history", Destination: &o.history, Usage: "list the periods of which every moment can be restored, and the holes between them"},
 			o.format.Flag(),
+			o.store.DeletedFlag(),
 		}, o.store.Flags()...),
 		Action: cmdline.Action(list, o),
 	}

@@ -83,6 +83,9 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if err != nil {
 		return err
 	}
+	for _, catalog := range s.Catalogs {
+		option.ShowHidden(c, catalog)(ctx)
+	}
 	if lost != nil && len(s.Catalogs) == 0 {
 		if s.File == "" && s.Out == nil {
 			return lost

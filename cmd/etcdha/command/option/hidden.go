@@ -1,0 +1,74 @@
+package option
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// findBackups is [Store.FindCluster] that also shows the backups which somebody has hidden in a store with versions. If no other
+// backup is left, it shows all deleted ones: a prune never removes the newest.
+func (o *Store) findBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
+	store := catalog.Store
+	versions, ok := store.(storage.Versioner)
+	if err := o.FindCluster(ctx, c, catalog); err != nil || !ok {
+		return err
+	}
+	listed, err := catalog.Index(ctx)
+	if err != nil {
+		return err
+	}
+	isEmpty, cluster := len(listed) == 0, catalog.Cluster
+	if isEmpty && !o.HasCluster(c) {
+		cluster = ""
+	}
+	view := &hidden.View{All: o.Deleted, Now: cmdline.Now, Log: c.Log}
+	if err = view.Find(ctx, versions, cluster); err == nil && isEmpty && len(view.Backups()) == 0 {
+		view.All = true
+		err = view.Find(ctx, versions, cluster)
+	}
+	lacksRight := errors.Is(err, storage.ErrNoVersions) && fail.Hint(err) != ""
+	switch {
+	case err != nil && o.Deleted:
+		return err
+	case lacksRight && isEmpty, err != nil && !errors.Is(err, storage.ErrNoVersions):
+		c.Log.Warn("deleted backups cannot be looked for", "error", err, "hint", fail.Hint(err))
+	case view.IsNeeded():
+		catalog.Store = view.Show(store)
+		warnOfHidden(c, view, store)
+		if isEmpty {
+			return o.FindCluster(ctx, c, catalog)
+		}
+	}
+	return nil
+}
+
+func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
+	if what := hidden.Describe(view.Backups()); what != "" {
+		c.Log.Warn(what+": using their oldest versions", "store", store.String(), "hint", "copy them to another store before they expire: docs/locks.md")
+	}
+}
+
+// ShowHidden lets a writer see the hidden backups of a store, so that it continues their lineage. They appear with each call of find.
+func ShowHidden(c *cmdline.Call, catalog *snapshot.Catalog) (find func(context.Context)) {
+	versions, ok := catalog.Store.(storage.Versioner)
+	if !ok {
+		return func(context.Context) {}
+	}
+	view := &hidden.View{Now: cmdline.Now, Log: c.Log}
+	catalog.Store = view.Show(catalog.Store)
+	return func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
+		defer cancel()
+		if err := view.Find(ctx, versions, catalog.Cluster); err != nil { // a new backup matters more
+			c.Log.Debug("deleted backups cannot be looked for", "error", err)
+		}
+		view.ForgetChanges()
+		warnOfHidden(c, view, catalog.Store)
+	}
+}

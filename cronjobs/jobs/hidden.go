@@ -1,0 +1,69 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// searchPeriod is the time between two searches for hidden backups. Each lists the versions of all backups of the last weeks.
+const searchPeriod = 5 * time.Minute
+
+// search is the outcome of the last search for hidden backups in a store.
+type search struct {
+	at  time.Time
+	err error
+}
+
+// findHidden looks for backups that somebody has deleted or overwritten in spite of their locks. All jobs see them from then on.
+func (w *Worker) findHidden(ctx context.Context, v *vault) {
+	if versions, ok := v.plain.(storage.Versioner); ok {
+		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
+		defer cancel()
+		err := v.cache.hidden.Find(ctx, versions, w.cluster.Name)
+		v.cache.search.Store(&search{w.Now(), err})
+	}
+}
+
+// listWithHidden is [vault.index]. It first searches for hidden backups if that is due, or if a known backup is gone.
+func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listing, error) {
+	listed, err := v.Index(ctx)
+	if err != nil {
+		return nil, err
+	}
+	present := make(map[string]bool)
+	for _, l := range listed {
+		present[l.ID] = true
+	}
+	_, before := v.cache.last()
+	last := cmp.Or(v.cache.search.Load(), new(search))
+	hasFailed := last.err != nil && !errors.Is(last.err, storage.ErrNoVersions)
+	if hasFailed || w.Now().Sub(last.at) >= searchPeriod || slices.ContainsFunc(before, func(k *known) bool { return !present[k.id] }) {
+		if w.findHidden(ctx, v); len(v.cache.hidden.Backups()) > 0 {
+			return v.index(ctx)
+		}
+	}
+	return listed, v.checkEmpty(ctx, listed)
+}
+
+// tampering returns the hidden backups of a store that are still locked.
+func (w *Worker) tampering(s *shelf) (t status.Tampering) {
+	last := s.cache.search.Load()
+	if last == nil {
+		return t
+	}
+	locked := slices.DeleteFunc(s.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.LockedUntil.Before(w.Now()) })
+	t = status.Tampering{Searched: last.err == nil, Backups: len(locked), What: hidden.Describe(locked)}
+	if last.err != nil && s.config.LockFor() > 0 {
+		t.Err, t.Hint = last.err.Error(), fail.Hint(last.err)
+	}
+	return t
+}

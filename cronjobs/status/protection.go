@@ -1,0 +1,19 @@
+package status
+
+// credentialsWarning is also the limit of the alert.
+const credentialsWarning = 14 * day
+
+// protection judges the locks and the credentials of the stores.
+func (j *judgement) protection() {
+	for _, s := range j.Stores {
+		switch t := s.Tampering; {
+		case t.Backups > 0:
+			j.add(Danger, "they can still be restored; replace the credentials of the store, and follow docs/locks.md", "in the store %s, %s", s.Name, t.What)
+		case t.Err != "" && s.Err == "":
+			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be seen", s.Name)
+		}
+		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {
+			j.add(Warning, "give it a new SAS", "the credentials of the store %s expire %s", s.Name, Relative(s.Expires, j.now))
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package hidden
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// changes is the state of the search in one change log.
+type changes struct {
+	since    time.Time
+	searched bool
+}
+
+// ForgetChanges makes the next listing of each change log search it again.
+func (v *View) ForgetChanges() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, c := range v.logs {
+		c.searched = false
+	}
+}
+
+// findChanges adds the hidden objects below prefix, if that is a change log which was not searched yet.
+func (v *View) findChanges(ctx context.Context, store storage.Store, prefix string) error {
+	v.mu.Lock()
+	c, versions := v.logs[prefix], v.versions
+	isDue := c != nil && !c.searched
+	v.mu.Unlock()
+	if !isDue {
+		return nil
+	}
+	parts := strings.Split(prefix, "/")
+	found, err := (&changelog.Log{Store: store, Cluster: parts[0], Lineage: parts[1]}).Hidden(ctx, versions, c.since)
+	if err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var times []time.Time
+	for _, o := range found {
+		v.objects[o.Key], times = o, append(times, o.Hidden)
+	}
+	if c.searched = true; len(found) > 0 {
+		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+": using their oldest versions", "store", store.String(), "objects", len(found))
+	}
+	return nil
+}

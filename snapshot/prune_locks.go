@@ -1,0 +1,52 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/snapshot/retention"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// retained returns the backups that stay for another reason than their locks. If a lock were a reason, it would never end.
+func retained(inputs []retention.Backup, byID map[string]*Backup, policy retention.Policy, now time.Time) (kept []*Backup) {
+	inputs = slices.Clone(inputs)
+	for i := range inputs {
+		inputs[i].Locked = ""
+	}
+	for _, d := range retention.Plan(inputs, policy, now) {
+		if d.Keep {
+			kept = append(kept, byID[d.ID])
+		}
+	}
+	return kept
+}
+
+// ExtendLocks renews the locks of the backups that the policy or a hold keeps, without those of their reports. It goes on after a
+// backup that fails, and returns the number of the others with the first error.
+func (p *PrunePlan) ExtendLocks(ctx context.Context, store storage.LockExtender) (extended int, first error) {
+	for _, b := range p.retained {
+		if err := p.extendLock(ctx, store, b); err != nil {
+			first = cmp.Or(first, fmt.Errorf("extend the lock of backup %s: %w", b.ID, err))
+		} else {
+			extended++
+		}
+	}
+	return extended, first
+}
+
+func (p *PrunePlan) extendLock(ctx context.Context, store storage.LockExtender, b *Backup) error {
+	for o, err := range p.catalog.Store.List(ctx, b.prefix+"/") {
+		if err == nil && path.Dir(o.Key) == b.prefix {
+			err = store.ExtendLock(ctx, o.Key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

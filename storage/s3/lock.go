@@ -1,0 +1,73 @@
+package s3
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsmiddleware "github.com/aws/aws-sdk-go-v2/aws/middleware"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/etcdha/etcdha/storage"
+)
+
+// Lock returns until when an object is locked, and whether it has a legal hold.
+func (s *Store) Lock(ctx context.Context, key string) (string, error) {
+	if err := storage.CheckKey(key); err != nil {
+		return "", err
+	}
+	lock, err := s.lock(ctx, key)
+	if err != nil {
+		return "", fmt.Errorf("get the lock of %s: %w", key, err)
+	}
+	return lock, nil
+}
+
+// lock uses the server's clock, because the server decides when a lock ends.
+func (s *Store) lock(ctx context.Context, key string) (string, error) {
+	object, err := s.head(ctx, key)
+	if err != nil {
+		return "", err
+	}
+	now, ok := awsmiddleware.GetServerTime(object.ResultMetadata)
+	if !ok {
+		now = s.now()
+	}
+	var locks []string
+	if until := aws.ToTime(object.ObjectLockRetainUntilDate); until.After(now) {
+		locks = append(locks, fmt.Sprintf("%s until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339)))
+	}
+	if object.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn {
+		locks = append(locks, "legal hold")
+	}
+	return strings.Join(locks, ", "), nil
+}
+
+// ExtendLock implements [storage.LockExtender].
+func (s *Store) ExtendLock(ctx context.Context, key string) error {
+	if s.LockMode == "" {
+		return nil
+	}
+	until := s.lockEnd()
+	object, err := s.head(ctx, key)
+	if err != nil || !aws.ToTime(object.ObjectLockRetainUntilDate).Before(until) {
+		return err
+	}
+	mode := cmp.Or(object.ObjectLockMode, s.LockMode) // a change of the mode needs other rights
+	_, err = s.client.PutObjectRetention(ctx, &s3.PutObjectRetentionInput{Bucket: &s.Bucket, Key: new(s.prefixed(key)), VersionId: object.VersionId,
+		Retention: &types.ObjectLockRetention{Mode: types.ObjectLockRetentionMode(mode), RetainUntilDate: &until}})
+	if err != nil {
+		return failed(ctx, err)
+	}
+	if object, err = s.head(ctx, key); err != nil {
+		return err
+	}
+	return confirmLock(object, mode, until)
+}
+
+// lockEnd returns the end of a lock that begins now.
+func (s *Store) lockEnd() time.Time { return s.now().UTC().Add(s.LockFor).Truncate(time.Second) }

@@ -1,0 +1,196 @@
+package s3
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// MayLock implements [storage.Versioner]. It makes one attempt, so that a server that is down delays no caller twice.
+func (s *Store) MayLock(ctx context.Context) (bool, error) {
+	if s.LockMode != "" {
+		return true, nil
+	}
+	out, err := s.client.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &s.Bucket},
+		func(o *s3.Options) { o.Retryer = aws.NopRetryer{} })
+	switch {
+	case err == nil:
+		return out.ObjectLockConfiguration != nil && out.ObjectLockConfiguration.ObjectLockEnabled != "", nil
+	case code(err) == "ObjectLockConfigurationNotFoundError":
+		return false, nil
+	case status(err) >= http.StatusBadRequest:
+		return true, nil
+	}
+	return true, failed(ctx, err)
+}
+
+// firstVersions is the size of the first page after a key. Its caller skips through millions of versions.
+const firstVersions = 16
+
+// Versions implements [storage.Versioner].
+func (s *Store) Versions(ctx context.Context, prefix, after string) iter.Seq2[[]storage.Version, error] {
+	return func(yield func([]storage.Version, error) bool) {
+		in := &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(prefix))}
+		if after != "" {
+			in.KeyMarker, in.MaxKeys = new(s.prefixed(after)), aws.Int32(firstVersions)
+		}
+		open := make(histories)
+		for page, err := range s.versionPages(ctx, in) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, h := range open.add(page) {
+				if all := s.versionsOf(h); len(all) > 0 && !yield(all, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// VersionDirs implements [storage.Versioner].
+func (s *Store) VersionDirs(ctx context.Context, dir string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for page, err := range s.versionPages(ctx, &s3.ListObjectVersionsInput{Prefix: new(s.prefixed(dir)), Delimiter: new("/")}) {
+			if err != nil {
+				yield("", err)
+				return
+			}
+			for _, p := range page.CommonPrefixes {
+				if !yield(strings.TrimPrefix(aws.ToString(p.Prefix), s.prefixed("")), nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput) iter.Seq2[*s3.ListObjectVersionsOutput, error] {
+	return func(yield func(*s3.ListObjectVersionsOutput, error) bool) {
+		for in.Bucket = &s.Bucket; ; {
+			page, err := s.client.ListObjectVersions(ctx, in)
+			if err != nil {
+				yield(nil, versionsFailed(ctx, err))
+				return
+			}
+			if !yield(page, nil) || !aws.ToBool(page.IsTruncated) {
+				return
+			}
+			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextVersionIdMarker)
+			if key == "" || key == aws.ToString(in.KeyMarker) && id == aws.ToString(in.VersionIdMarker) {
+				yield(nil, failed(ctx, protocol.Foreign("it is a truncated listing that cannot be continued")))
+				return
+			}
+			in.KeyMarker, in.VersionIdMarker, in.MaxKeys = &key, given(id), nil
+		}
+	}
+}
+
+func versionsFailed(ctx context.Context, err error) error {
+	switch {
+	case status(err) == http.StatusForbidden:
+		return fail.WithHint(fmt.Errorf("%w: %w", storage.ErrNoVersions, &answer{err}),
+			"to find deleted backups in a bucket with versions, grant s3:ListBucketVersions, s3:GetObjectVersion and s3:GetObjectRetention")
+	case isRefused(err), status(err) == http.StatusMethodNotAllowed:
+		return storage.ErrNoVersions
+	}
+	return fmt.Errorf("read versions: %w", failed(ctx, err))
+}
+
+// history is what a listing has of one key, the newest first.
+type history struct {
+	versions []types.ObjectVersion
+	markers  []time.Time
+}
+
+// histories joins the two lists of a page, and the pages of a key.
+type histories map[string]history
+
+// add returns the histories that are complete with a page, in order.
+func (open histories) add(page *s3.ListObjectVersionsOutput) (complete []history) {
+	for _, v := range page.Versions {
+		h := open[aws.ToString(v.Key)]
+		open[aws.ToString(v.Key)] = history{append(h.versions, v), h.markers}
+	}
+	for _, m := range page.DeleteMarkers {
+		h := open[aws.ToString(m.Key)]
+		open[aws.ToString(m.Key)] = history{h.versions, append(h.markers, aws.ToTime(m.LastModified))}
+	}
+	for _, name := range slices.Sorted(maps.Keys(open)) {
+		if goesOn := aws.ToBool(page.IsTruncated) && name == aws.ToString(page.NextKeyMarker); !goesOn {
+			complete = append(complete, open[name])
+			delete(open, name)
+		}
+	}
+	return complete
+}
+
+func (s *Store) versionsOf(h history) (all []storage.Version) {
+	slices.SortFunc(h.markers, time.Time.Compare)
+	for i, listed := range slices.Backward(h.versions) {
+		key, ok := s.key(listed.Key)
+		if !ok {
+			return nil
+		}
+		v := storage.Version{
+			File: s.source(key, listed.VersionId).File(aws.ToInt64(listed.Size), aws.ToTime(listed.LastModified)),
+			ID:   aws.ToString(listed.VersionId), ETag: aws.ToString(listed.ETag), Current: aws.ToBool(listed.IsLatest),
+			LockedUntil: func(ctx context.Context) (time.Time, error) { return s.lockedUntil(ctx, listed.Key, listed.VersionId) },
+		}
+		if !v.Current {
+			v.Hidden, v.Deleted = h.hiddenAt(i)
+		}
+		all = append(all, v)
+	}
+	return all
+}
+
+// hiddenAt returns when the next marker or version was put on top of a version.
+func (h history) hiddenAt(i int) (at time.Time, deleted bool) {
+	own := aws.ToTime(h.versions[i].LastModified)
+	marker, _ := slices.BinarySearchFunc(h.markers, own, time.Time.Compare)
+	hasMarker := marker < len(h.markers)
+	switch {
+	case hasMarker && (i == 0 || h.markers[marker].Before(aws.ToTime(h.versions[i-1].LastModified))):
+		return h.markers[marker], true
+	case i == 0: // versitygw gives the marker the time of the object, and the version that of the deletion
+		return own, true
+	}
+	return aws.ToTime(h.versions[i-1].LastModified), false
+}
+
+func (s *Store) lockedUntil(ctx context.Context, name, version *string) (time.Time, error) {
+	object, err := s.client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.Bucket, Key: name, VersionId: version})
+	switch {
+	case code(err) == codeNotFound: // a lifecycle rule has just removed it
+		return time.Time{}, nil
+	case err != nil:
+		return time.Time{}, versionsFailed(ctx, err)
+	case object.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn:
+		return storage.Forever, nil
+	case object.ObjectLockRetainUntilDate != nil:
+		return *object.ObjectLockRetainUntilDate, nil
+	}
+	// A HEAD omits the lock without the right to see it, and on versitygw for every old version.
+	out, err := s.client.GetObjectRetention(ctx, &s3.GetObjectRetentionInput{Bucket: &s.Bucket, Key: name, VersionId: version})
+	switch {
+	case code(err) == "NoSuchObjectLockConfiguration", status(err) == http.StatusNotFound, isRefused(err), err == nil && out.Retention == nil:
+		return time.Time{}, nil
+	case err != nil:
+		return time.Time{}, versionsFailed(ctx, err)
+	}
+	return aws.ToTime(out.Retention.RetainUntilDate), nil
+}
