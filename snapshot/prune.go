@@ -176,7 +176,11 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 		p.Decisions = append(p.Decisions, PruneDecision{Backup: byID[d.ID], Keep: d.Keep, Reasons: d.Reasons})
 	}
 	if len(needed) > 0 {
-		p.Changes = log.Before(index, slices.Min(needed))
+		kept, err := log.FirstLocked(ctx, index, slices.Min(needed))
+		if err != nil {
+			return err
+		}
+		p.Changes = log.Before(index, kept)
 	}
 	p.reliedOn = make(map[string][]*Backup)
 	for _, suspicious := range []bool{false, true} {

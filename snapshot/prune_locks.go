@@ -28,8 +28,11 @@ func retained(inputs []retention.Backup, byID map[string]*Backup, policy retenti
 
 // ExtendLocks renews the locks of the backups that the policy or a hold keeps, without those of their reports. It goes on after a
 // backup that fails, and returns the number of the others with the first error.
-func (p *PrunePlan) ExtendLocks(ctx context.Context, store storage.LockExtender) (extended int, first error) {
+func (p *PrunePlan) ExtendLocks(ctx context.Context, store storage.LockExtender, skip func(id string) bool) (extended int, first error) {
 	for _, b := range p.retained {
+		if skip(b.ID) {
+			continue
+		}
 		if err := p.extendLock(ctx, store, b); err != nil {
 			first = cmp.Or(first, fmt.Errorf("extend the lock of backup %s: %w", b.ID, err))
 		} else {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -95,7 +97,9 @@ func (p *pruning) backups(ctx context.Context) error {
 func (p *pruning) extendLocks(ctx context.Context) (err error) {
 	store, can := p.vault.plain.(storage.LockExtender)
 	if wanted := p.cluster.ExtendLocks && p.vault.locks; wanted && can && p.plan != nil {
-		p.extended, err = p.plan.ExtendLocks(ctx, store)
+		p.extended, err = p.plan.ExtendLocks(ctx, store, func(id string) bool { // the name of a hidden backup leads to another version
+			return slices.ContainsFunc(p.vault.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.ID == id })
+		})
 	}
 	return err
 }

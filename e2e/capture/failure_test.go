@@ -214,7 +214,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	proxy := server.NewProxy(t)
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Store = proxy.URL("changes", "etcd", "retries=1").String()
-	proxy.Plan(faultproxy.Fault{Kind: faultproxy.ResetBefore, Nth: 1, Times: -1, Match: func(r *http.Request) bool { return r.Method == http.MethodDelete }})
+	proxy.Plan(faultproxy.Fault{Kind: faultproxy.ResetBefore, Nth: 1, Times: -1, Match: func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") }})
 	refused := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 	wait.Until(t, "the capture names its rights", refused.Saying("needs the right to delete below"))
 	refused.Kill()

@@ -122,6 +122,8 @@ server: {listen: "unix://`+socket+`"}
 	if got := e2etest.AllKeys(t, client)["/story"]; got != "after the attack" {
 		t.Errorf("/story is %q", got)
 	}
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "list")...), ", locked until ")
+	s.ExpectFailure(11, []string{"snapshot", "hold", "latest"}, "is only an old version")
 	copies := filepath.Join(t.TempDir(), "copies")
 	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "copy", "--all", "--to", copies)...)
 	e2etest.MustEtcdha(t, e2etest.With(s.OpenFlags, "snapshot", "verify", "latest", "--store", copies)...)
@@ -169,6 +171,11 @@ func TestLocksFollowRetention_long(t *testing.T) {
 	}
 	s.ExpectFailure(0, []string{"snapshot", "copy", pruned, "--deleted", "--to", t.TempDir()}, "1 backup was deleted at ")
 
+	s.tamper(rand.New(rand.NewPCG(3, 0)), s.keys("/snapshots/"))
+	if out := e2etest.MustEtcdha(t, "daemon", "--config", file, "--once", "prune", "--leader-elect=false"); strings.Contains(out, "1 lock extended") {
+		t.Errorf("the version of the attacker was locked: %s", out)
+	}
+
 	proxy := s.server.NewProxy(t)
 	proxy.Imitate(func(r *http.Request) (int, string) {
 		if r.URL.Query().Has("versions") {
@@ -178,4 +185,38 @@ func TestLocksFollowRetention_long(t *testing.T) {
 	}, nil)
 	s.Store = proxy.URL("locked", "other").String()
 	s.ExpectFailure(0, []string{"snapshot", "list"}, "s3:ListBucketVersions")
+}
+
+func TestAPruneKeepsLockedChanges_long(t *testing.T) {
+	t.Parallel()
+	s := newLockedStore(t)
+	s.Start("--interval=100ms")
+	for i := range 4 {
+		s.PutStored("/a", fmt.Sprint(i))
+		s.Save()
+	}
+	s.Stop()
+	before := s.keys("/log/")
+	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
+	if after := s.keys("/log/"); !slices.Equal(before, after) {
+		t.Errorf("of %q, %q are left", before, after)
+	}
+}
+
+// Without --cluster, the only visible cluster of a store must not take the place of a hidden one.
+func TestAHiddenClusterIsStillMeant_long(t *testing.T) {
+	t.Parallel()
+	s := newLockedStore(t)
+	s.Put("/a", "ours")
+	s.Save()
+	s.Put("/a", "theirs")
+	e2etest.MustEtcdha(t, s.WriteArgs("snapshot", "save", "--cluster=other")...)
+	for _, key := range s.keys("/default/") {
+		if _, err := s.server.Client().DeleteObject(t.Context(), &s3.DeleteObjectInput{Bucket: new("locked"), Key: &key}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := s.Get("latest").Value(t, "/a"); got != "ours" {
+		t.Errorf("/a is %q", got)
+	}
 }

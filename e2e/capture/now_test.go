@@ -83,8 +83,8 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	untilBackups(c, 3)
 	damageNewest("manifest.json")
 	c.Save()
+	wait.Until(t, "the capture follows", c.Process.Saying("go on in another lineage"))
 	c.PutStored("/a", "in the new lineage")
-	e2etest.ExpectAll(t, c.Process.Log(), "go on in another lineage")
 	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "the captured changes are not copied")
 }
 

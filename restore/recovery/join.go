@@ -55,6 +55,9 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 	if h := v.hostOf(m); h != nil {
 		return h.votes(s.state)
 	}
+	if members := s.state.Members; s.way == serves && len(members) == 1 && members[0].ID == m.ID { // its peer URL may be localhost
+		return true
+	}
 	return !m.IsLearner && v.unreachableOf(m).isUpIn(s.state)
 }
 

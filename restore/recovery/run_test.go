@@ -196,3 +196,12 @@ func TestAFailedJoinDoesNotKeepOthersOut(t *testing.T) {
 		t.Errorf("%v after %q", err, m.taken)
 	}
 }
+
+// etcdutl gives a restored member that URL, unless it is told another one.
+func TestTheOnlyMemberServesWithLocalhostAsItsPeerURL(t *testing.T) {
+	v := world("whole")
+	v.Hosts[0].Etcd.Serving.Members[0].PeerURLs = []string{"http://localhost:2380"}
+	if got := v.Diagnosis(); got != "The cluster serves, with 1 voter." {
+		t.Error(got)
+	}
+}

@@ -92,13 +92,3 @@ func (w *versionWalk) add(o *object, all []storage.Version) {
 		w.hidden = append(w.hidden, hiddenObject{oldest, o.from, o.to})
 	}
 }
-
-// IsLocked reports whether the store locks the newest object of a span.
-func (l *Log) IsLocked(ctx context.Context, s Span) (bool, error) {
-	locker, ok := l.Store.(storage.Locker)
-	if !ok {
-		return false, nil
-	}
-	lock, err := locker.Lock(ctx, s.objects[len(s.objects)-1].key)
-	return lock != "", err
-}

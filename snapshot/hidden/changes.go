@@ -11,7 +11,7 @@ import (
 
 // changes is the state of the search in one change log.
 type changes struct {
-	since    time.Time
+	lineage
 	searched bool
 }
 
@@ -38,6 +38,9 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	if err != nil {
 		return err
 	}
+	if found, err = v.withoutPruned(ctx, found, c.newest); err != nil {
+		return err
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var times []time.Time
@@ -48,4 +51,15 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+": using their oldest versions", "store", store.String(), "objects", len(found))
 	}
 	return nil
+}
+
+// withoutPruned omits what a prune removes: the oldest changes before the newest backup, after the end of their locks.
+func (v *View) withoutPruned(ctx context.Context, found []storage.Version, newest time.Time) ([]storage.Version, error) {
+	for !v.All && len(found) > 0 && found[0].Modified.Before(newest) {
+		if until, err := v.brokenLock(ctx, found[0]); err != nil || !until.IsZero() {
+			return found, err
+		}
+		found = found[1:]
+	}
+	return found, nil
 }

@@ -83,6 +83,7 @@ type lineage struct {
 	hidden   []Backup
 	isLocked bool      // its changes may be hidden, too
 	since    time.Time // from which on they count
+	newest   time.Time // when its newest backup began
 }
 
 // readLineage counts the changes since the newest hidden backup, or else since the newest one. A prune may have removed earlier ones.
@@ -105,22 +106,24 @@ func (v *View) readLineage(ctx context.Context, store storage.Versioner, dir str
 		return l, err
 	}
 	l.hidden = slices.DeleteFunc(found, func(b Backup) bool { return len(b.objects) == 0 })
-	switch newest := all[len(all)-1]; {
+	newest := all[len(all)-1]
+	l.newest = began(newest.id)
+	switch {
 	case v.All:
 		l.isLocked = true
 	case len(l.hidden) > 0:
-		l.isLocked, l.since = true, before(l.hidden[len(l.hidden)-1].ID)
+		l.isLocked, l.since = true, began(l.hidden[len(l.hidden)-1].ID).Add(-clockSkew)
 	case newest.manifest[len(newest.manifest)-1].Current:
 		until, err := newest.manifest[0].LockedUntil(ctx)
-		return lineage{isLocked: !until.IsZero(), since: before(newest.id)}, err
+		l.isLocked, l.since = !until.IsZero(), l.newest.Add(-clockSkew)
+		return l, err
 	}
 	return l, nil
 }
 
-// before returns a time of the store at which a backup had not begun.
-func before(id string) time.Time {
-	began, _ := snapshot.Listing{ID: id}.Began()
-	return began.Add(-clockSkew)
+func began(id string) time.Time {
+	at, _ := snapshot.Listing{ID: id}.Began()
+	return at
 }
 
 // judge returns the hidden objects of a backup. It has none if it is untouched, or was pruned.

@@ -43,12 +43,20 @@ const Patience = 10 * time.Second
 
 // Backup is a backup with hidden objects.
 type Backup struct {
-	ID          string
-	Deleted     bool      // otherwise overwritten
-	Time        time.Time // when that happened; zero if the store does not say
-	LockedUntil time.Time // zero if it was not locked then, or with [View.All]
+	ID          string    `json:"-"`
+	Deleted     bool      `json:"deleted"`              // otherwise overwritten
+	Time        time.Time `json:"time,omitzero"`        // when that happened; zero if the store does not say
+	LockedUntil time.Time `json:"lockedUntil,omitzero"` // zero if it was not locked then, or with [View.All]
 
 	objects []storage.Version
+}
+
+// String says what was done to the backup, and how long its lock lasts.
+func (b *Backup) String() string {
+	if b.LockedUntil.IsZero() {
+		return verb(b.Deleted)
+	}
+	return verb(b.Deleted) + ", locked until " + b.LockedUntil.UTC().Format(time.DateOnly)
 }
 
 // Find looks for the hidden backups of a cluster, or of all clusters for "". It replaces what was found before, unless it
@@ -64,21 +72,21 @@ func (v *View) Find(ctx context.Context, store storage.Versioner, cluster string
 		return err
 	}
 	var backups []Backup
-	logs := make(map[string]time.Time)
+	logs := make(map[string]lineage)
 	for _, dir := range dirs {
 		l, err := v.readLineage(ctx, store, dir)
 		if err != nil {
 			return err
 		}
 		if backups = append(backups, l.hidden...); l.isLocked {
-			logs[dir+changelog.Dir+"/"] = l.since
+			logs[dir+changelog.Dir+"/"] = l
 		}
 	}
 	v.replace(store, backups, logs)
 	return nil
 }
 
-func (v *View) replace(store storage.Versioner, backups []Backup, logs map[string]time.Time) {
+func (v *View) replace(store storage.Versioner, backups []Backup, logs map[string]lineage) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.objects == nil {
@@ -90,9 +98,9 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 			v.objects[o.Key] = o
 		}
 	}
-	for prefix, since := range logs {
+	for prefix, l := range logs {
 		known := v.logs[prefix]
-		v.logs[prefix] = &changes{since: since, searched: known != nil && known.searched && len(backups) <= len(v.backups)}
+		v.logs[prefix] = &changes{lineage: l, searched: known != nil && known.searched && len(backups) <= len(v.backups)}
 	}
 	v.versions, v.backups = store, backups
 }

@@ -31,6 +31,16 @@ func In(store storage.Store) []Backup {
 	return nil
 }
 
+// Lookup returns the backup of [In] with an id, or nil.
+func Lookup(store storage.Store, id string) *Backup {
+	for _, b := range In(store) {
+		if b.ID == id {
+			return &b
+		}
+	}
+	return nil
+}
+
 // shown is a store with its hidden objects. It passes on the optional interfaces that a catalog uses.
 type shown struct {
 	storage.Store

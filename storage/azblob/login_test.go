@@ -78,7 +78,7 @@ func refusedLogins(t *testing.T, server *azblobtest.Server) {
 	t.Setenv("AZURE_AUTHORITY_HOST", azblobtest.StartEntra(t, server.CA).URL)
 	for want, variable := range map[string]string{
 		"check the account, and its key or SAS": "AZURE_STORAGE_KEY=hunter22",
-		"a SAS may have expired":                "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rcwl", time.Now().Add(-time.Hour)),
+		"the SAS has expired at ":               "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rcwl", time.Now().Add(-time.Hour)),
 		"these credentials lack a right":        "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rl", time.Now().Add(time.Hour)),
 
 		"no token for auth=secret: AADSTS7000215: Invalid client secret provided. (HTTP status 401)": "AZURE_CLIENT_SECRET=hunter2",

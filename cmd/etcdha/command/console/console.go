@@ -52,7 +52,10 @@ func barProgress(what string) func(done, total int64) {
 				progressbar.OptionSetDescription(what), progressbar.OptionSetWriter(os.Stderr),
 				progressbar.OptionShowBytes(true), progressbar.OptionUseIECUnits(true),
 				progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionClearOnFinish(),
-				progressbar.OptionFullWidth())
+				progressbar.OptionFullWidth(), progressbar.OptionSetRenderBlankState(true))
+			if done < total { // no time has passed from which a speed would follow
+				return
+			}
 		}
 		_ = bar.Set64(min(done, bar.GetMax64())) // errors of the progress bar are ignored
 	}

@@ -16,16 +16,17 @@ import (
 func (o *Store) findBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
-	if err := o.FindCluster(ctx, c, catalog); err != nil || !ok {
-		return err
+	if !ok {
+		return o.FindCluster(ctx, c, catalog)
 	}
 	listed, err := catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
 	isEmpty, cluster := len(listed) == 0, catalog.Cluster
-	if isEmpty && !o.HasCluster(c) {
-		cluster = ""
+	if isEmpty && !o.HasCluster(c) { // hidden clusters count for the choice of one
+		others, _ := catalog.Clusters(ctx)
+		isEmpty, cluster = len(others) == 0, ""
 	}
 	view := &hidden.View{All: o.Deleted, Now: cmdline.Now, Log: c.Log}
 	if err = view.Find(ctx, versions, cluster); err == nil && isEmpty && len(view.Backups()) == 0 {
@@ -41,16 +42,16 @@ func (o *Store) findBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	case view.IsNeeded():
 		catalog.Store = view.Show(store)
 		warnOfHidden(c, view, store)
-		if isEmpty {
-			return o.FindCluster(ctx, c, catalog)
-		}
 	}
-	return nil
+	if len(listed) > 0 {
+		return nil
+	}
+	return o.FindCluster(ctx, c, catalog)
 }
 
 func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
 	if what := hidden.Describe(view.Backups()); what != "" {
-		c.Log.Warn(what+": using their oldest versions", "store", store.String(), "hint", "copy them to another store before they expire: docs/locks.md")
+		c.Log.Warn(what+": using the oldest versions", "store", store.String(), "hint", "copy them to another store before they expire: docs/locks.md")
 	}
 }
 

@@ -109,7 +109,7 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan, error) {
 	printHosts(c, v)
 	if v.Backup != nil && v.Backup.Hidden != "" {
-		c.Log.Warn(v.Backup.Hidden + ": using their oldest versions")
+		c.Log.Warn(v.Backup.Hidden + ": using the oldest versions")
 	}
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0 // it lists the store among the obstacles

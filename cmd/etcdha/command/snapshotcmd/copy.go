@@ -97,7 +97,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		option.WarnUnencrypted(c.Log, o.to, to)
 	}
 	if captured, _ := changelog.Exists(ctx, catalog.Store, catalog.Cluster); captured { // the copies do not depend on it
-		c.Log.Warn("the captured changes are not copied, only backups", "hint", "to have them in both stores, capture into both")
+		c.Log.Warn("the captured changes are not copied, only backups", "hint", "etcdha snapshot get now FILE keeps the newest state; to have all changes in both stores, capture into both")
 	}
 	if copyErr := copyBackups(ctx, c, catalog, backups, to, seal); copyErr != nil {
 		return copyErr

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
 )
 
 // holdOptions are the flags of snapshot hold and snapshot release.
@@ -92,8 +93,18 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call) (*snapshot.Ca
 	if err != nil {
 		return nil, nil, err
 	}
+	if o.source.Store.Deleted {
+		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name), "etcdha snapshot copy --deleted keeps one in another store")
+	}
+	option.ShowHidden(c, catalog)(ctx)
 	b, err := o.source.Resolve(ctx, c, catalog, id)
-	return catalog, b, err
+	if err != nil {
+		return nil, nil, err
+	}
+	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
+		return nil, nil, fail.WithHint(fail.Unsafef("backup %s is only an old version: %s", b.ID, h), "etcdha snapshot copy keeps it in another store")
+	}
+	return catalog, b, nil
 }
 
 func (o *holdOptions) record(c *cmdline.Call) snapshot.Hold {

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/hidden"
 )
 
 // listOptions are the flags of snapshot list.
@@ -50,6 +51,7 @@ type listed struct {
 	Trusted      bool             `json:"trusted"`                // not suspicious, or accepted
 	Verification *snapshot.Report `json:"verification,omitempty"` // the latest
 	Rehearsal    *snapshot.Report `json:"rehearsal,omitempty"`    // the latest
+	Hidden       *hidden.Backup   `json:"hidden,omitempty"`
 }
 
 // verified says when the backup was last verified, and how it was found. Its save verifies it first. A rehearsal does it again, and counts
@@ -126,6 +128,7 @@ func withReports(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalo
 	for i, b := range backups {
 		group.Go(func() (err error) {
 			rows[i].Manifest, rows[i].Held, rows[i].Trusted = b.Manifest, b.Held(), b.Trusted()
+			rows[i].Hidden = hidden.Lookup(catalog.Store, b.ID)
 			if rows[i].Verification, err = report(ctx, log, catalog, b, snapshot.ReportVerification); err == nil {
 				rows[i].Rehearsal, err = report(ctx, log, catalog, b, snapshot.ReportRehearsal)
 			}
@@ -184,6 +187,9 @@ func printList(w io.Writer, rows []listed) error {
 		}
 		if r.Held {
 			id += " (held)"
+		}
+		if r.Hidden != nil {
+			id += " (" + r.Hidden.String() + ")"
 		}
 		console.PrintRow(tab, id, r.Revision, r.TotalKeys, console.Size(r.DB.Size), console.Size(r.Stored.Size), r.HashKV.Live, r.verified(), proven(r.Rehearsal))
 	}

@@ -81,6 +81,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err != nil {
 		return err
 	}
+	option.ShowHidden(c, catalog)(ctx)
 	plan, err := catalog.PlanPrune(ctx, o.policy, cmdline.Now())
 	if err != nil {
 		return err

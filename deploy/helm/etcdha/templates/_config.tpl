@@ -74,7 +74,8 @@ key, except zones, whose keys are names of members.
 {{- define "etcdha.effective" -}}
 {{- $config := include "etcdha.config" . | fromJson -}}
 {{- $clusters := list -}}
-{{- range $config.clusters -}}
+{{- range $i, $_ := $config.clusters -}}
+{{- if not (or .endpoints .foreign) -}}{{- fail (printf "config.clusters[%d].endpoints: missing" $i) -}}{{- end -}}
 {{- $clusters = append $clusters (include "etcdha.cluster" (list ($config.defaults | default dict) .) | fromJson) -}}
 {{- end -}}
 {{- set (omit $config "defaults") "clusters" $clusters | toJson -}}
