@@ -187,10 +187,18 @@ func TestLocksFollowRetention_long(t *testing.T) {
 	s.ExpectFailure(0, []string{"snapshot", "list"}, "s3:ListBucketVersions")
 }
 
+// A prune removes only the changes without a lock, and no reader takes that for an attack.
 func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 	t.Parallel()
 	s := newLockedStore(t)
-	s.Start("--interval=100ms")
+	s.Store = s.server.URL("locked", "etcd").String()
+	s.Start()
+	s.PutStored("/a", "not locked")
+	s.PutStored("/b", "not locked")
+	s.Stop()
+	unlocked := len(s.keys("/log/"))
+	s.lockFor("1h")
+	s.Start()
 	for i := range 4 {
 		s.PutStored("/a", fmt.Sprint(i))
 		s.Save()
@@ -198,8 +206,11 @@ func TestAPruneKeepsLockedChanges_long(t *testing.T) {
 	s.Stop()
 	before := s.keys("/log/")
 	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "prune", "--keep-last=1", "--apply")...)
-	if after := s.keys("/log/"); !slices.Equal(before, after) {
+	if after := s.keys("/log/"); slices.Contains(after, before[0]) || !slices.Contains(after, before[unlocked]) {
 		t.Errorf("of %q, %q are left", before, after)
+	}
+	if _, stderr, code := e2etest.Etcdha(t, s.ReadArgs("snapshot", "verify", "now")...); code != 0 || strings.Contains(stderr, "deleted") {
+		t.Error(stderr)
 	}
 }
 

@@ -202,6 +202,9 @@ func (f *follower) findNewest(ctx context.Context) (*snapshot.Backup, error) {
 			return b, nil
 		}
 	}
+	if again, err := f.Open(ctx); err == nil && again.Cluster == f.catalog.Cluster { // it shows backups that were hidden since
+		f.catalog = again
+	}
 	return nil, fmt.Errorf("no usable backup of cluster %s in %s", f.catalog.Cluster, f.catalog.Store)
 }
 

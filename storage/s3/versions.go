@@ -146,7 +146,7 @@ func (s *Store) versionsOf(h history) (all []storage.Version) {
 			return nil
 		}
 		v := storage.Version{
-			File: s.source(key, listed.VersionId).File(aws.ToInt64(listed.Size), aws.ToTime(listed.LastModified)),
+			File: s.source(key, listed.VersionId).File(aws.ToInt64(listed.Size), h.writtenAt(i)),
 			ID:   aws.ToString(listed.VersionId), ETag: aws.ToString(listed.ETag), Current: aws.ToBool(listed.IsLatest),
 			LockedUntil: func(ctx context.Context) (time.Time, error) { return s.lockedUntil(ctx, listed.Key, listed.VersionId) },
 		}
@@ -158,6 +158,15 @@ func (s *Store) versionsOf(h history) (all []storage.Version) {
 	return all
 }
 
+// writtenAt returns the time of a version. versitygw gives a deleted one the time of the deletion, and the marker that of the object.
+func (h history) writtenAt(i int) time.Time {
+	own := aws.ToTime(h.versions[i].LastModified)
+	if len(h.versions) == 1 && !aws.ToBool(h.versions[0].IsLatest) && len(h.markers) > 0 && h.markers[len(h.markers)-1].Before(own) {
+		return h.markers[0]
+	}
+	return own
+}
+
 // hiddenAt returns when the next marker or version was put on top of a version.
 func (h history) hiddenAt(i int) (at time.Time, deleted bool) {
 	own := aws.ToTime(h.versions[i].LastModified)
@@ -166,7 +175,7 @@ func (h history) hiddenAt(i int) (at time.Time, deleted bool) {
 	switch {
 	case hasMarker && (i == 0 || h.markers[marker].Before(aws.ToTime(h.versions[i-1].LastModified))):
 		return h.markers[marker], true
-	case i == 0: // versitygw gives the marker the time of the object, and the version that of the deletion
+	case i == 0: // see writtenAt
 		return own, true
 	}
 	return aws.ToTime(h.versions[i-1].LastModified), false
