@@ -36,7 +36,7 @@ func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir strin
 	defer work.Close()
 	path := filepath.Join(work.Path, "db")
 	// A db without a digest is a copy of a data directory, which the caller accepts.
-	p := &plan{Options: Options{Moment: at, NoSync: true, SkipHashCheck: !in.hasDigest()}}
+	p := &plan{Options: Options{Moment: at, NoSync: true, SkipHashCheck: !in.HasDigest()}}
 	report, _, err := p.writeDB(ctx, in, path)
 	if err != nil {
 		return nil, err

@@ -26,7 +26,7 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 	}
 	defer f.Close()
 	dbSize := in.Size
-	if in.hasDigest() {
+	if in.HasDigest() {
 		dbSize -= dbfile.DigestSize
 	}
 	db := dbcopy.NewFile(ctx, f, in.Size, dbSize, p.flusher(f))
@@ -41,9 +41,9 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 	// reports a failed write to only one sync.
 	synced := make(chan error, 1)
 	go func() { synced <- p.sync(f) }()
-	report, err = p.inspect(ctx, f, dbSize, in.hasDigest())
+	report, err = p.inspect(ctx, f, dbSize, in.HasDigest())
 	digestOf := db.Digest
-	if in.hasDigest() && !p.SkipHashCheck {
+	if in.HasDigest() && !p.SkipHashCheck {
 		digestOf = db.CheckedDigest
 	}
 	sum, digestErr := digestOf()
@@ -56,7 +56,7 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 	if err := f.Truncate(dbSize); err != nil {
 		return nil, nil, err
 	}
-	if in.hasDigest() && runtime.GOOS == "linux" { // elsewhere, etcd stores the list, and would keep this one
+	if in.HasDigest() && runtime.GOOS == "linux" { // elsewhere, etcd stores the list, and would keep this one
 		err = addFreelist(f, report)
 	}
 	return report, sum[:], err
@@ -84,8 +84,8 @@ func buildDB(ctx context.Context, in Input, path string) (*dbfile.Report, []byte
 	return r, fmt.Appendf(nil, "%d %d %08x", r.CurrentRevision(), r.RaftIndex, r.Hash), nil
 }
 
-// hasDigest reports whether the snapshot ends with a digest trailer. Every page size is a multiple of 512.
-func (in Input) hasDigest() bool { return in.Size%512 == sha256.Size }
+// HasDigest reports whether the snapshot ends with a digest trailer. Every page size is a multiple of 512.
+func (in Input) HasDigest() bool { return in.Size%512 == sha256.Size }
 
 // flusher returns a function that lets the disk store f while it grows, so that little is left for the sync.
 func (p *plan) flusher(f *os.File) func(size int64) {

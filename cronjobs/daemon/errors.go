@@ -24,7 +24,7 @@ func (e *severalError) Unwrap() error { return e.errors }
 // Titled returns an error with a title and a line for each error, if err has several errors of a configuration.
 func Titled(err error) error {
 	all, ok := errors.AsType[config.Errors](err)
-	if !ok || len(all) < 2 {
+	if _, hasTitle := errors.AsType[*severalError](err); hasTitle || !ok || len(all) < 2 {
 		return err
 	}
 	return &severalError{all[0].File + " has " + english.Plural(len(all), "error", ""), err}

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -50,7 +51,8 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 	if err != nil {
 		return "", fmt.Errorf("snapshot %s: %w", newest.Key, err)
 	}
-	return fmt.Sprintf("%s of %s UTC, at revision %d, restored and compared", newest.Key, status.Date(newest.Modified), report.CurrentRevision()), nil
+	return fmt.Sprintf("%s of %s UTC, with %s at revision %d, restored and compared", newest.Key, status.Date(newest.Modified),
+		text.Count(report.TotalKeys, "key"), report.CurrentRevision()), nil
 }
 
 // pruneRecords removes old records of runs, for a cluster that cannot have the job prune.
@@ -95,7 +97,7 @@ func (w *Worker) NewestForeign(ctx context.Context) (newest storage.File, _ erro
 	}
 	switch age := w.Now().Sub(newest.Modified); {
 	case newest.Key == "":
-		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store), "check the tool that takes them, the URL of the store, and foreign.match")
+		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store), "check the tool that takes them, the clock of its host, the URL of the store, and foreign.match")
 	case age > c.MaxAge:
 		return newest, fail.WithHint(fail.Verificationf("the snapshots have stopped: the newest one, %s, is %s old", newest.Key, status.Age(age)),
 			"check the tool that takes them, or raise foreign.maxAge")
@@ -140,8 +142,8 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 	if err := cmp.Or(err, checks.Err()); err != nil {
 		return nil, err
 	}
-	if in.Report.CurrentRevision() <= 1 {
-		return nil, fail.Verificationf("it is of an empty cluster")
+	if in.Report.TotalKeys == 0 {
+		return nil, fail.Verificationf("it has no keys")
 	}
 	return in.Report, nil
 }

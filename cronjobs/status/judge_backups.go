@@ -306,7 +306,7 @@ func (j *judgement) damaged() int {
 // holds returns the headline for a safe cluster.
 func (j *judgement) holds() string {
 	if job := j.Foreign(); job != nil {
-		return "the newest snapshot of the other tool passed a rehearsal " + Relative(job.Last.Finished, j.now)
+		return "a snapshot of the other tool passed a rehearsal " + Relative(job.Last.Finished, j.now)
 	}
 	var parts []string
 	if newest := j.Restorable(j.now); !newest.IsZero() {

@@ -10,29 +10,31 @@ import (
 	"github.com/etcdha/etcdha/internal/installer"
 )
 
-// findInstaller returns the installer of a host, or nil. One that has data of etcd comes before the leftovers of another.
+// findInstaller returns the installer of a host, or nil. One that has data of etcd, and then one with a unit, comes before the leftovers of another.
 func findInstaller(host fs.FS) (found *installer.Installer) {
 	for _, row := range installer.Table {
-		switch i := installation(host, row); {
+		switch i, hasUnit := installation(host, row); {
 		case i == nil:
-		case hasData(host, i):
+		case hasData(host, i) && hasUnit:
 			return i
-		default:
-			found = cmp.Or(found, i)
+		case found == nil, !hasData(host, found) && (hasData(host, i) || hasUnit):
+			found = i
 		}
 	}
 	return found
 }
 
 // installation returns a row with the paths of a host, or nil if the host has neither its mark nor its unit.
-func installation(host fs.FS, row installer.Row) *installer.Installer {
+func installation(host fs.FS, row installer.Row) (_ *installer.Installer, hasUnit bool) {
 	usual := row("", "")
 	var unit Setup
 	var server service
 	units := unitsLike(host, usual.Units)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := Setup{Path: units[name], Name: name, host: host}
-		if u := s.readService(); slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
+		u := s.readService()
+		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // by a script, which hides the arguments
+		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
 			unit, server = s, u
 			break
 		}
@@ -43,9 +45,9 @@ func installation(host fs.FS, row installer.Row) *installer.Installer {
 	case unit.Path != "": // its disk is new
 		i.Mark = unit.Path
 	default:
-		return nil
+		return nil, false
 	}
-	return i
+	return i, unit.Path != ""
 }
 
 // rootOf returns the --data-dir of an installer, or "". A flag comes first, then the last drop-in that has it, the

@@ -52,6 +52,8 @@ func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
 		{unit("k3s", "ExecStart=/bin/k3s server") + unit("etcd", "ExecStart=/bin/etcd --data-dir=/external"), "/external", "", false},
 		{"-- etc/rancher/rke2/config.yaml --\ndata-dir: /old\n-- etc/rancher/rke2/config.yaml.d/a.yml --\ndata-dir: /new\n-- new/server/token --", "/new/server/db/etcd", "RKE2", true},
 		{unit("k0scontroller", "ExecStart=/bin/k0s controller --data-dir=/k"), "/k/etcd", "k0s", true},
+		{unit("k0scontroller", "ExecStart=/bin/k0s controller") + "-- var/lib/k0s/etcd/member/a --\n-- var/lib/rancher/k3s/server/db/etcd/member/a --", "/var/lib/k0s/etcd", "k0s", true},
+		{unit("k3s", "ExecStart=/bin/start-k3s"), "/var/lib/rancher/k3s/server/db/etcd", "k3s", true},
 		{"-- system/secrets/etcd/ca.crt --", "/var/lib/etcd", "Talos", true},
 		{"-- etc/kubernetes/static-pod-resources/etcd-certs/a --", "/var/lib/etcd", "OpenShift", true},
 	} {

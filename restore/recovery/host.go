@@ -51,6 +51,8 @@ type Query struct {
 
 // Etcd is the etcd of a host.
 type Etcd struct {
+	Manager string `json:"manager,omitempty"` // the installer that runs it, such as k3s
+
 	Service    string   `json:"service"` // a form of --render; "" if nothing on the host says how etcd is started
 	Name       string   `json:"name"`
 	PeerURLs   []string `json:"peerURLs"`

@@ -18,6 +18,9 @@ func (v *View) checkIdentity() error { return cmp.Or(v.checkHosts(), v.checkStor
 
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {
+		if a.Etcd.Manager != "" { // a new host of the same cluster does not show that
+			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, and etcdha does not change its cluster", a.Etcd.Manager, a.Name), "docs/hosts.md leads to its own way")
+		}
 		for _, b := range v.Hosts[i+1:] {
 			if why := v.difference(a, b); why != "" {
 				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters, with %s:\n  %s\n  %s", why, a.identity(), b.identity()),

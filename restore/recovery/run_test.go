@@ -205,3 +205,11 @@ func TestTheOnlyMemberServesWithLocalhostAsItsPeerURL(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestANewHostDoesNotJoinTheClusterOfAnInstaller(t *testing.T) {
+	v := world("empty off, whole, whole")
+	v.Hosts[1].Etcd.Manager = "k3s"
+	if _, err := v.Plan(); fmt.Sprint(err) != "k3s manages etcd on m2, and etcdha does not change its cluster" {
+		t.Error(err)
+	}
+}

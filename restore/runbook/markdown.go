@@ -121,10 +121,10 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 	names := ""
 	switch s.On {
 	case EveryAPIServer, OneAPIServer, ServingAPIServers:
-		if len(c.APIServers) == 0 {
+		if len(c.APIServers) == 0 && s.On != OneAPIServer {
 			return
 		}
-		if s.On != ServingAPIServers {
+		if s.On != ServingAPIServers && len(c.APIServers) > 0 {
 			names = " (" + plain(strings.Join(c.APIServers, ", ")) + ")"
 		}
 	}

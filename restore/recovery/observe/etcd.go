@@ -23,6 +23,9 @@ import (
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
 func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) recovery.Etcd {
 	e, program := settingsOf(setup), host.ProgramOf(setup)
+	if setup.IsManaged() {
+		e.Manager = setup.Installer.Name
+	}
 	inUse := datadir.InUse(datadir.In(e.DataDir).DB)
 	e.Runs, e.User = inUse || program.HasProcess(ctx), program.User(ctx)
 	switch e.Service {

@@ -46,6 +46,8 @@ type verdictJSON struct {
 	Headline string       `json:"headline"`
 	Active   string       `json:"active"` // instance of the daemon; "" if none is known
 	Reasons  []reasonJSON `json:"reasons"`
+
+	offline bool // no election shows the daemon
 }
 
 type reasonJSON struct {
@@ -88,7 +90,7 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 		for _, r := range v.Reasons {
 			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
 		}
-		verdicts = append(verdicts, verdictJSON{cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons})
+		verdicts = append(verdicts, verdictJSON{cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, cluster.Offline})
 		if v.Level != status.Safe {
 			unsafe = append(unsafe, cluster.Name)
 		}
@@ -99,7 +101,11 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 func (v verdictJSON) print(w io.Writer) {
 	colours := map[string]string{status.Safe.String(): console.Green, status.Warning.String(): console.Yellow, status.Danger.String(): console.Red}
 	mark := func(level string) string { return console.Paint(w, colours[level], fmt.Sprintf("%-7s", level)) }
-	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, cmp.Or(v.Active, "none seen"))
+	unknown := "none seen"
+	if v.offline {
+		unknown = "not known without endpoints"
+	}
+	console.Printf(w, "%s (active daemon: %s)\n", v.Cluster, cmp.Or(v.Active, unknown))
 	if len(v.Reasons) == 0 {
 		console.Printf(w, "  %s  %s\n", mark(v.Level), v.Headline)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -44,6 +45,11 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	if err := s.installUnit(ctx); err != nil {
 		return err
 	}
+	for _, c := range f.Clusters {
+		if err := s.checkReadable(c.Foreign.Store); err != nil {
+			return err
+		}
+	}
 	content := dropIn
 	for _, store := range f.Stores {
 		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() {
@@ -61,6 +67,23 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	}
 	s.ok("service", "%s lets it read the certificates and keys of this host", dropInFile)
 	return cmdline.RunShell(ctx, "systemctl daemon-reload && systemctl try-restart etcdha", nil, s.Stderr)
+}
+
+// checkReadable looks for what this process has, and the service would lack, to read the snapshots of another tool.
+func (s *setup) checkReadable(store config.Store) error {
+	kind, u, known := kinds.Find(store.URL)
+	if store.URL == "" || !known {
+		return nil
+	}
+	if store.IsDirectory() && isHidden(u.Path+"/") {
+		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", u.Path), "let the other tool write below /var, or bind-mount its directory there")
+	}
+	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
+	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
+		return fail.WithHint(fail.Usagef("the store %s has its credentials from this shell, which the service will not have", store.Name),
+			"name them in %s: docs/daemon-config.md#stores", s.config)
+	}
+	return nil
 }
 
 // installUnit does what a package does, for a binary that was installed without one.

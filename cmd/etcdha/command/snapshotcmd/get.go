@@ -105,6 +105,10 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
+	if src.Backup == nil && !in.HasDigest() {
+		c.Log.Warn("the source has no digest, so its bytes cannot be proven: the digest of the new file says nothing about them",
+			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
+	}
 	dir := filepath.Dir(file)
 	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "name a FILE in a directory with more room"); err != nil {
 		return err
