@@ -41,8 +41,8 @@ const Manifest = "/etc/kubernetes/manifests/etcd.yaml"
 // only other one. If that leaves a choice, the result has only an Err.
 func OfHost(root string) *Setup {
 	host := os.DirFS(root)
-	s, by := mainOf(host), findInstaller(host)
-	switch {
+	s := mainOf(host)
+	switch by := findInstaller(host, s.Path != ""); {
 	case by == nil:
 	case !by.RunsEtcd:
 		s.Installer = by

@@ -11,10 +11,10 @@ import (
 )
 
 // findInstaller returns the installer of a host, or nil. One that has data of etcd, and then one with a unit, comes before the leftovers of another.
-func findInstaller(host fs.FS) (found *installer.Installer) {
+func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 	for _, row := range installer.Table {
 		switch i, hasUnit := installation(host, row); {
-		case i == nil:
+		case i == nil, hasOwnEtcd && i.RunsEtcd && !hasData(host, i):
 		case hasData(host, i) && hasUnit:
 			return i
 		case found == nil, !hasData(host, found) && (hasData(host, i) || hasUnit):

@@ -54,6 +54,7 @@ func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
 		{unit("k0scontroller", "ExecStart=/bin/k0s controller --data-dir=/k"), "/k/etcd", "k0s", true},
 		{unit("k0scontroller", "ExecStart=/bin/k0s controller") + "-- var/lib/k0s/etcd/member/a --\n-- var/lib/rancher/k3s/server/db/etcd/member/a --", "/var/lib/k0s/etcd", "k0s", true},
 		{unit("k3s", "ExecStart=/bin/start-k3s"), "/var/lib/rancher/k3s/server/db/etcd", "k3s", true},
+		{unit("etcd", "ExecStart=/bin/etcd --data-dir=/d") + "-- etc/ssl/etcd/ssl/ca.pem --\n-- var/lib/rancher/k3s/server/a --", "/d", "Kubespray", false},
 		{"-- system/secrets/etcd/ca.crt --", "/var/lib/etcd", "Talos", true},
 		{"-- etc/kubernetes/static-pod-resources/etcd-certs/a --", "/var/lib/etcd", "OpenShift", true},
 	} {

@@ -74,6 +74,11 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	case j.dataDir != "" && datadir.InUse(db) && !option.SameFile(db, datadir.In(j.dataDir).DB):
 		return fail.WithHint(fail.Usagef("the etcd of %s runs, and its data are not in the directory %s, but in %s", setup.Path, j.dataDir, own), "omit --data-dir")
 	}
+	for _, other := range etcdflags.All("/") {
+		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
+			return fail.WithHint(fail.Usagef("%s belongs to %s, and the endpoints to %s", j.dataDir, other.Path, setup.Path), "omit --data-dir")
+		}
+	}
 	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore"
@@ -129,6 +131,7 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 			return err
 		}
 	}
+	warnOfInstaller(c, dataDirOf(o.member))
 	if c.DryRun {
 		return printDryRun(ctx, c, src, dataDirOf(o.member))
 	}
@@ -144,6 +147,12 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	}
 	printRestored(c.Stdout, src, o, result)
 	return o.printStart(c, src, result)
+}
+
+func warnOfInstaller(c *cmdline.Call, dataDir string) {
+	if own := etcdflags.OfHost("/"); own.IsManaged() && filepath.Clean(dataDir) == own.DataDir() {
+		c.Log.Warn(own.Installer.Name+" manages this directory, and has its own way to restore it", "hint", own.Installer.Page)
+	}
 }
 
 func printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source, dataDir string) error {
