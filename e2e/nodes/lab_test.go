@@ -81,7 +81,7 @@ func TestLab(t *testing.T) {
 		t.Errorf("after a power cut, the files have %q", got)
 	}
 	w1.destroy()
-	c.boot("w1").must("test ! -e /etc/kept; test ! -e /var/kept; run etcdha age age-keygen kubectl helm etcd etcdctl")
+	c.boot("w1").must("test ! -e /etc/kept; test ! -e /var/kept; type etcdha age age-keygen kubectl helm etcd etcdctl")
 	if got := w1.read("/etc/hostname"); got != "w1\n" {
 		t.Errorf("the new host is called %q", got)
 	}
