@@ -78,7 +78,7 @@ func (o *Observation) missing(m *Member) string {
 }
 
 // roughly keeps only the first digit of a number. Otherwise the reason for a wait would change each second, and the messages
-// about it would bury those that say what to run.
+// would hide the instructions for the operator.
 func roughly(n uint64) uint64 {
 	unit := uint64(1)
 	for n/unit >= 10 {

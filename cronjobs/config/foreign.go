@@ -71,7 +71,7 @@ func (r *reader) checkForeign(c *Cluster) {
 	}
 }
 
-// separateForeign removes the stores of other tools from those that the daemon checks and writes.
+// separateForeign removes foreign stores from the list of stores that the daemon checks and writes to.
 func (r *reader) separateForeign(f *File) {
 	for _, c := range f.Clusters {
 		theirs := c.Foreign.Store

@@ -68,7 +68,7 @@ func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 // writePause is longer than a program pauses while it writes a snapshot.
 const writePause = 3 * time.Second
 
-// hasChanged reports whether a file is no longer the newest snapshot, or has grown. Some tools write under the final name.
+// hasChanged reports whether f has changed size or is no longer the newest snapshot. Some tools write snapshots in place.
 func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
 	_ = timer.Sleep(ctx, min(writePause, writePause-w.Now().Sub(f.Modified))) // the listing reports the end of ctx
 	now, err := w.NewestForeign(ctx)
@@ -76,7 +76,7 @@ func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
 }
 
 // NewestForeign returns the snapshot of another tool that was modified last. It ignores files that are dated in the future. If
-// there is no snapshot, or if it is too old, the error is a [fail.ErrVerification].
+// the store has no snapshot younger than the maximum age, the error is a [fail.ErrVerification].
 func (w *Worker) NewestForeign(ctx context.Context) (newest storage.File, _ error) {
 	c := w.cluster.Foreign
 	store, err := OpenStore(ctx, c.Store, w.Now, w.Random)

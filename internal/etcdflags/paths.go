@@ -44,7 +44,7 @@ func (s *Setup) WALDir() (dir string, known bool) {
 	return dir, dir != "" || s.Value("wal-dir") == ""
 }
 
-// Owner returns the member whose data are there, or zero if there are none that can be read.
+// Owner returns the member that owns the data directory, or the zero value if the directory cannot be read.
 func (s *Setup) Owner() datadir.Owner {
 	if s.DataDir() == "" {
 		return datadir.Owner{}

@@ -1,7 +1,7 @@
 // Package hidden finds backups that were deleted or overwritten in a store with versions, and shows them again.
 //
 // A lock protects a version, and not its name: any credential that may delete can put a marker on top of it. Objects of etcdha
-// never change, so the oldest version is the right one. A prune deletes no locked backup, so one that was hidden before the end
+// never change, so the oldest version is the original. A prune never deletes a locked backup, so a backup hidden before the end
 // of its lock was tampered with. The package changes nothing in the store.
 //
 // It is not offered to other programs: see docs/testing.md.

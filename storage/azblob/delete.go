@@ -25,7 +25,7 @@ func (s *store) Delete(ctx context.Context, key string) error {
 	if err := s.deleteOne(ctx, key); err != nil {
 		return err
 	}
-	// With a hierarchical namespace, empty directories would stay in all listings. Azure refuses to delete one that is not empty.
+	// With a hierarchical namespace, empty directories would stay in all listings. Azure deletes only empty directories.
 	for dir := path.Dir(key); dir != "." && s.sender.hierarchical.Load(); dir = path.Dir(dir) {
 		if _, err := s.blob(dir).Delete(ctx, nil); err != nil {
 			break

@@ -101,7 +101,7 @@ func (o *Source) Open(ctx context.Context, c *cmdline.Call, arg string) (*source
 			}
 			lines = append(lines, "  "+line)
 		}
-		return nil, fail.ReplaceHint(err, "the live cluster did not choose one. Run the line of the one that is meant; the newest is first:\n%s", strings.Join(lines, "\n"))
+		return nil, fail.ReplaceHint(err, "the live cluster does not identify a lineage. Run the command for the lineage that you want; the newest is first:\n%s", strings.Join(lines, "\n"))
 	}
 	return src, err
 }
