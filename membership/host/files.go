@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -68,4 +70,17 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		names = slices.Concat(names, i.Keep, slices.DeleteFunc(i.KeepIfPresent, func(name string) bool { return !HasContent(name) }))
 	}
 	return kubeadm.Resolve(names)
+}
+
+// SplitKeptFiles separates the entries of a list for [KeptFiles] whose files can all be read on this host from the others.
+func SplitKeptFiles(list []string) (present, missing []string) {
+	isUnreadable := func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) != nil }
+	for _, entry := range list {
+		if names, _, err := KeptFiles([]string{entry}); err != nil || slices.ContainsFunc(names, isUnreadable) {
+			missing = append(missing, entry)
+		} else {
+			present = append(present, entry)
+		}
+	}
+	return present, missing
 }

@@ -33,6 +33,10 @@ type Backup struct {
 	Store    Store   `json:"store"`
 	Copies   []Store `json:"copies,omitempty"` // other stores with the same backup and changes
 
+	// Suspects are the other lineages that the stores of this host mark as suspicious.
+	Suspects []string `json:"suspects,omitempty"`
+
+	Failed       []int    `json:"failed,omitempty"`       // indexes of the stores that cannot be read
 	FailedStores []string `json:"failedStores,omitempty"` // each with its reason
 	Passed       []string `json:"passed,omitempty"`       // backups with a later date that are unreadable or misdated, each with its reason
 	Unavailable  string   `json:"unavailable,omitempty"`  // why a newer backup, which may be sound, could not be read
@@ -85,8 +89,12 @@ func (b *Backup) state() *State {
 }
 
 // IsNewer compares the answers of two hosts: each can have its own directory, and they read a growing log at different times.
-// Within a lineage revisions decide, because a clock can be wrong.
+// Within a lineage revisions decide, because a clock can be wrong. A directory that was lost with the cluster has no earlier backup
+// that would show the loss, so the suspicion of the other host counts.
 func (b *Backup) IsNewer(other *Backup) bool {
+	if suspects := slices.Contains(b.Suspects, other.Lineage); suspects != slices.Contains(other.Suspects, b.Lineage) {
+		return suspects
+	}
 	if b.ID == other.ID || b.Lineage == other.Lineage {
 		return cmp.Or(cmp.Compare(b.Log.Revision, other.Log.Revision), b.began().Compare(other.began())) > 0
 	}

@@ -107,8 +107,8 @@ func (v *View) serversFor(s *source, h *Host) []string {
 
 func (v *View) save(h *Host) []remote.Command {
 	args := []string{"--cluster=" + v.Backup.Name}
-	files := v.WithFiles
-	if len(files) == 0 && v.Backup.Files {
+	files := filter(v.WithFiles, func(name string) bool { return !slices.Contains(h.MissingFiles, name) })
+	if len(v.WithFiles) == 0 && v.Backup.Files {
 		files = []string{kubeadm.Word}
 	}
 	for _, name := range files {

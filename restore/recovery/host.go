@@ -38,6 +38,8 @@ type Host struct {
 
 	Backup    *Backup `json:"backup,omitempty"`    // what a restore would give there
 	BackupErr string  `json:"backupErr,omitempty"` // why it can read none
+
+	MissingFiles []string `json:"missingFiles,omitempty"` // among the kept files of the query
 }
 
 // A Query says what a host is to observe besides itself.
@@ -45,8 +47,9 @@ type Query struct {
 	Prepare    bool     `json:"prepare,omitempty"` // check manifests and images
 	PeerURLs   []string `json:"peerURLs,omitempty"`
 	ClientURLs []string `json:"clientURLs,omitempty"`
-	Damaged    []Copy   `json:"damaged,omitempty"` // backups to skip
-	Data       *Data    `json:"data,omitempty"`    // of its last report; unchanged files are not judged again
+	Damaged    []Copy   `json:"damaged,omitempty"`   // backups to skip
+	KeptFiles  []string `json:"keptFiles,omitempty"` // as in [Options.WithFiles]
+	Data       *Data    `json:"data,omitempty"`      // of its last report; unchanged files are not judged again
 
 	StoresAreImplied bool `json:"storesAreImplied,omitempty"` // as in [Options]
 }
@@ -158,6 +161,11 @@ func (h *Host) state() *State {
 		return &h.Etcd.Data.State
 	}
 	return h.Etcd.Serving
+}
+
+// isSetUp reports whether the host is or was a part of any control plane.
+func (h *Host) isSetUp() bool {
+	return h.Etcd.Service != "" || h.APIServer.File != "" || h.state() != nil
 }
 
 // votes reports whether the host serves as a voter of a cluster.

@@ -115,7 +115,7 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 		placed = placed || s.Cluster == b.Cluster || slices.ContainsFunc(h.knownMembers(), b.lists)
 	}
 	for _, h := range v.Hosts {
-		if isSetUp := h.Etcd.Service != "" || h.APIServer.File != "" || h.state() != nil; isSetUp && !placed {
+		if h.isSetUp() && !placed {
 			return h, "different members"
 		}
 		if b.Content != nil && !rebuilt && differ(h.KubernetesCAs, b.Content.KubernetesCAs) { // see checkRivals for a rebuilt cluster
@@ -156,7 +156,7 @@ func (v *View) checkRebuiltCAs() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the CAs on %s are those of the rebuilt cluster, and the backup keeps the old ones", names(rebuilt)),
-		"run there, and repeat the command: ETCDHA_STORE= etcdha snapshot save rebuilt.db && kubeadm reset")
+		"run there, and repeat the command: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {

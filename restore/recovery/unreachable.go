@@ -110,6 +110,7 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 
 // Query returns which members the hosts are to ask. A host that is off costs a timeout, so it is not asked again while the cluster serves.
 func (v *View) Query() (q Query) {
+	q.KeptFiles = v.WithFiles
 	isServing := v.sourceOnHosts().way == serves
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)

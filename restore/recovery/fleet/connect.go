@@ -97,6 +97,7 @@ func (f *Fleet) login(ctx context.Context, l *login) (err error) {
 	for _, d := range l.ways {
 		if d.Port == "" && f.IsHere(d.Host) {
 			d = remote.Destination{}
+			c.isConfigured = f.Configured != nil && f.Configured.IsHere
 		}
 		var failed error
 		if c.Conn, failed = remote.Dial(ctx, d, f.Program); failed == nil {
@@ -111,7 +112,7 @@ func (f *Fleet) login(ctx context.Context, l *login) (err error) {
 	self.Destination = l.Destination
 	var isLocked bool
 	if l.holder, isLocked, err = c.Lock(ctx, self); isLocked {
-		err = f.report(ctx, c, recovery.Query{}, true)
+		err = f.report(ctx, c, recovery.Query{Prepare: true})
 	}
 	if isLocked && err == nil {
 		l.connected = c

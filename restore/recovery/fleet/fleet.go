@@ -25,9 +25,11 @@ type Fleet struct {
 	recovery.Options
 	Program remote.Program
 	Holder  remote.Holder // of the locks
-	// Stores has each store with its credentials and the keys, for the steps. AllStores has them together, for recover look.
-	Stores    []remote.Environment
-	AllStores remote.Environment
+	// Settings and Credentials are for the commands on the hosts. Only a command that needs the stores gets them.
+	Settings    remote.Settings
+	Credentials remote.Environment
+	// Configured is set if Settings come from a file that the user has not named. Only the hosts of its cluster get them.
+	Configured *recovery.Configured
 	// Thorough verifies the backup even if no plan needs it.
 	Thorough bool
 	Log      *slog.Logger
@@ -47,6 +49,9 @@ type Fleet struct {
 type connected struct {
 	*remote.Conn
 	report recovery.Host // the latest one
+
+	isConfigured  bool // it may get the settings of Fleet.Configured
+	hasReadStores bool
 }
 
 // Observe implements [recovery.Executor]. The store is read once: a later backup is of the cluster that has come back.
@@ -59,8 +64,8 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 		switch v := f.view(); {
 		case len(v.Undiscovered()) > 0:
 			isFresh, err = false, f.discover(ctx, v)
-		case !isFresh:
-			isFresh, err = true, f.refresh(ctx, v.Query(), false)
+		case f.admit(v) || !isFresh:
+			isFresh, err = true, f.refresh(ctx, v.Query())
 		case f.backup == nil && v.Backup != nil && v.Backup.Opens && (f.Thorough || v.NeedsContent()):
 			err = f.inspect(ctx, v)
 		case f.StoresAreImplied && v.CheckStore() != nil:
@@ -95,11 +100,11 @@ func (f *Fleet) view() *recovery.View {
 }
 
 // refresh lets all hosts report at the same time. A host whose connection is lost becomes unreachable.
-func (f *Fleet) refresh(ctx context.Context, q recovery.Query, withStore bool) error {
+func (f *Fleet) refresh(ctx context.Context, q recovery.Query) error {
 	all := f.hosts
 	f.hosts = nil
 	var failed error
-	for i, err := range each(all, func(c *connected) error { return f.report(ctx, c, q, withStore) }) {
+	for i, err := range each(all, func(c *connected) error { return f.report(ctx, c, q) }) {
 		h := &all[i].report
 		if errors.Is(err, remote.ErrDisconnected) {
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: slices.Concat(h.Aliases, etcdclient.Hosts(h.Etcd.PeerURLs...)), Named: true, Err: err})
@@ -115,22 +120,26 @@ func (f *Fleet) refresh(ctx context.Context, q recovery.Query, withStore bool) e
 // reportLimit allows for checking a db of 8 GiB, and for pulling images.
 const reportLimit = 10 * time.Minute
 
-func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query, withStore bool) error {
+// report lets a host report. It reads the stores in the first report for which it may get them.
+func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
-	q.Data, q.Damaged, q.Prepare, q.StoresAreImplied = old.Etcd.Data, f.damaged, withStore, f.StoresAreImplied
+	q.Data, q.Damaged, q.StoresAreImplied = old.Etcd.Data, f.damaged, f.StoresAreImplied
 	query, err := json.Marshal(q)
 	if err != nil {
 		return err
 	}
-	r := etcdha(reportLimit, "recover", "look", "--query="+string(query))
-	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named}
-	if withStore {
-		r.Environment = f.AllStores
-	} else {
-		h.Backup, h.BackupErr, h.Unprepared = old.Backup, old.BackupErr, old.Unprepared
+	r := f.withLogin(etcdha(reportLimit, "recover", "look", "--query="+string(query)), c)
+	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
+	switch {
+	case c.hasReadStores:
+		h.Backup, h.BackupErr = old.Backup, old.BackupErr
+	case f.mayGetStores(c):
+		r = f.withStores(r, c, f.allStores()...)
+	default:
+		h.BackupErr = f.Configured.Withheld()
 	}
 	if err = c.decode(ctx, r, &h); err == nil {
-		c.report = h
+		c.report, c.hasReadStores = h, c.hasReadStores || f.mayGetStores(c)
 	}
 	return err
 }
@@ -155,15 +164,16 @@ func (f *Fleet) connection(h *recovery.Host) *connected {
 
 // Run implements [recovery.Executor].
 func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host, limit time.Duration) (string, error) {
-	r := remote.Request{Commands: step.Commands(on), Limit: limit}
+	c := f.connection(on)
+	r := f.withLogin(remote.Request{Commands: step.Commands(on), Limit: limit}, c)
 	progress := func(line string) { f.Progress(on.Name, cmp.Or(line, string(step.Kind))) }
 	if step.Kind == recovery.Save {
 		return "", f.save(ctx, r, on, progress)
 	}
 	if step.NeedsStore() {
-		r = f.withStore(r, on)
+		r = f.withStores(r, c, f.storesOf(on)...)
 	}
-	return f.connection(on).Run(ctx, r, progress)
+	return c.Run(ctx, r, progress)
 }
 
 // SetRoster implements [recovery.Executor]. One host is enough, because the disks of others can be full.

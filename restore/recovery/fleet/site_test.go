@@ -70,7 +70,7 @@ type node struct {
 	files    map[string]string
 	holder   *remote.Holder
 	conn     net.Conn // of the holder
-	commands []string // without the queries; "+store" follows if a command got the credentials
+	commands []string // without the queries; "+store" follows for each store that a command got, and "+login"
 }
 
 var noon = time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)
@@ -90,14 +90,12 @@ func newSite(t *testing.T) *site {
 		}}
 		s.nodes = append(s.nodes, n)
 	}
-	store := remote.Environment{Variables: map[string]string{"AWS_SECRET_ACCESS_KEY": "secret"}}
 	s.Fleet = &Fleet{
-		Holder:    remote.Holder{Operator: "ann", Since: noon},
-		Stores:    []remote.Environment{store},
-		AllStores: store,
-		Log:       slog.New(slog.NewTextHandler(&s.warnings, nil)),
-		IsHere:    func(string) bool { return false },
-		Progress:  func(_, _ string) {},
+		Holder:   remote.Holder{Operator: "ann", Since: noon},
+		Settings: remote.Settings{Backups: remote.Backups{Stores: make([]remote.Store, 1)}},
+		Log:      slog.New(slog.NewTextHandler(&s.warnings, nil)),
+		IsHere:   func(string) bool { return false },
+		Progress: func(_, _ string) {},
 	}
 	return s
 }
@@ -188,9 +186,12 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	command, query, isLook := strings.Cut(strings.Join(r.Commands[0].Args, " "), " --query=")
-	hasStore := len(r.Variables) > 0
-	if hasStore {
-		command += " +store" + r.Variables["ETCDHA_STORE"]
+	hasStore := len(r.Settings.Backups.Stores) > 0
+	for _, store := range r.Settings.Backups.Stores {
+		command += " +store" + store.URL
+	}
+	if r.Settings.Login != nil {
+		command += " +login"
 	}
 	s.commands = append(s.commands, command)
 	for prefix, answer := range s.answers {

@@ -44,7 +44,10 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 		return nil
 	}
 	f.backup = nil
-	return f.refresh(ctx, v.Query(), true)
+	for _, c := range f.hosts {
+		c.hasReadStores = false
+	}
+	return f.refresh(ctx, v.Query())
 }
 
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {
@@ -53,8 +56,7 @@ func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recover
 	if spool := on.Workspace + "-spool"; on.Etcd.Serving == nil && c.TempDir(ctx, spool) == nil {
 		args = append(args, "--spool-dir="+spool)
 	}
-	r := etcdha(recovery.Restore.Limit(on.Backup.Size), args...)
-	r.Environment = f.Stores[from.Index]
+	r := f.withStores(etcdha(recovery.Restore.Limit(on.Backup.Size), args...), c, from.Index)
 	var content *recovery.Content
 	err := c.decode(ctx, r, &content)
 	return content, err
@@ -86,7 +88,7 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 		}
 	}
 	r := etcdha(recovery.Restore.Limit(size), args...)
-	err := c.decode(ctx, f.withStore(r, s.On), &result)
+	err := c.decode(ctx, f.withStores(r, c, f.storesOf(s.On)...), &result)
 	s.Verdict, s.Revision, s.Time = result.Verdict, result.Snapshot.CertainRevision, result.Snapshot.CertainTime
 	if err == nil {
 		err = c.decode(ctx, etcdha(r.Limit, "recover", "inspect", s.File), &s.Content)

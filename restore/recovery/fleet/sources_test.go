@@ -158,14 +158,14 @@ func TestAnImpliedStoreOfAnotherClusterIsNotUsed(t *testing.T) {
 
 func TestTheSoundCopyIsRestored(t *testing.T) {
 	s := newSite(t)
-	s.Stores = []remote.Environment{{Variables: map[string]string{"ETCDHA_STORE": "A"}}, {Variables: map[string]string{"ETCDHA_STORE": "B"}}}
+	s.Settings.Backups.Stores = []remote.Store{{URL: "A"}, {URL: "B"}, {URL: "C"}}
 	cp1, line := s.nodes[0], inspectLine+"old --spool-dir=/workspace-spool +store"
 	cp1.Etcd.Data, cp1.backups = nil, twoBackups()[1:]
-	cp1.backups[0].Copies = []recovery.Store{{Index: 1}}
+	cp1.backups[0].Copies, cp1.backups[0].Failed = []recovery.Store{{Index: 1}}, []int{2}
 	cp1.answers = map[string]remote.Result{line + "A": damaged, line + "B": sound}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	commands := func(*recovery.Host) []remote.Command { return []remote.Command{{Args: []string{"step"}}} }
 	_, err := s.Run(t.Context(), &recovery.Step{Kind: recovery.Restore, Commands: commands}, s.observe().Hosts[0], time.Minute)
 	expect.NoError(t, err)
-	equal(t, "steps", s.ran(cp1, "step"), []string{"step +storeB"})
+	equal(t, "steps", s.ran(cp1, "step"), []string{"step +storeB +storeA"})
 }

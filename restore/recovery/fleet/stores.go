@@ -10,34 +10,31 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
-// storeOf returns the index of the store in which a host has its backup, if possible the one whose copy was verified.
-func (f *Fleet) storeOf(h *recovery.Host) int {
-	switch {
-	case h.Backup == nil:
-		return 0
-	case f.backup != nil && slices.Contains(h.Backup.Copies, f.backup.Store):
-		return f.backup.Store.Index
+// storesOf returns the indexes of the stores that have answered a host. The first one has its backup, if possible the verified copy.
+func (f *Fleet) storesOf(h *recovery.Host) []int {
+	if h.Backup == nil {
+		return f.allStores()
 	}
-	return h.Backup.Store.Index
+	first := h.Backup.Store.Index
+	if f.backup != nil && slices.Contains(h.Backup.Copies, f.backup.Store) {
+		first = f.backup.Store.Index
+	}
+	isOmitted := func(i int) bool { return i == first || slices.Contains(h.Backup.Failed, i) }
+	return append([]int{first}, slices.DeleteFunc(f.allStores(), isOmitted)...)
 }
 
-// withStore returns a request with the store of a host, if the recovery has any.
-func (f *Fleet) withStore(r remote.Request, h *recovery.Host) remote.Request {
-	if len(f.Stores) == 0 {
-		return r
+func (f *Fleet) allStores() (indexes []int) {
+	for i := range f.Settings.Backups.Stores {
+		indexes = append(indexes, i)
 	}
-	r.Environment = f.Stores[f.storeOf(h)].Clone()
-	if h.Backup != nil && r.Variables["ETCDHA_CLUSTER"] == "" { // it was the only cluster of the stores
-		r.Variables["ETCDHA_CLUSTER"] = h.Backup.Name
-	}
-	return r
+	return indexes
 }
 
 // write runs a request with one store after the other until it succeeds, beginning with that of the host.
 func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (all error) {
-	for i := range f.Stores {
-		r.Environment = f.Stores[(f.storeOf(on)+i)%len(f.Stores)]
-		_, err := f.connection(on).Run(ctx, r, progress)
+	c := f.connection(on)
+	for _, store := range f.storesOf(on) {
+		_, err := c.Run(ctx, f.withStores(r, c, store), progress)
 		if _, isOfCommand := errors.AsType[*remote.Failure](err); !isOfCommand {
 			return err
 		}
@@ -48,12 +45,15 @@ func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, 
 
 // save takes a backup to one store, and copies it to the others.
 func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) error {
-	if err := f.write(ctx, r, on, progress); err != nil || len(f.Stores) == 1 {
+	for _, name := range on.MissingFiles {
+		f.Log.Warn("the new backup lacks a file of the configuration", "host", on.Name, "file", name)
+	}
+	if err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
 		return err
 	}
-	r = etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name)
-	r.Environment = f.AllStores
-	if _, err := f.connection(on).Run(ctx, r, progress); err != nil {
+	c := f.connection(on)
+	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy"), c, f.allStores()...)
+	if _, err := c.Run(ctx, r, progress); err != nil {
 		f.Log.Warn("the new backup is not in all stores", "error", err, "hint", "when they work again: etcdha snapshot save")
 	}
 	return context.Cause(ctx)
@@ -66,8 +66,8 @@ func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
 
 // dropStores goes on with only the data on the hosts.
 func (f *Fleet) dropStores(why error) {
-	f.Stores, f.AllStores, f.backup = nil, remote.Environment{}, nil
+	f.Settings.Backups, f.backup = remote.Backups{}, nil
 	for _, c := range f.hosts {
-		c.report.Backup, c.report.BackupErr = nil, why.Error()
+		c.report.Backup, c.report.BackupErr, c.hasReadStores = nil, why.Error(), true
 	}
 }

@@ -36,6 +36,15 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged [
 	for _, other := range choice.Copies {
 		found.Copies = append(found.Copies, identify(other.Store))
 	}
+	for _, later := range choice.Later {
+		if lineage := later.Cluster.Lineage; !later.Trusted() && lineage != found.Lineage {
+			found.Suspects = append(found.Suspects, lineage)
+		}
+	}
+	found.Suspects = slices.Compact(found.Suspects)
+	for _, p := range stores.Failed {
+		found.Failed = append(found.Failed, slices.Index(urls, p.URL))
+	}
 	for _, p := range choice.Passed {
 		if p.ID == "" {
 			found.FailedStores = append(found.FailedStores, fmt.Sprintf("%s, which may have newer data: %v", source.Place(p.URL), p.Reason))

@@ -25,7 +25,9 @@ func parseCertificates(data []byte) (all []*x509.Certificate) {
 	return all
 }
 
-// fingerprints identifies CAs by their keys, which stay when a certificate is renewed.
+// Fingerprints identifies the CAs in a file by their keys, which stay when a certificate is renewed. A missing file has none.
+func Fingerprints(file string) []string { return fingerprints(readIfAny(file)) }
+
 func fingerprints(data []byte) (all []string) {
 	for _, cert := range parseCertificates(data) {
 		sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)

@@ -75,11 +75,11 @@ func TestAMissingDiskIsNotAnEmptyOne(t *testing.T) {
 	link, disk := filepath.Join(dir, "etcd"), filepath.Join(dir, "disk")
 	expect.NoError(t, os.Symlink(disk, link))
 	for _, flags := range [][]string{{"--data-dir=" + link + "/data"}, {"--data-dir=" + dir, "--wal-dir=" + link}} {
-		expect.Contains(t, etcdOf(t.Context(), unitWith(t, flags...), nil).PathErr, link+" is a link to "+disk+", which is missing")
+		expect.Contains(t, etcdOf(t.Context(), unitWith(t, flags...), nil, nil).PathErr, link+" is a link to "+disk+", which is missing")
 	}
 
 	expect.NoError(t, os.MkdirAll(disk+"/member.old", 0o700))
-	e := etcdOf(t.Context(), unitWith(t, "--name=cp1", "--data-dir="+link), nil)
+	e := etcdOf(t.Context(), unitWith(t, "--name=cp1", "--data-dir="+link), nil, nil)
 	equal(t, "error with the disk", e.PathErr, nil)
 	equal(t, "data", e.Data, nil)
 	equal(t, "old data", e.OldData, []string{link + "/member.old"})

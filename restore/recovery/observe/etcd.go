@@ -21,7 +21,7 @@ import (
 )
 
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
-func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) recovery.Etcd {
+func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *recovery.Data) recovery.Etcd {
 	e, program := settingsOf(setup), host.ProgramOf(setup)
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
@@ -36,7 +36,7 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, known *recovery.Data) r
 		e.Enabled = e.Runs || !host.IsStopped(ctx, setup.Name) || host.IsEnabled(ctx, setup.Name)
 	}
 	if e.Enabled = e.Enabled || e.Runs; e.Runs {
-		askOwn(ctx, setup, &e)
+		askOwn(ctx, client, &e)
 	}
 	if e.PathErr != nil {
 		return e
@@ -96,11 +96,34 @@ func clientOf(setup *etcdflags.Setup) etcdclient.Config {
 	return config
 }
 
+// clients are ways to connect to etcd. The next one is tried if the server refuses one.
+type clients []etcdclient.Config
+
+// clientsOf puts the login of the configuration before the connection of this host. That login may be out of date.
+func clientsOf(setup *etcdflags.Setup, login *etcdclient.Config) clients {
+	own := clientOf(setup)
+	if login == nil {
+		return clients{own}
+	}
+	first := *login
+	first.Endpoints = own.Endpoints
+	return clients{first, own}
+}
+
+// withQuorum is that function for the first client that is not refused. The error is that of the first client.
+func (all clients) withQuorum(ctx context.Context, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
+	err := withQuorum(ctx, all[0], url, fn)
+	if err != nil && len(all) > 1 && all[1:].withQuorum(ctx, url, fn) == nil {
+		return nil
+	}
+	return err
+}
+
 // askOwn adds what the member of this host serves, or why it refuses to say.
-func askOwn(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) {
-	config := clientOf(setup)
+func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
+	config := all[0]
 	endpoint := config.Endpoints[0]
-	err := withQuorum(ctx, config, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
+	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 			e.Alarm = alarms.Alarms[0].Alarm.String()

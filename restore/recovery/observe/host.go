@@ -29,8 +29,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// Host returns the report of this host, without its backup.
-func Host(ctx context.Context, q recovery.Query, now time.Time) (_ *recovery.Host, err error) {
+// Host returns the report of this host, without its backup. login has the user and the certificates of the configuration, or is nil.
+func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now time.Time) (_ *recovery.Host, err error) {
 	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf(), Roster: readRoster(now)}
 	if h.Name, err = os.Hostname(); err != nil {
 		return nil, err
@@ -40,9 +40,9 @@ func Host(ctx context.Context, q recovery.Query, now time.Time) (_ *recovery.Hos
 	}
 	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
 	setup := etcdflags.OfHost("/")
-	client := clientOf(setup)
+	client := clientsOf(setup, login)
 	var parts fail.Group
-	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, q.Data) })
+	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, client, q.Data) })
 	parts.Go(func() { h.Events = eventsOf(ctx) })
 	parts.Go(func() { h.APIServer = apiServerOf(ctx, client) })
 	parts.Go(func() { h.Serving = askServers(ctx, client, q.ClientURLs) })
@@ -53,7 +53,8 @@ func Host(ctx context.Context, q recovery.Query, now time.Time) (_ *recovery.Hos
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
-	h.EtcdCAs, h.KubernetesCAs = fingerprints(readIfAny(client.CACert)), fingerprints(readIfAny(host.KubeadmPKI+"/ca.crt"))
+	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.KubeadmPKI+"/ca.crt")
+	_, h.MissingFiles = host.SplitKeptFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
 	if h.Etcd.WALDir != "" {
 		_, h.Etcd.WALFree = freeAt(h.Etcd.WALDir)
@@ -107,7 +108,7 @@ func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all [
 	return all
 }
 
-func apiServerOf(ctx context.Context, client etcdclient.Config) (a recovery.APIServer) {
+func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 	f := host.FindAPIServer()
 	if f == nil {
 		return a
@@ -128,7 +129,7 @@ func apiServerOf(ctx context.Context, client etcdclient.Config) (a recovery.APIS
 }
 
 // downOverrides returns the other etcds that do not serve. overrides has the form GROUP/RESOURCE#URL;URL,...
-func downOverrides(ctx context.Context, client etcdclient.Config, overrides string, main []string) map[string][]string {
+func downOverrides(ctx context.Context, client clients, overrides string, main []string) map[string][]string {
 	down := make(map[string][]string)
 	for override := range strings.SplitSeq(overrides, ",") {
 		resource, list, _ := strings.Cut(override, "#")

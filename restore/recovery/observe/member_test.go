@@ -49,7 +49,7 @@ func (m *member) put(key, value string) *clientv3.PutResponse {
 // serving repeats the request, because its time limits can pass on a busy machine.
 func (m *member) serving() (s *recovery.State) {
 	wait.Until(m.t, "the member serves", func(ctx context.Context) error {
-		s = askServers(ctx, m.cluster.Config(), []string{m.ClientURL})[m.ClientURL]
+		s = askServers(ctx, clients{m.cluster.Config()}, []string{m.ClientURL})[m.ClientURL]
 		return wait.That(s != nil, "no state")
 	})
 	return s
@@ -101,9 +101,9 @@ func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 		return errors.Join(errors.New("it has a leader"), err)
 	})
 	own := m.cluster.Config()
-	equal(t, "state without quorum", askServers(t.Context(), own, []string{m.ClientURL})[m.ClientURL], nil)
+	equal(t, "state without quorum", askServers(t.Context(), clients{own}, []string{m.ClientURL})[m.ClientURL], nil)
 	equal(t, "link", m.link(own, recovery.Answers), recovery.Link{State: recovery.Answers, Cluster: last.ClusterId, HasData: true})
-	equal(t, "overrides", downOverrides(t.Context(), own, "/events#"+m.ClientURL, nil), map[string][]string{"/events": {m.ClientURL}})
+	equal(t, "overrides", downOverrides(t.Context(), clients{own}, "/events#"+m.ClientURL, nil), map[string][]string{"/events": {m.ClientURL}})
 
 	m.cluster.Kill()
 	expect.Contains(t, m.link(own, recovery.Closed).Err, "connection refused")

@@ -119,6 +119,9 @@ func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn fu
 	case recovery.Answers:
 	}
 	client, err := config.Dial(url)
+	if errors.Is(err, etcdclient.ErrLoginNeedsQuorum) || errors.Is(err, etcdclient.ErrLearnerLogin) {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
@@ -171,9 +174,10 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 }
 
 // askServers returns what is served at some client URLs, or nil for each.
-func askServers(ctx context.Context, config etcdclient.Config, urls []string) map[string]*recovery.State {
+func askServers(ctx context.Context, client clients, urls []string) map[string]*recovery.State {
 	return askAll(urls, func(url string) (state *recovery.State) {
-		_ = withQuorum(ctx, config, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s }) // its peer URL shows that it runs
+		// If it refuses, its peer URL shows that it runs.
+		_ = client.withQuorum(ctx, url, func(_ context.Context, _ *clientv3.Client, s *recovery.State) { state = s })
 		return state
 	})
 }

@@ -30,8 +30,6 @@ type Command struct {
 	Stdout string // file that gets the output, in the directory of the request; "": the output is returned
 }
 
-func (c Command) isOwn() bool { return c.Args[0] == "etcdha" }
-
 // String returns the command as it is typed in a shell.
 func (c Command) String() string {
 	var words []string
@@ -44,25 +42,20 @@ func (c Command) String() string {
 	return strings.Join(words, " ")
 }
 
-// An Environment has settings and secrets for commands. No list of processes shows them.
+// An Environment has variables for commands, such as credentials. No list of processes shows them.
 type Environment struct {
 	Variables map[string]string
 	// Files are variables that name files, and the contents of these. They exist during the request, in memory and for root only.
 	// Each is in the directory of the request, under the name of its variable.
 	Files map[string][]byte
-	Flags []string // for each command of etcdha; they can name Files
-}
-
-// Clone returns a copy whose variables and files can be changed.
-func (e Environment) Clone() Environment {
-	return Environment{maps.Clone(e.Variables), maps.Clone(e.Files), e.Flags}
 }
 
 // A Request has commands that run one after the other, in a new temporary directory.
 type Request struct {
 	Commands []Command
 	Environment
-	Limit time.Duration // for all of them
+	Settings Settings
+	Limit    time.Duration // for all of them
 }
 
 // A Result is the answer to a [Request].
@@ -121,9 +114,6 @@ func (s *server) Run(r Request, result *Result) error {
 	for i := 0; i < len(r.Commands) && err == nil && result.Failure == nil; i++ {
 		var stdout []byte
 		c := r.Commands[i]
-		if c.isOwn() {
-			c.Args = slices.Concat(c.Args, r.Flags)
-		}
 		if stdout, result.Failure = s.run(ctx, c, dir, env); c.Stdout == "" {
 			result.Stdout += string(stdout)
 		} else {
@@ -137,7 +127,7 @@ func (s *server) Run(r Request, result *Result) error {
 const grace = 2 * time.Second
 
 func (s *server) run(ctx context.Context, c Command, dir string, env []string) ([]byte, *Failure) {
-	program, isOwn := c.Args[0], c.isOwn()
+	program, isOwn := c.Args[0], c.Args[0] == "etcdha"
 	if isOwn {
 		program = s.self
 	}
@@ -166,14 +156,20 @@ func (s *server) run(ctx context.Context, c Command, dir string, env []string) (
 }
 
 // writeTo writes the files, and returns all variables of a command.
-func (e Environment) writeTo(dir string) ([]string, error) {
-	// Those of the user, and the configuration of this host, would connect to other clusters and stores.
+func (r Request) writeTo(dir string) ([]string, error) {
+	settings, err := json.Marshal(r.Settings)
+	if err != nil {
+		return nil, err
+	}
+	files := map[string][]byte{settingsVariable: settings}
+	maps.Copy(files, r.Files)
+	// Those of the user would connect to other clusters and stores.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "ETCDCTL_") || strings.HasPrefix(v, "ETCDHA_") })
-	env = append(env, "ETCDHA_LOG_FORMAT=json", "ETCDHA_CONFIG="+os.DevNull)
-	for name, value := range e.Variables {
+	env = append(env, "ETCDHA_LOG_FORMAT=json")
+	for name, value := range r.Variables {
 		env = append(env, name+"="+value)
 	}
-	for name, content := range e.Files {
+	for name, content := range files {
 		file := filepath.Join(dir, name)
 		if err := os.WriteFile(file, content, 0o600); err != nil {
 			return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // Settings say what the configuration contributes to one command. They are resolved once, before the command runs: flags come
@@ -23,6 +24,8 @@ type Settings struct {
 	IsDefault bool            // the user has not named the file
 	Cluster   *config.Cluster // whose backups the command is about; may be nil
 	Live      *config.Cluster // whose members the command connects to; may be nil
+	// HostIsOther means that the command is about other hosts, and that the members of this host are not those of Live.
+	HostIsOther bool
 
 	stores         []config.Store // all of the file, for their credentials
 	isRequired     bool           // the user has named the file, or the command has no store without it
@@ -88,9 +91,16 @@ func AddSettings(command *cli.Command) {
 	}
 }
 
-// resolve reads the named or the default file, and completes the options.
+// resolve completes the options from the named or the default file, or from what recover has sent.
 func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Settings, error) {
-	_, err := os.Stat(DefaultConfig)
+	received, err := remote.Receive()
+	if err != nil {
+		return Settings{}, err
+	}
+	if received != nil {
+		return Settings{}, o.receive(ctx, c, received)
+	}
+	_, err = os.Stat(DefaultConfig)
 	hasNone := named == "" && errors.Is(err, fs.ErrNotExist)
 	if hasNone || named == os.DevNull {
 		return Settings{}, nil

@@ -47,6 +47,7 @@ type request struct {
 	name         string // of the cluster; "" if none is given
 	givesStores  bool
 	givesMembers bool
+	namesHosts   bool // the members are on other hosts, which the command has yet to see
 
 	namesStore func(config.Store) bool
 	hasMembers func() bool                // the user has given members, or the host has some
@@ -58,7 +59,7 @@ func (o options) request(ctx context.Context, c *cmdline.Call) *request {
 	if store := o.store; store != nil {
 		r.need, r.saves = store.need(c), o.seal != nil && o.etcd != nil
 		given := store.given(c)
-		r.givesStores = len(given) > 0
+		r.givesStores, r.namesHosts = len(given) > 0, store.NamesHosts != nil && store.NamesHosts()
 		r.namesStore = func(s config.Store) bool {
 			return slices.ContainsFunc(given, func(url string) bool { return store.means(url, s) })
 		}
@@ -84,7 +85,8 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	}
 	owners := filter(named, func(c *config.Cluster) bool { return slices.ContainsFunc(c.Stores, r.namesStore) })
 	// A line that works without the file never gets other members from it.
-	fileGivesMembers := !r.givesMembers && (s.isRequired || !r.hasMembers())
+	ignoresHost := s.isRequired || r.namesHosts
+	fileGivesMembers := !r.givesMembers && (ignoresHost || !r.hasMembers())
 	switch {
 	case fileGivesMembers && len(named) == 1:
 		s.Live = named[0]
@@ -92,6 +94,9 @@ func (r *request) choose(s *Settings, f *config.File) error {
 		s.Live = owners[0]
 	case s.IsDefault || r.givesMembers:
 		s.Live = only(filter(named, r.isLive))
+	}
+	if r.namesHosts && s.Live != nil {
+		s.HostIsOther = r.hasMembers() && !r.isLive(s.Live)
 	}
 	switch {
 	case r.givesStores:

@@ -134,7 +134,7 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 		return nil
 	}
 	o.zones = s.Live.Zones
-	file, own := clientOf(s.Live), hostConnection()
+	file, own, endpoints := clientOf(s.Live), hostConnection(), o.Endpoints()
 	if !o.givesMembers() {
 		// The connection of a host falls back on the other members, and is therefore better than the same endpoints.
 		o.isOfHost = overlap(ctx, file.Endpoints, own.Endpoints) && !isIdentified(c)
@@ -145,14 +145,30 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 			o.endpoints = *cli.NewStringSlice(file.Endpoints...)
 		}
 	}
-	isOther := file.User != "" || file.Cert != own.Cert
-	if o.isOfHost && isOther && !s.isRequired { // an outdated password or certificate must not lock out the operator
-		endpoint := own.Endpoints[max(0, slices.IndexFunc(own.Endpoints, host.IsLocal))]
-		if err := file.Answers(ctx, endpoint); err != nil && own.Answers(ctx, endpoint) == nil {
+	if o.isOfHost {
+		endpoints = []string{own.Endpoints[max(0, slices.IndexFunc(own.Endpoints, host.IsLocal))]}
+	}
+	if !s.isRequired { // an outdated password or certificate must not lock out the operator
+		if err := o.checkLogin(ctx, endpoints, file, own); err != nil {
 			return s.tolerate(c, err)
 		}
 	}
 	return s.tolerate(c, o.useIdentity(c, s, file))
+}
+
+// checkLogin returns an error if a member refuses the user or the certificate of the file, and accepts the connection of this host.
+func (o *Connection) checkLogin(ctx context.Context, endpoints []string, file, own etcdclient.Config) error {
+	isOther := file.User != "" || file.Cert != own.Cert
+	if givesLogin := o.Client.User != "" || o.Client.Cert != ""; givesLogin || !isOther {
+		return nil
+	}
+	own.CACert, own.InsecureTransport = cmp.Or(o.Client.CACert, own.CACert), o.Client.InsecureTransport
+	for _, endpoint := range endpoints {
+		if err := file.Answers(ctx, endpoint); err == nil || own.Answers(ctx, endpoint) == nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // useIdentity takes the certificates and the user of the file, where the flags have none.

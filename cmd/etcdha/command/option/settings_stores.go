@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -16,7 +17,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -61,13 +64,25 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 		}
 		o.URLs, o.areConfigured = *cli.NewStringSlice(urls...), true
 	}
-	keys := s.Cluster.Encryption
-	setDefault(&o.Identities, s.usableIdentities(c, keys.IdentityFiles))
+	setDefault(&o.Identities, s.usableIdentities(c, s.Cluster.Encryption.IdentityFiles))
 	o.useName(ctx, c, given, saves)
-	if err := checkKnown("verify-key", keys.VerifyKeyFiles...); err != nil && len(o.VerifyKeys.Value()) == 0 {
-		return s.tolerate(c, err)
+	return o.useVerifyKeys(c, s)
+}
+
+// useVerifyKeys takes all keys of the file or none: with only some, the backups that the others have signed would be refused.
+func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
+	files := s.Cluster.Encryption.VerifyKeyFiles
+	if len(o.VerifyKeys.Value()) > 0 {
+		return nil
 	}
-	setDefault(&o.VerifyKeys, keys.VerifyKeyFiles)
+	err := checkKnown("verify-key", files...)
+	if err == nil && !s.isRequired {
+		_, err = keys.Verify(files)
+	}
+	if err != nil {
+		return s.tolerate(c, fmt.Errorf("signatures cannot be checked: %w", err))
+	}
+	setDefault(&o.VerifyKeys, files)
 	return nil
 }
 
@@ -122,32 +137,48 @@ func (o *Seal) use(s Settings) {
 	if o == nil || s.Cluster == nil {
 		return
 	}
-	keys := s.Cluster.Encryption
+	file := s.Cluster.Encryption
 	if len(o.Recipients.Value())+len(o.RecipientFiles.Value()) == 0 {
-		setDefault(&o.Recipients, keys.Recipients)
-		setDefault(&o.RecipientFiles, keys.RecipientsFiles)
+		setDefault(&o.Recipients, file.Recipients)
+		setDefault(&o.RecipientFiles, file.RecipientsFiles)
 	}
-	o.SignKey = cmp.Or(o.SignKey, keys.SignKeyFile)
+	o.SignKey = cmp.Or(o.SignKey, file.SignKeyFile)
 }
 
-// KeptFiles returns the values of --with-files: the given ones, or else those of the file.
+// KeptFiles returns the values of --with-files: the given ones, or else those of the file. A line that works without the file
+// does without those that are missing.
 func (s Settings) KeptFiles(c *cmdline.Call, given []string) []string {
 	isOther := s.IsDefault && s.Live != s.Cluster
 	if len(given) > 0 || s.Cluster == nil || isOther {
 		return given
 	}
-	if _, _, err := host.KeptFiles(s.Cluster.WithFiles); err != nil && s.tolerate(c, err) == nil {
-		return nil
+	if s.isRequired {
+		return s.Cluster.WithFiles
 	}
-	return s.Cluster.WithFiles
+	present, missing := host.SplitKeptFiles(s.Cluster.WithFiles)
+	for _, name := range missing {
+		c.Log.Warn("the backup lacks a file of "+s.File+", which cannot be read here", "file", name)
+	}
+	return present
 }
 
 // IsImplied reports whether only the default file names the stores. A command that can do without them then only warns if they fail.
 func (o *Store) IsImplied() bool { return o.areConfigured && o.Settings.IsDefault }
 
-// Secrets returns the credentials that the file has for a store, or nil. If the user gives a single store and credentials in
-// variables, the default file does not replace them.
+// Secrets returns the credentials that the settings have for a store, or nil.
 func (o *Store) Secrets(rawURL string) map[string]string {
+	if o.received != nil {
+		return o.received[rawURL]
+	}
+	if store := o.credentialsFor(rawURL); store != nil && !lacksSecret(store) {
+		return store.Secrets()
+	}
+	return nil
+}
+
+// credentialsFor returns the store of the file whose credentials apply to a URL, or nil. If the user gives a single store and
+// credentials in variables, the default file does not replace them.
+func (o *Store) credentialsFor(rawURL string) *config.Store {
 	s := o.Settings
 	all := s.stores
 	if s.Cluster != nil { // two clusters can have their own credentials for one store
@@ -155,11 +186,20 @@ func (o *Store) Secrets(rawURL string) map[string]string {
 	}
 	i := slices.IndexFunc(all, func(store config.Store) bool { return SamePlace(o.WithParams(store.URL), o.WithParams(rawURL)) })
 	givesOne := !o.areConfigured && len(o.URLs.Value()) < 2
-	usesVariables := s.IsDefault && givesOne && shellHasCredentials(rawURL)
-	if i < 0 || usesVariables || isUnknown(slices.Collect(maps.Values(all[i].Secrets()))...) {
+	if usesVariables := s.IsDefault && givesOne && shellHasCredentials(rawURL); i < 0 || usesVariables {
 		return nil
 	}
-	return all[i].Secrets()
+	return &all[i]
+}
+
+func lacksSecret(store *config.Store) bool { return isUnknown(slices.Collect(maps.Values(store.Secrets()))...) }
+
+// WarnOfMissingSecret explains why a store will probably say that it has no credentials.
+func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {
+	if store := o.credentialsFor(rawURL); store != nil && lacksSecret(store) && !shellHasCredentials(rawURL) {
+		c.Log.Warn("the credentials of store "+store.Name+" are in a file or a variable that cannot be read here",
+			"hint", "etcdha daemon check --config "+text.Quote(o.Settings.File)+" names it")
+	}
 }
 
 // shellHasCredentials reports whether the environment has credentials for the kind of a store.

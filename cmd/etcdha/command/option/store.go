@@ -37,12 +37,14 @@ type Store struct {
 	Need       func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
 	IsArgument bool                     // set by a command whose argument is a store
 	Deletes    bool                     // set by a command that removes backups without naming them
+	NamesHosts func() bool              // set by a command that can be about other hosts
 	Settings   Settings
 
-	areConfigured bool              // URLs are from the file
-	isNamed       bool              // Cluster is from the file
-	mayLackKeys   bool              // the file is ignored, or has the store for another cluster
-	completed     map[string]string // given URLs, with the parameters that the file has for them
+	areConfigured bool                         // URLs are from the file
+	isNamed       bool                         // Cluster is from the file
+	mayLackKeys   bool                         // the file is ignored, or has the store for another cluster
+	completed     map[string]string            // given URLs, with the parameters that the file has for them
+	received      map[string]map[string]string // the credentials that recover has sent, by URL
 	params        []*StoreParam
 	identities    *seal.Identities // once they were read: a pipe gives them only once
 }
@@ -168,6 +170,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 
 // Open opens one store. With create, it creates a missing directory for a first backup.
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
+	o.WarnOfMissingSecret(c, rawURL)
 	open := storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(rawURL)}
 	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, open)
 	if err == nil && create {

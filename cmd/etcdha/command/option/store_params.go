@@ -138,15 +138,9 @@ func CheckStoreParams(c *cli.Context) error {
 }
 
 // AddCredentials gives the commands on other hosts the variables with the credentials for a store, and the files that they name.
-func AddCredentials(s remote.Environment, rawURL string, secrets map[string]string) (err error) {
+func AddCredentials(s remote.Environment, rawURL string) (err error) {
 	kind, _, _ := kinds.Find(rawURL)
-	variables := os.Environ()
-	for _, secret := range kind.Credentials.Secrets {
-		if len(secrets) > 0 { // those of a configuration replace all of the environment
-			variables = append(variables, kind.Credentials.From[secret.Name][0]+"="+secrets[secret.Name])
-		}
-	}
-	for _, variable := range variables {
+	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		matches := func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok }
 		if value != "" && slices.Contains(kind.Credentials.Files, name) {

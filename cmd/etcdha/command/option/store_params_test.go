@@ -21,7 +21,7 @@ func TestCredentialsForOtherHosts(t *testing.T) {
 		"s3://backups/etcd": {"of S3", "", ""}, "azblob://backups/etcd": {"", "of Azure", "certificate"}, "/var/backups": {},
 	} {
 		s := remote.Environment{Variables: make(map[string]string), Files: make(map[string][]byte)}
-		err := AddCredentials(s, url, nil)
+		err := AddCredentials(s, url)
 		got := [3]string{s.Variables["AWS_SECRET_ACCESS_KEY"], s.Variables["AZURE_STORAGE_KEY"], string(s.Files["AZURE_CLIENT_CERTIFICATE_PATH"])}
 		if err != nil || got != want || s.Variables["AZURE_CLIENT_CERTIFICATE_PATH"] != "" {
 			t.Errorf("%s: %q, %v; want %q", url, got, err, want)

@@ -41,11 +41,12 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		}
 		f.Target = target.Members
 	}
+	f.Settings.Login, f.Configured = o.store.Settings.Login(), configured(ctx, o.store.Settings)
 	if !o.hasStore() {
 		return f, nil
 	}
 	o.store.WarnOfOthers(c)
-	err := o.addSettings(c, f)
+	err := o.addBackups(c, f)
 	if f.StoresAreImplied {
 		o.unusable, err = err, nil
 	}

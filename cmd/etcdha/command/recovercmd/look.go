@@ -58,9 +58,6 @@ func recordTried(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 }
 
 func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) error {
-	if err := receiveStores(&o.store); err != nil {
-		return err
-	}
 	if o.copies {
 		return copyNewest(ctx, c, &o.store)
 	}
@@ -72,7 +69,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		return fail.Usagef("--query: %v", err)
 	}
 	backup, backupErr := readStores(ctx, c, &o.store, q) // before the members, which can then not be older
-	h, err := observe.Host(ctx, q, cmdline.Now())
+	h, err := observe.Host(ctx, q, o.store.Settings.Client(), cmdline.Now())
 	if err != nil {
 		return err
 	}

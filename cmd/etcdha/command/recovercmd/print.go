@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -94,7 +95,7 @@ func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *prog
 		if task.NeedsStore {
 			task.Command += o.store.Repeat(c)
 		}
-		console.PrintThen(c.Stdout, task.Why+":", task.Command)
+		console.PrintThen(c.Stdout, task.Why+":", option.AddTypedFlags(c, task.Command))
 	}
 }
 

@@ -38,6 +38,7 @@ type recoverOptions struct {
 func Command() *cli.Command {
 	o := new(recoverOptions)
 	o.store.Need = option.Optional
+	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "bring back a control plane whose etcd is lost, on all of its hosts",

@@ -1,0 +1,138 @@
+package option
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// receive completes the options of a step that recover runs on this host. The configuration of this host does not count.
+func (o options) receive(ctx context.Context, c *cmdline.Call, r *remote.Received) (err error) {
+	s := Settings{File: "the settings of recover"}
+	if r.Login != nil {
+		if s.Live, err = receiveLogin(r); err != nil {
+			return err
+		}
+	}
+	if o.store != nil {
+		o.store.Settings = s
+	}
+	return errors.Join(o.store.receive(c, r), o.seal.receive(r), o.etcd.use(ctx, c, s))
+}
+
+// receiveLogin returns the connection of this host, with the user and the certificates that were sent.
+func receiveLogin(r *remote.Received) (*config.Cluster, error) {
+	login, own := r.Login, hostConnection()
+	ca, caErr := r.Save("ca.crt", login.CACert)
+	cert, certErr := r.Save("client.crt", login.Cert)
+	key, keyErr := r.Save("client.key", login.Key)
+	return &config.Cluster{
+		Endpoints: own.Endpoints, CACert: cmp.Or(ca, own.CACert), Cert: cmp.Or(cert, own.Cert), Key: cmp.Or(key, own.Key),
+		User: login.User, Password: config.Secret(login.Password), InsecureTransport: true, InsecureSkipVerify: login.InsecureSkipVerify,
+	}, errors.Join(caErr, certErr, keyErr)
+}
+
+func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
+	b := r.Backups
+	if o == nil || len(b.Stores) == 0 {
+		return nil
+	}
+	var urls []string
+	o.received = make(map[string]map[string]string)
+	for i, store := range b.Stores {
+		secrets := make(map[string]string)
+		maps.Copy(secrets, store.Secrets)
+		for name, content := range store.SecretFiles {
+			file, err := r.Save(fmt.Sprint(name, "-", i), content)
+			if err != nil {
+				return err
+			}
+			secrets[name] = file
+		}
+		urls, o.received[store.URL] = append(urls, store.URL), secrets
+	}
+	if b.Cluster != "" && !o.HasCluster(c) {
+		o.Cluster, o.isNamed = b.Cluster, true
+	}
+	identities, identityErr := saveKeys(r, "identity", b.Identities...)
+	verifyKeys, verifyErr := saveKeys(r, "verify-key", b.VerifyKeys...)
+	setDefault(&o.URLs, urls)
+	setDefault(&o.Identities, identities)
+	setDefault(&o.VerifyKeys, verifyKeys)
+	return errors.Join(identityErr, verifyErr)
+}
+
+func (o *Seal) receive(r *remote.Received) (err error) {
+	if o == nil {
+		return nil
+	}
+	recipients, recipientsErr := saveKeys(r, "recipients", r.Backups.Recipients)
+	setDefault(&o.RecipientFiles, recipients)
+	o.SignKey, err = r.Save("sign-key", r.Backups.SignKey)
+	return errors.Join(recipientsErr, err)
+}
+
+func saveKeys(r *remote.Received, kind string, keys ...[]byte) (files []string, _ error) {
+	for i, key := range keys {
+		if key == nil {
+			continue
+		}
+		file, err := r.Save(fmt.Sprint(kind, "-", i+1), key)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file)
+	}
+	return files, nil
+}
+
+// Client returns how the settings connect to etcd, or nil if they do not say.
+func (s Settings) Client() *etcdclient.Config {
+	if s.Live == nil {
+		return nil
+	}
+	return new(clientOf(s.Live))
+}
+
+// Login returns what other hosts need to connect as the file does, or nil. It omits values that are missing here. It also omits the
+// certificate of this host, since each host has its own.
+func (s Settings) Login() *remote.Login {
+	if s.Live == nil {
+		return nil
+	}
+	file, own := clientOf(s.Live), hostConnection()
+	login := &remote.Login{InsecureSkipVerify: file.InsecureSkipVerify}
+	if !isUnknown(file.User, file.Password) {
+		login.User, login.Password = file.User, file.Password
+	}
+	cert, certErr := os.ReadFile(file.Cert)
+	key, keyErr := os.ReadFile(file.Key)
+	if file.Cert != own.Cert && cmp.Or(certErr, keyErr) == nil {
+		login.Cert, login.Key = cert, key
+	}
+	if file.CACert != own.CACert {
+		login.CACert, _ = os.ReadFile(file.CACert) // otherwise that of each host counts
+	}
+	hasFiles := len(login.Cert)+len(login.CACert) > 0
+	if login.User == "" && !hasFiles && !login.InsecureSkipVerify {
+		return nil
+	}
+	return login
+}
+
+// Addresses returns the endpoints of a cluster by name and by address, as URLs without a scheme. It omits those on loopback.
+func Addresses(ctx context.Context, cluster *config.Cluster) (urls []string) {
+	for _, address := range addresses(ctx, append([]string{cluster.Local}, cluster.Endpoints...)) {
+		urls = append(urls, "//"+address)
+	}
+	return slices.DeleteFunc(urls, etcdclient.OnLoopback)
+}

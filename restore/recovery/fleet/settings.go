@@ -1,0 +1,48 @@
+package fleet
+
+import (
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// admit lets the hosts of the configured cluster get its settings. It reports whether there are new ones, which have to report again.
+func (f *Fleet) admit(v *recovery.View) (hasNew bool) {
+	if f.Configured == nil {
+		return false
+	}
+	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
+	for _, h := range v.HostsOf(f.Configured, isAdmitted) {
+		hasNew = hasNew || !isAdmitted(h)
+		f.connection(h).isConfigured = true
+	}
+	return hasNew
+}
+
+func (f *Fleet) mayGetLogin(c *connected) bool { return f.Configured == nil || c.isConfigured }
+
+// mayGetStores reports whether a host may get the stores and the keys. Stores that the user has named are for all hosts.
+func (f *Fleet) mayGetStores(c *connected) bool { return !f.StoresAreImplied || f.mayGetLogin(c) }
+
+func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
+	if f.mayGetLogin(c) {
+		r.Settings.Login = f.Settings.Login
+	}
+	return r
+}
+
+// withStores returns a request with the keys, and with the stores at some indexes in that order.
+func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remote.Request {
+	if len(indexes) == 0 || !f.mayGetStores(c) {
+		return r
+	}
+	backups := f.Settings.Backups
+	backups.Stores = nil
+	for _, i := range indexes {
+		backups.Stores = append(backups.Stores, f.Settings.Backups.Stores[i])
+	}
+	if b := c.report.Backup; b != nil && backups.Cluster == "" { // it was the only cluster of the stores
+		backups.Cluster = b.Name
+	}
+	r.Settings.Backups, r.Environment = backups, f.Credentials
+	return r
+}

@@ -1,0 +1,85 @@
+package fleet
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
+	loseData := func(n *node) { n.Etcd.Data = nil }
+	beNew := func(n *node) { n.Etcd = recovery.Etcd{} }
+	beOther := func(n *node) {
+		n.Etcd.Data.Cluster, n.Etcd.Data.Members = 8, []dbfile.Member{{ID: 9, Name: n.Name, PeerURLs: n.Etcd.PeerURLs}}
+		n.EtcdCAs = []string{"other"}
+	}
+	const member, elsewhere = "//192.0.2.1:2379", "//192.0.2.9:2379"
+	allLost := map[int]func(*node){0: loseData, 1: loseData, 2: loseData}
+	all := []string{"cp1", "cp2", "cp3"}
+	for name, c := range map[string]struct {
+		endpoint string
+		changes  map[int]func(*node) // by the index of the node
+		ca       string              // of the file; the hosts have "own"
+		want     []string
+	}{
+		"the file names one member":          {endpoint: member, want: all},
+		"the file names another cluster":     {endpoint: elsewhere},
+		"another cluster with the same CA":   {endpoint: elsewhere, ca: "own"},
+		"an address is now of another one":   {endpoint: member, changes: map[int]func(*node){2: beOther}, want: all[:2]},
+		"the named member has lost its data": {endpoint: member, changes: map[int]func(*node){0: loseData}, want: all},
+		"another cluster has lost its data":  {endpoint: elsewhere, changes: allLost},
+		"lost data behind a load balancer":   {endpoint: elsewhere, ca: "own", changes: allLost, want: all},
+		"new hosts":                          {endpoint: elsewhere, changes: map[int]func(*node){0: beNew, 1: beNew, 2: beNew}, want: all},
+		"a new host beside another cluster":  {endpoint: elsewhere, changes: map[int]func(*node){0: beNew}},
+	} {
+		s := newSite(t)
+		s.Configured = &recovery.Configured{File: "config.yaml", Endpoints: []string{c.endpoint}, EtcdCAs: []string{c.ca}}
+		s.StoresAreImplied, s.Settings.Login = true, new(remote.Login)
+		for i, n := range s.nodes {
+			n.EtcdCAs = []string{"own"}
+			if change := c.changes[i]; change != nil {
+				change(n)
+			}
+		}
+		expect.NoError(t, s.connect("192.0.2.1", "192.0.2.2", "192.0.2.3"))
+		v := s.observe()
+		for i, n := range s.nodes {
+			isOwn := slices.Contains(c.want, n.Name)
+			equal(t, name+": "+n.Name+" has read the stores once", len(s.ran(n, "+store")) == 1, isOwn)
+			equal(t, name+": "+n.Name+" has the login", len(s.ran(n, "+login")) > 0, isOwn)
+			if !isOwn {
+				expect.Contains(t, v.Hosts[i].BackupErr, "give --config config.yaml")
+			}
+		}
+	}
+}
+
+func TestATypedStoreIsSentWithoutTheLoginOfAnotherCluster(t *testing.T) {
+	s := newSite(t)
+	s.Configured, s.Settings.Login = new(recovery.Configured), new(remote.Login)
+	expect.NoError(t, s.connect("192.0.2.1"))
+	s.observe()
+	equal(t, "secrets", s.ran(s.nodes[0], "+"), []string{"etcdha recover look +store"})
+}
+
+func TestASalvageGetsAllStores(t *testing.T) {
+	s, cp2 := afterPowerCut(t)
+	s.Settings.Backups.Stores = []remote.Store{{URL: "A"}, {URL: "B"}}
+	expect.NoError(t, s.connect("192.0.2.1"))
+	s.observe()
+	equal(t, "salvages", len(s.ran(cp2, "/workspace/copies/2 +storeA +storeB")), 1)
+}
+
+// Each host has its own directory. That of cp1 was lost, and now has a backup of the empty cluster.
+func TestTheSuspicionOfAnotherHostCounts(t *testing.T) {
+	s := newSite(t)
+	empty, good := twoBackups()[0], twoBackups()[1]
+	empty.Lineage, good.Suspects = "empty", []string{"empty"}
+	s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{empty}, []*recovery.Backup{good}
+	expect.NoError(t, s.connect("192.0.2.1"))
+	equal(t, "backup", s.observe().Backup.ID, "old")
+}
