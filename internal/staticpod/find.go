@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+
+	"sigs.k8s.io/yaml"
 )
 
 // kubelet runs what is in Dir, and nothing that is only in AsideDir.
@@ -44,15 +46,56 @@ func Read(host fs.FS, name string) (*Pod, error) {
 	return Parse(name, text)
 }
 
-// All returns the manifests in [Dir], sorted by their paths. Like kubelet, it skips hidden and invalid files.
+// All returns the manifests among [Files]. Like kubelet, it skips invalid ones.
 func All(host fs.FS) (pods []*Pod, err error) {
-	files, err := fs.ReadDir(host, Dir[1:])
-	for _, f := range files {
-		if p, err := Read(host, path.Join(Dir, f.Name())); err == nil && !strings.HasPrefix(f.Name(), ".") {
+	names, err := Files(host)
+	for _, name := range names {
+		if p, err := Read(host, name); err == nil {
 			pods = append(pods, p)
 		}
 	}
 	return pods, err
+}
+
+// Files returns the paths of the files that kubelet may run: those in [Dir], and in the staticPodPath of its configuration.
+func Files(host fs.FS) ([]string, error) {
+	names, err := filesIn(host, Dir)
+	if dir := configuredPath(host); err == nil && dir != Dir {
+		var more []string
+		more, err = filesIn(host, dir)
+		names = append(names, more...)
+	}
+	return names, err
+}
+
+// configuredPath returns the staticPodPath of kubelet, or [Dir].
+func configuredPath(host fs.FS) string {
+	var config struct{ StaticPodPath string }
+	data, err := readFile(host, "/var/lib/kubelet/config.yaml")
+	if err != nil || yaml.Unmarshal(data, &config) != nil || !path.IsAbs(config.StaticPodPath) {
+		return Dir
+	}
+	return path.Clean(config.StaticPodPath)
+}
+
+// filesIn ignores directories and hidden files, as kubelet does. dir may also be a single file, or missing.
+func filesIn(host fs.FS, dir string) (names []string, _ error) {
+	info, err := fs.Stat(host, path.Join(".", dir))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case !info.IsDir():
+		return []string{dir}, nil
+	}
+	entries, err := fs.ReadDir(host, path.Join(".", dir))
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
+			names = append(names, path.Join(dir, e.Name()))
+		}
+	}
+	return names, err
 }
 
 // readFile reads only a regular file, because a pipe might never end.

@@ -37,7 +37,7 @@ func (p *staticPod) check(starts bool) error {
 	for _, other := range otherManifests(p.inPlace) {
 		if other.Name == own.name && other.Namespace == own.namespace {
 			return fail.WithHint(fail.Unsafef("kubelet can run %s from %s", p.name, other.Path),
-				"move that file out of %s, or name it %s if it is the only one", staticpod.Dir, filepath.Base(p.inPlace))
+				"move that file out of %s, or name it %s if it is the only one", filepath.Dir(other.Path), p.inPlace)
 		}
 	}
 	return nil

@@ -1,19 +1,13 @@
 package etcdservers
 
 import (
-	"errors"
 	"io/fs"
-	"path"
 	"slices"
 	"strings"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/internal/systemdunit"
 )
-
-const kubeletConfig = "/var/lib/kubelet/config.yaml"
 
 // unitNames are the services that run kube-apiserver, alone or as a part of another system.
 var unitNames = []string{
@@ -67,56 +61,11 @@ func findUnits(fsys fs.FS) ([]string, error) {
 
 // findManifests returns the manifests of kube-apiserver that kubelet runs.
 func findManifests(fsys fs.FS) ([]string, error) {
-	found, err := manifestsIn(fsys, staticpod.Dir)
-	if dir := staticPodPath(fsys); err == nil && dir != "" && path.Clean(dir) != staticpod.Dir {
-		var more []string
-		more, err = manifestsIn(fsys, path.Clean(dir))
-		found = append(found, more...)
-	}
-	return found, err
-}
-
-// staticPodPath returns the directory of manifests in kubelet's configuration, or "".
-func staticPodPath(fsys fs.FS) string {
-	var config struct{ StaticPodPath string }
-	data, err := readFile(fsys, kubeletConfig)
-	if err != nil || yaml.Unmarshal(data, &config) != nil || !path.IsAbs(config.StaticPodPath) {
-		return ""
-	}
-	return config.StaticPodPath
-}
-
-// manifestsIn returns the manifests of kube-apiserver in a directory. As kubelet
-// does, it ignores directories and names that begin with a dot. dir may also be a
-// single file.
-func manifestsIn(fsys fs.FS, dir string) ([]string, error) {
-	info, err := fs.Stat(fsys, path.Join(".", dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	names := []string{dir}
-	if info.IsDir() {
-		entries, err := fs.ReadDir(fsys, path.Join(".", dir))
-		if err != nil {
-			return nil, err
-		}
-		names = nil
-		for _, e := range entries {
-			if !strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
-				names = append(names, path.Join(dir, e.Name()))
-			}
-		}
-	}
-	var found []string
-	for _, name := range names {
-		if data, err := readFile(fsys, name); err == nil && isManifest(string(data)) {
-			found = append(found, name)
-		}
-	}
-	return found, nil
+	names, err := staticpod.Files(fsys)
+	return slices.DeleteFunc(names, func(name string) bool {
+		data, err := readFile(fsys, name)
+		return err != nil || !isManifest(string(data))
+	}), err
 }
 
 // isManifest reports whether data may be a manifest of kube-apiserver. [Read] checks it

@@ -16,15 +16,13 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
 )
-
-// kubeletManifest is the manifest from which a [host.Control] starts the apiserver.
-const kubeletManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 
 // rewireOptions are the flags of apiserver rewire and apiserver rollback.
 type rewireOptions struct {
@@ -201,7 +199,7 @@ func (r *rewiring) changeOnline(ctx context.Context, given []string) error {
 // revive returns the function that makes kubelet run the changed manifest. It is nil for another file, and where the container runtime
 // cannot be reached, as in a pod.
 func (r *rewiring) revive() func(context.Context) error {
-	if r.File.Path != kubeletManifest || cri.Socket(host.Root) == "" {
+	if r.File.Path != staticpod.InPlace("kube-apiserver") || cri.Socket(host.Root) == "" {
 		return nil
 	}
 	return func(ctx context.Context) error {
