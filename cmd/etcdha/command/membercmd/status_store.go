@@ -2,12 +2,14 @@ package membercmd
 
 import (
 	"context"
+	"errors"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 	"github.com/etcdha/etcdha/restore/source"
@@ -28,12 +30,21 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []
 		return nil
 	}
 	found, _ := source.Read(ctx, stores, func(ctx context.Context, s source.Store) (clusterstatus.Store, error) {
-		since, err := s.Catalog.SinceTrusted(ctx)
+		newest, err := s.Catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})
+		if newest.Doubt != nil {
+			c.Log.Warn("the members are compared with an older backup", "error", newest.Doubt)
+		}
 		found := clusterstatus.Store{Name: s.Catalog.Store.String(), Read: cmdline.Now()}
-		for _, b := range since {
+		if errors.Is(err, fail.ErrUsage) { // it has no trusted backup
+			return found, nil
+		}
+		if err != nil {
+			return found, err
+		}
+		for _, b := range append([]*snapshot.Backup{newest.Backup}, newest.Later()...) {
 			found.Backups = append(found.Backups, backupStatus(b))
 		}
-		return found, err
+		return found, nil
 	})
 	for _, failed := range stores.Failed {
 		c.Log.Warn("the members are not compared with the store", "error", failed.Reason)

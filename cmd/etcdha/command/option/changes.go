@@ -108,6 +108,11 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 		"hint", fmt.Sprintf("to restore them too, give now in place of the backup, or add --rev %d", end.Revision))
 }
 
+// IsOfCopy reports whether an error means that what was read from a store is damaged or gone.
+func IsOfCopy(err error) bool {
+	return errors.Is(err, fail.ErrVerification) || errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNotExist)
+}
+
 // TryCopies calls use for a source. While that finds it damaged or gone, it calls use for the same state in the other stores.
 // A failed call must leave nothing behind.
 func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source.Source) error) error {
@@ -116,8 +121,7 @@ func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source
 		return err
 	}
 	for _, other := range src.Choice.Copies {
-		isOfCopy := errors.Is(err, fail.ErrVerification) || errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNotExist)
-		if !isOfCopy {
+		if !IsOfCopy(err) {
 			break
 		}
 		c.Log.Warn("a copy cannot be used: trying the one in "+other.Catalog.Store.String(), "error", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -51,7 +52,11 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		return err
 	}
 	b := src.Backup
-	kept, err := src.Catalog.Files(ctx, b)
+	var kept *snapshot.Files
+	err = o.source.TryCopies(c, src, func(src *source.Source) (err error) {
+		kept, err = src.Catalog.Files(ctx, src.Backup)
+		return err
+	})
 	if err != nil {
 		return err
 	}

@@ -41,12 +41,7 @@ func (o *previewOptions) flags() []cli.Flag {
 	}
 }
 
-func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
-	src, done, err := o.openSource(ctx, c)
-	if err != nil {
-		return err
-	}
-	defer done()
+func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src *source.Source) error {
 	back, err := openDB(ctx, src, o.spoolDir)
 	if err != nil {
 		return withoutKey(err)

@@ -39,6 +39,8 @@ type restoreOptions struct {
 	preview          previewOptions
 	spoolDir         string
 	source           option.Source
+
+	fallBack func(why error) *source.Source // returns the standby in place of a store that the user has not named; may be nil
 }
 
 func (o *restoreOptions) flags() []cli.Flag {
@@ -95,7 +97,7 @@ func EtcdctlRestoreCommand() *cli.Command {
 
 func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
 	if o.preview.wanted {
-		return previewRestore(ctx, c, o)
+		return o.withSource(ctx, c, func(src *source.Source) error { return previewRestore(ctx, c, o, src) })
 	}
 	if o.preview.against != "" {
 		return fail.Usagef("--against goes with --preview")
@@ -103,11 +105,10 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 	if err := o.complete(ctx, c); err != nil {
 		return err
 	}
-	src, done, err := o.openSource(ctx, c)
-	if err != nil {
-		return err
-	}
-	defer done()
+	return o.withSource(ctx, c, func(src *source.Source) error { return o.restoreAnyCopy(ctx, c, src) })
+}
+
+func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, src *source.Source) (err error) {
 	if err := o.findImage(src); err != nil {
 		return err
 	}

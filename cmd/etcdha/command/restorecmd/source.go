@@ -20,6 +20,22 @@ import (
 // fileIDOrDirs are the arguments of restore, which also takes data directories of members.
 const fileIDOrDirs = option.FileOrID + "|DIR..."
 
+// withSource calls use for what is restored. If a store that the user has not named then fails, it calls use for the standby alone.
+// A failed call must leave nothing behind.
+func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use func(*source.Source) error) error {
+	src, done, err := o.openSource(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer done()
+	err = use(src)
+	isOfStore := option.IsOfCopy(err) || errors.Is(err, seal.ErrNoIdentity)
+	if o.fallBack == nil || !isOfStore {
+		return err
+	}
+	return use(o.fallBack(err))
+}
+
 // openSource opens what is restored. The caller calls done, which removes temporary files.
 func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *source.Source, done func(), err error) {
 	if len(c.Args) == 0 || !option.IsDir(c.Args[0]) {

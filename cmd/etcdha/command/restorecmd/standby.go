@@ -73,10 +73,14 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	withoutStore := "with --config /dev/null, and without --store and ETCDHA_STORE, now is the standby, at " + at
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
-		if err := cmp.Or(err, checkContinues(ctx, src, standby)); err != nil {
+		fallBack := func(err error) *source.Source {
 			c.Log.Warn("the stores of "+store.Settings.File+" cannot be used: using the standby, at "+at, "error", err)
-			return alone, nil
+			return alone
 		}
+		if err := cmp.Or(err, checkContinues(ctx, src, standby)); err != nil {
+			return fallBack(err), nil
+		}
+		o.fallBack = fallBack
 	}
 	switch {
 	case err != nil:
@@ -87,6 +91,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		return nil, fail.WithHint(fail.Usagef("now is of %s in the store, whose newest backup is older than the standby", other), "--cluster %s chooses the store; %s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
 		c.Log.Warn("the store has less than the standby: using the standby, at "+at, "store", src.LastRevision())
+		o.fallBack = nil
 		return alone, nil
 	}
 	return src, nil
