@@ -43,7 +43,9 @@ spec:
 	}{
 		{"the host of an apiserver", ofAPIServer, nil, external, "/etc/etcd/client.crt", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 		{"with flags", ofAPIServer, []string{"--endpoints=http://127.0.0.1:1", "--store=/var/b", "--cluster=prod", "--identity=key.txt"}, []string{"http://127.0.0.1:1"}, "",
-			"etcdha member defrag --endpoints http://127.0.0.1:1 m2; etcdha restore rehearse --store /var/b --cluster prod --identity key.txt latest; etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt"},
+			"etcdha member defrag --endpoints http://127.0.0.1:1 m2; " +
+				"etcdha restore rehearse --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt latest; " +
+				"etcdha snapshot save --endpoints http://127.0.0.1:1 --store /var/b --cluster prod --identity key.txt"},
 		{"another host", fstest.MapFS{}, nil, []string{host.DefaultEndpoint}, "", "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save"},
 	} {
 		swap[fs.FS](t, &host.Root, c.host)
@@ -55,6 +57,7 @@ spec:
 			remedy = option.AddTypedFlags(c, "etcdha member defrag m2; etcdha restore rehearse latest --identity FILE; etcdha snapshot save")
 			return err
 		}, o)}}}
+		app.Metadata = newApp("").Metadata // its commands
 		err := runApp(t.Context(), app, append([]string{"etcdha", "look"}, c.flags...))
 		if err != nil || !slices.Equal(got.Endpoints, c.endpoints) || got.Cert != c.cert || remedy != c.remedy {
 			t.Errorf("%s: %+v, %v, remedy %s", c.name, got, err, remedy)

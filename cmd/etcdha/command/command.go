@@ -94,7 +94,7 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if err := unsetEmpty(); err != nil {
 		return err
 	}
-	app.Metadata = map[string]any{cmdline.GivenFlags: line.given}
+	cmdline.SetMetadata(app, cmdline.GivenFlags, line.given)
 	return app.RunContext(ctx, append([]string{args[0]}, line.inOrder()...))
 }
 
@@ -146,8 +146,8 @@ etcdha audit`,
 			versionCommand(),
 		},
 	}
+	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
-		option.AddSettings(c)
 		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(option.AddToHints(c.Action)))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)

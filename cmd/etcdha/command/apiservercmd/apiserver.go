@@ -94,7 +94,7 @@ type siteOptions struct {
 
 // flags returns own and the flags of every command that changes the file of an apiserver.
 func (o *siteOptions) flags(own ...cli.Flag) []cli.Flag {
-	return slices.Concat(own, o.restartFlags(), o.etcd.Flags())
+	return slices.Concat(own, o.restartFlags(), o.etcd.FlagsOfAPIServer())
 }
 
 func (o *siteOptions) restartFlags() []cli.Flag {

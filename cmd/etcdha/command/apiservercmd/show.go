@@ -35,7 +35,7 @@ func apiserverShowCommand() *cli.Command {
 		Usage:       "show the etcd servers of an apiserver, their health, and whether the list is up to date",
 		UsageText:   "etcdha apiserver show",
 		Description: `The command connects with the certificates that the file names. It changes nothing.`,
-		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.Flag()}, o.etcd.Flags()...),
+		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.Flag()}, o.etcd.FlagsOfAPIServer()...),
 		Action:      cmdline.Action(showApiserver, o),
 	}
 }

@@ -41,7 +41,7 @@ gets the settings that the members share. No manifest changes, and nothing resta
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the change"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
 			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
-		}, o.etcd.Flags()...),
+		}, o.etcd.FlagsOfAPIServer()...),
 		Action: cmdline.Action(changeTopology, o),
 	}
 }

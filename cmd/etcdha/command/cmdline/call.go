@@ -22,6 +22,22 @@ type Call struct {
 	DryRun  bool   // see [Call.Would]
 
 	Configured Configured
+	Commands   map[string]Takes  // all of the program, by names such as "snapshot save"
+	Note       func(line string) // prints a plain line on stderr, or logs it if the log is JSON; it has the level info
+}
+
+// Takes says which flags a command gets from another one that prints it.
+type Takes struct{ Config, Store, Connection bool }
+
+// SetCommands sets [Call.Commands].
+func SetCommands(app *cli.App, commands map[string]Takes) { SetMetadata(app, commandsKey, commands) }
+
+// SetMetadata sets a value for the calls of an app that does not run yet.
+func SetMetadata(app *cli.App, key string, value any) {
+	if app.Metadata == nil {
+		app.Metadata = make(map[string]any)
+	}
+	app.Metadata[key] = value
 }
 
 // Configured is what the configuration means for the commands that a command prints.
@@ -54,7 +70,11 @@ func Action[Options any](run func(context.Context, *Call, Options) error, o Opti
 // NewCall returns the call of the command that the parser has found.
 func NewCall(c *cli.Context) *Call {
 	configured, _ := c.App.Metadata[configuredKey].(Configured)
-	return &Call{newLine(c), newConsole(c), c.App.Version, c.Bool("dry-run"), configured}
+	commands, _ := c.App.Metadata[commandsKey].(map[string]Takes)
+	return &Call{
+		Line: newLine(c), Console: newConsole(c), Version: c.App.Version, DryRun: c.Bool("dry-run"),
+		Configured: configured, Commands: commands, Note: func(line string) { note(c, line) },
+	}
 }
 
 // A Line is what the user typed.
@@ -138,7 +158,7 @@ func Given(c *cli.Context, name string) []string {
 // from variables.
 const GivenFlags = "given"
 
-const configuredKey = "configured"
+const configuredKey, commandsKey = "configured", "commands"
 
 func newConsole(c *cli.Context) console.Console {
 	return console.Console{

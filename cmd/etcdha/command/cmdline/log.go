@@ -65,8 +65,8 @@ func NewLog(c *cli.Context) *slog.Logger {
 	return slog.New(slog.NewTextHandler(console.Unheld(c.App.ErrWriter), o))
 }
 
-// Note prints a plain line on stderr, or logs it if the log is JSON. It has the level info.
-func Note(c *cli.Context, line string) {
+// note is [Call.Note].
+func note(c *cli.Context, line string) {
 	if log := NewLog(c); logsJSON(c) {
 		log.Info(line)
 	} else if log.Enabled(c.Context, slog.LevelInfo) {

@@ -137,7 +137,7 @@ func (s *setup) ask(ctx context.Context, set *settings) error {
 	if s.webhook != "" {
 		set.Webhook = set.addSecret("webhook", s.webhook)
 	}
-	_, err := s.store.URL(s.Call)
+	_, err := s.store.KeepOne(s.Call)
 	return err
 }
 

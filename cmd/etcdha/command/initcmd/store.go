@@ -19,7 +19,7 @@ import (
 
 // storeURL returns the store with all settings of flags and variables, which the service will not have.
 func (s *setup) storeURL() (string, error) {
-	given, err := s.store.URL(s.Call)
+	given, err := s.store.KeepOne(s.Call)
 	if err != nil {
 		return "", err
 	}

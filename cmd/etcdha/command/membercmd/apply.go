@@ -109,7 +109,7 @@ func (o *applyOptions) openBackup(ctx context.Context, c *cmdline.Call) (func(co
 	if err := o.seal.Apply(&s); err != nil {
 		return nil, err
 	}
-	opened, lost, err := option.OpenStores(ctx, c, &o.store, &s)
+	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
 		lost = o.tolerate(ctx, c, "a store gets no backup", lost)
 	}

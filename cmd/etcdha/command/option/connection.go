@@ -32,6 +32,7 @@ type Connection struct {
 	insecureDiscovery          bool
 	passwordFile, passwordText string
 	Hex                        bool // etcdctl's --hex: print ids as hexadecimal strings
+	isOfAPIServer              bool
 
 	// These are set from the configuration.
 	zones           map[string]string

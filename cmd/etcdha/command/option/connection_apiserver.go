@@ -3,11 +3,19 @@ package option
 import (
 	"context"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
+
+// FlagsOfAPIServer is [Connection.Flags] for a command that uses [Connection.ConfigOfAPIServer].
+func (o *Connection) FlagsOfAPIServer() []cli.Flag {
+	o.isOfAPIServer = true
+	return o.Flags()
+}
 
 // ConfigOfAPIServer returns the connection to the etcd behind servers. It uses the apiserver's own
 // certificates, unless flags override them. It ignores environment variables for the connection,

@@ -1,7 +1,6 @@
 package option
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,43 +16,59 @@ import (
 // Commands in hints, remedies and "next" lines get the flags with which the command that prints them was typed. Without
 // them, a removal would go to the cluster that is the default, and a verification to no store.
 
-// connecting matches a command that connects to the cluster, and storing one with a store.
-var (
-	connecting = regexp.MustCompile(`^etcdha (?:(?:member|alarm) [a-z-]+|snapshot (?:save|verify)|compact)`)
-	storing    = regexp.MustCompile(`^etcdha (?:snapshot (?:save|verify|list|copy)|restore rehearse|recover)`)
-)
+// commandName matches the words at the beginning of a command that can be its name.
+var commandName = regexp.MustCompile(`^([a-z-]+)(?: [a-z-]+)?`)
 
 // AddTypedFlags adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
 // command, because a text does not show where the arguments end.
 func AddTypedFlags(c *cmdline.Call, text string) string {
+	const someIdentity = " --identity FILE"
 	if c.IsSet("identity") || c.Configured.Identity {
-		text = strings.ReplaceAll(text, " --identity FILE", "")
+		text = strings.ReplaceAll(text, someIdentity, "")
 	}
 	if c.IsSet("store") || c.Configured.Store {
 		text = strings.ReplaceAll(text, " --store=URL", "")
 	}
 	parts := strings.SplitAfter(text, "etcdha ")
 	for i := 1; i < len(parts); i++ {
-		command := "etcdha " + parts[i]
-		name := cmp.Or(storing.FindString(command), connecting.FindString(command))
-		rest, _, _ := strings.Cut(command[len(name):], "\n")
-		if name == "" || strings.HasPrefix(rest, " --help") {
+		name, takes := findCommand(c, parts[i])
+		rest, _, _ := strings.Cut(parts[i][len(name):], "\n")
+		if strings.HasPrefix(rest, " --help") {
 			continue
 		}
 		has := func(flag string) bool { return strings.Contains(rest, " --"+flag) }
 		flags := ""
-		if connecting.MatchString(command) {
+		if takes.Connection {
 			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
 		}
-		if storing.MatchString(command) && !strings.Contains(rest, "FILE") { // a file needs no store
+		if namesFile := strings.Contains(strings.ReplaceAll(rest, someIdentity, ""), "FILE"); takes.Store && !namesFile {
 			flags += repeatStore(c, has)
 		}
-		if !has("config") {
+		if takes.Config && !has("config") {
 			flags += c.Repeat("config")
 		}
-		parts[i] = strings.TrimPrefix(name, "etcdha ") + flags + command[len(name):]
+		parts[i] = name + flags + parts[i][len(name):]
 	}
 	return strings.Join(parts, "")
+}
+
+// findCommand returns the command with which a text begins, or "".
+func findCommand(c *cmdline.Call, text string) (string, cmdline.Takes) {
+	for _, name := range commandName.FindStringSubmatch(text) { // two words, and then one
+		if takes, ok := c.Commands[name]; ok {
+			return name, takes
+		}
+	}
+	return "", cmdline.Takes{}
+}
+
+// takes returns the flags of another command that mean the same for this one.
+func (o options) takes() cmdline.Takes {
+	if o.etcd != nil && o.etcd.isOfAPIServer { // it is typed on the host of an apiserver, which has its own settings
+		return cmdline.Takes{}
+	}
+	hasStore := o.store != nil && !o.store.IsArgument && !o.store.WritesIfTyped
+	return cmdline.Takes{Config: o != options{}, Store: hasStore, Connection: o.etcd != nil}
 }
 
 // repeatStore returns the typed store flags that the next command lacks.

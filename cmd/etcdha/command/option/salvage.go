@@ -90,7 +90,7 @@ func (s *Salvage) WriteTemporary(ctx context.Context) (file string, result *salv
 }
 
 func (s *Salvage) addFile(ctx context.Context, o *Store, name string) error {
-	src, err := source.FromFile(name, func() (*seal.Identities, error) { return o.readIdentities(ctx) }, cmdline.Now)
+	src, err := source.FromFile(name, func() (*seal.Identities, error) { return o.identitiesForFile(ctx, s.call) }, cmdline.Now)
 	if err != nil {
 		return err
 	}

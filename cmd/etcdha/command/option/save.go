@@ -24,9 +24,9 @@ func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot
 	return cluster.ChooseOnHost(ctx, host, emergency)
 }
 
-// OpenStores opens the stores that get a backup, and returns the URLs of the available ones. lost has the
+// OpenToSave opens the stores that get a backup, and returns the URLs of the available ones. lost has the
 // errors of the unavailable ones, which are reported after the save if something else gets the snapshot.
-func OpenStores(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, lost, err error) {
+func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.SaveOptions) (urls []string, lost, err error) {
 	wanted := o.URLs.Value()
 	if len(wanted) == 0 { // a FILE needs no keys
 		return nil, nil, nil
@@ -40,7 +40,7 @@ func OpenStores(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 	}
 	for _, url := range wanted {
 		catalog := *keys
-		catalog.Store, err = openToSave(ctx, c, o, url)
+		catalog.Store, err = openWithin(ctx, c, o, url)
 		if errors.Is(err, storage.ErrUnavailable) {
 			lost = errors.Join(lost, err)
 			continue
@@ -65,9 +65,9 @@ func OpenStores(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 // openTimeout allows a server to answer late, and a file system to be mounted on its first use.
 const openTimeout = 30 * time.Second
 
-// openToSave opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
+// openWithin opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
 // never return.
-func openToSave(ctx context.Context, c *cmdline.Call, o *Store, url string) (storage.Store, error) {
+func openWithin(ctx context.Context, c *cmdline.Call, o *Store, url string) (storage.Store, error) {
 	limited, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.Open(ctx, c, url, true) })

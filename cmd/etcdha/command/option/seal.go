@@ -50,8 +50,11 @@ func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag), "--store keeps a backup that is")
 		}
 	}
-	return len(o.Recipients.Value())+len(o.RecipientFiles.Value()) > 0 || o.SignKey != "", nil
+	return o.Encrypts() || o.SignKey != "", nil
 }
+
+// Encrypts reports whether there are recipients.
+func (o *Seal) Encrypts() bool { return len(o.Recipients.Value())+len(o.RecipientFiles.Value()) > 0 }
 
 // Apply reads the keys, and sets how a backup is sealed.
 func (o *Seal) Apply(s *snapshot.SaveOptions) error {

@@ -55,17 +55,34 @@ func WithoutSettings(flags []cli.Flag) []cli.Flag {
 	return slices.DeleteFunc(flags, func(f cli.Flag) bool { _, ok := f.(*marker); return ok })
 }
 
-// AddSettings gives --config to a command that has a [Store] or a [Connection], and completes its options before it runs.
-func AddSettings(command *cli.Command) {
-	var o options
+// AddSettings gives --config to each command that has a [Store] or a [Connection], and completes its options before it runs.
+func AddSettings(app *cli.App) {
+	takes := make(map[string]cmdline.Takes)
+	var add func(parent string, commands []*cli.Command)
+	add = func(parent string, commands []*cli.Command) {
+		for _, command := range commands {
+			o := optionsOf(command)
+			if o != (options{}) {
+				o.addTo(command)
+			}
+			takes[parent+command.Name] = o.takes()
+			add(parent+command.Name+" ", command.Subcommands)
+		}
+	}
+	add("", app.Commands)
+	cmdline.SetCommands(app, takes)
+}
+
+func optionsOf(command *cli.Command) (o options) {
 	for _, f := range command.Flags {
 		if m, ok := f.(*marker); ok {
 			o = options{cmp.Or(o.store, m.store), cmp.Or(o.seal, m.seal), cmp.Or(o.etcd, m.etcd)}
 		}
 	}
-	if o == (options{}) {
-		return
-	}
+	return o
+}
+
+func (o options) addTo(command *cli.Command) {
 	var named string
 	command.Flags = append(WithoutSettings(command.Flags), &cli.StringFlag{
 		Name:        "config",
@@ -77,14 +94,15 @@ func AddSettings(command *cli.Command) {
 	})
 	action := command.Action
 	command.Action = func(c *cli.Context) error {
-		s, err := o.resolve(c.Context, cmdline.NewCall(c), named)
+		call := cmdline.NewCall(c)
+		s, err := o.resolve(c.Context, call, named)
 		if err != nil {
 			return err
 		}
 		if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil {
-			cmdline.Note(c, "Using "+s.File+", cluster "+cluster.Name)
+			call.Note("Using " + s.File + ", cluster " + cluster.Name)
 		} else if s.File != "" {
-			cmdline.Note(c, "Using "+s.File)
+			call.Note("Using " + s.File)
 		}
 		cmdline.SetConfigured(c, s.configured())
 		return action(c)

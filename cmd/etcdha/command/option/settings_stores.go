@@ -127,8 +127,11 @@ func (s Settings) usableIdentities(c *cmdline.Call, files []string) []string {
 
 // useIdentitiesForFiles lets a command without a store open an encrypted FILE of any cluster.
 func (o *Store) useIdentitiesForFiles(f *config.File) {
-	if o != nil && len(o.URLs.Value()) == 0 && len(f.Clusters) == 1 {
-		setDefault(&o.Identities, readable(f.Clusters[0].Encryption.IdentityFiles))
+	if o == nil || len(o.URLs.Value())+len(o.Identities.Value()) > 0 || len(f.Clusters) != 1 {
+		return
+	}
+	if files := readable(f.Clusters[0].Encryption.IdentityFiles); len(files) > 0 {
+		o.Identities, o.identitiesFrom = *cli.NewStringSlice(files...), f.Path
 	}
 }
 
@@ -138,7 +141,7 @@ func (o *Seal) use(s Settings) {
 		return
 	}
 	file := s.Cluster.Encryption
-	if len(o.Recipients.Value())+len(o.RecipientFiles.Value()) == 0 {
+	if !o.Encrypts() {
 		setDefault(&o.Recipients, file.Recipients)
 		setDefault(&o.RecipientFiles, file.RecipientsFiles)
 	}
@@ -192,7 +195,9 @@ func (o *Store) credentialsFor(rawURL string) *config.Store {
 	return &all[i]
 }
 
-func lacksSecret(store *config.Store) bool { return isUnknown(slices.Collect(maps.Values(store.Secrets()))...) }
+func lacksSecret(store *config.Store) bool {
+	return isUnknown(slices.Collect(maps.Values(store.Secrets()))...)
+}
 
 // WarnOfMissingSecret explains why a store will probably say that it has no credentials.
 func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {

@@ -75,7 +75,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	case err == nil:
 		return source.FromFile(arg, func() (*seal.Identities, error) {
 			c.Log.Info("unpacking", "file", arg)
-			return o.Store.readIdentities(ctx)
+			return o.Store.identitiesForFile(ctx, c)
 		}, cmdline.Now)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
 		// The working directory is closed to this user, as /root is after runuser.

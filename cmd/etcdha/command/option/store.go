@@ -34,26 +34,28 @@ type Store struct {
 	VerifyKeys cli.StringSlice
 	Deleted    bool // also use backups that were deleted without a lock
 
-	Need       func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
-	IsArgument bool                     // set by a command whose argument is a store
-	Deletes    bool                     // set by a command that removes backups without naming them
-	NamesHosts func() bool              // set by a command that can be about other hosts
-	Settings   Settings
+	Need          func(*cmdline.Call) Need // set by the command; nil means [NeedsStore]
+	IsArgument    bool                     // set by a command whose argument is a store
+	Deletes       bool                     // set by a command that removes backups without naming them
+	WritesIfTyped bool                     // set by a command that only reads the stores, unless they are on its command line
+	NamesHosts    func() bool              // set by a command that can be about other hosts
+	Settings      Settings
 
-	areConfigured bool                         // URLs are from the file
-	isNamed       bool                         // Cluster is from the file
-	mayLackKeys   bool                         // the file is ignored, or has the store for another cluster
-	completed     map[string]string            // given URLs, with the parameters that the file has for them
-	received      map[string]map[string]string // the credentials that recover has sent, by URL
-	params        []*StoreParam
-	identities    *seal.Identities // once they were read: a pipe gives them only once
+	areConfigured  bool                         // URLs are from the file
+	isNamed        bool                         // Cluster is from the file
+	mayLackKeys    bool                         // the file is ignored, or has the store for another cluster
+	completed      map[string]string            // given URLs, with the parameters that the file has for them
+	identitiesFrom string                       // the file that has given Identities, although the command is not about its cluster
+	received       map[string]map[string]string // the credentials that recover has sent, by URL
+	params         []*StoreParam
+	identities     *seal.Identities // once they were read: a pipe gives them only once
 }
 
 // Flags returns --store, --cluster, the keys, and the parameters of all kinds of store.
 func (o *Store) Flags() []cli.Flag { return o.FlagsFor("`URL` or directory of the backups") }
 
 // FlagsFor returns the flags with another usage of --store. The flag can be repeated for every command,
-// so that [Store.URL] can report a second store.
+// so that [Store.KeepOne] can report a second store.
 func (o *Store) FlagsFor(usage string) []cli.Flag {
 	return append(slices.Insert(o.PlaceFlags(usage), 2, o.KeyFlags()...), markerOf(options{store: o}))
 }
@@ -96,26 +98,29 @@ func (o *Store) IsTyped(c *cmdline.Call) bool { return c.IsTyped("store") }
 // HasCluster reports whether the user or the file has chosen a cluster.
 func (o *Store) HasCluster(c *cmdline.Call) bool { return c.IsSet("cluster") || o.isNamed }
 
-// URL returns the only given store, or the first one of the file.
-func (o *Store) URL(c *cmdline.Call) (string, error) {
-	switch urls := o.URLs.Value(); {
-	case len(urls) == 0:
-		return "", fail.WithHint(fail.Usagef("no store given"), "give --store, or set ETCDHA_STORE")
-	case len(urls) == 1, o.areConfigured:
-		return urls[0], nil
-	default:
-		return "", fail.Usagef("--store is given %d times, and %s takes one", len(urls), c.Name)
+// CheckGiven returns an error unless there is at least one store.
+func (o *Store) CheckGiven() error {
+	if len(o.URLs.Value()) == 0 {
+		return fail.WithHint(fail.Usagef("no store given"), "give --store, or set ETCDHA_STORE")
 	}
+	return nil
 }
 
-// KeepOne drops all stores but that of [Store.URL], for a command that changes only one. It says so.
-func (o *Store) KeepOne(c *cmdline.Call) error {
-	url, err := o.URL(c)
-	if all := o.URLs.Value(); err == nil && len(all) > 1 {
-		c.Log.Warn("using only the first store of the cluster", "hint", "for the next one: --store "+text.Quote(all[1]))
-		o.URLs = *cli.NewStringSlice(url)
+// KeepOne returns the store of a command that changes only one: the given one, or the first one of the file. It drops the others, and
+// says so.
+func (o *Store) KeepOne(c *cmdline.Call) (string, error) {
+	if err := o.CheckGiven(); err != nil {
+		return "", err
 	}
-	return err
+	all := o.URLs.Value()
+	if len(all) > 1 && !o.areConfigured {
+		return "", fail.Usagef("--store is given %d times, and %s takes one", len(all), c.Name)
+	}
+	if len(all) > 1 {
+		c.Log.Warn("using only the first store of the cluster", "hint", "for the next one: --store "+text.Quote(all[1]))
+		o.URLs = *cli.NewStringSlice(all[0])
+	}
+	return all[0], nil
 }
 
 // OpenCatalog opens one store, for a command that may change the backups in it.
@@ -182,6 +187,14 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 	return store, err
 }
 
+// identitiesForFile reads the private keys for an encrypted FILE.
+func (o *Store) identitiesForFile(ctx context.Context, c *cmdline.Call) (*seal.Identities, error) {
+	if o.identitiesFrom != "" {
+		c.Note("Using the identities in " + o.identitiesFrom)
+	}
+	return o.readIdentities(ctx)
+}
+
 // readIdentities reads the private keys. It returns nil if there are none.
 func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	return keys.Identities(keys.Option{Name: "--identity", Values: o.Identities.Value()}, func(prompt string) ([]byte, error) {
@@ -190,10 +203,10 @@ func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	})
 }
 
-// Repeat returns the flags for the same backups, for a command to run next.
+// Repeat returns the flags for the same backups and keys, for a command to run next.
 func (o *Store) Repeat(c *cmdline.Call) string {
 	if len(o.URLs.Value()) == 0 {
-		return ""
+		return c.Repeat("config", "identity")
 	}
 	return o.RepeatFor(c, o.URLs.Value()...) + c.Repeat("deleted")
 }

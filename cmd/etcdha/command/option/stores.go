@@ -16,7 +16,7 @@ import (
 // OpenAll opens all stores for a command that removes nothing. It finds hidden backups, and the only cluster of the stores. It fails
 // only if no store can be opened. limit is [source.Stores.Limit].
 func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duration) (*source.Stores, error) {
-	if err := o.CheckGiven(c); err != nil {
+	if err := o.CheckGiven(); err != nil {
 		return nil, err
 	}
 	keys, err := o.NewCatalog(ctx) // without a limit, because it may ask for a passphrase
@@ -41,14 +41,6 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 		return nil, err
 	}
 	return stores, nil
-}
-
-// CheckGiven returns an error unless there is at least one store.
-func (o *Store) CheckGiven(c *cmdline.Call) (err error) {
-	if len(o.URLs.Value()) == 0 {
-		_, err = o.URL(c)
-	}
-	return err
 }
 
 // WarnOfPassed warns of each store and each backup that was passed over.

@@ -45,7 +45,7 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	if err := o.store.CheckGiven(c); err != nil {
+	if err := o.store.CheckGiven(); err != nil {
 		return err
 	}
 	if o.dataDir == "" {

@@ -32,7 +32,7 @@ type salvageOptions struct {
 
 func salvageCommand() *cli.Command {
 	o := new(salvageOptions)
-	o.store.Need = option.Optional
+	o.store.Need, o.store.WritesIfTyped = option.Optional, true
 	return &cli.Command{
 		Name:  "salvage",
 		Usage: "make a snapshot from data directories that are damaged, or have lost their quorum",
@@ -89,7 +89,11 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 
 func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot.Backup) {
 	if s.result == nil || o.dryRun {
-		console.PrintNext(c.Stdout, "etcdha restore salvage%s%s --out FILE", quoteAll(c.Args), c.Repeat("accept-missing")+o.store.Repeat(c))
+		flags := c.Repeat("accept-missing") + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
+		if c.IsTyped("store") && o.wouldBePlain(newest) {
+			flags += " --encrypt-to RECIPIENT"
+		}
+		console.PrintNext(c.Stdout, "etcdha restore salvage%s%s --out FILE", quoteAll(c.Args), flags)
 		return
 	}
 	if o.out == "" {
@@ -113,7 +117,7 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 	var lost error
 	if c.IsTyped("store") && !o.dryRun { // before the work begins
 		if err = o.applySeal(&save, plan.Newest); err == nil {
-			_, lost, err = option.OpenStores(ctx, c, &o.store, &save)
+			_, lost, err = option.OpenToSave(ctx, c, &o.store, &save)
 		}
 		if nowhere := len(save.Catalogs) == 0 && o.out == ""; err != nil || nowhere {
 			return s, nil, cmp.Or(err, lost)
@@ -142,11 +146,16 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 // applySeal refuses to put plain Secrets beside encrypted backups. The store may have been named only as a source.
 func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.Backup) error {
 	err := o.seal.Apply(save)
-	if err == nil && newest != nil && newest.Encryption != nil && save.Seal.Recipients == nil {
+	if err == nil && o.wouldBePlain(newest) {
 		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, and this one would not be"),
 			"give --encrypt-to; to only read the store, set ETCDHA_STORE in place of --store")
 	}
 	return err
+}
+
+// wouldBePlain reports whether the newest backup is encrypted, and a new one would not be.
+func (o *salvageOptions) wouldBePlain(newest *snapshot.Backup) bool {
+	return newest != nil && newest.Encryption != nil && !o.seal.Encrypts()
 }
 
 func quoteAll(args []string) string {

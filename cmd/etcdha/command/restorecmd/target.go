@@ -89,16 +89,20 @@ func initialCluster(members []membership.TargetMember) string {
 
 // sameMembers reports whether the new cluster has the names and peer URLs that the old one had.
 func sameMembers(old []dbfile.Member, o restore.Options) bool {
-	var before []string
+	members, err := types.NewURLsMap(o.InitialCluster)
+	if err != nil || len(members) != len(old) {
+		return false
+	}
 	for _, m := range old {
-		if m.IsLearner {
+		isKept := false
+		for name, urls := range members { // etcd 3.5.1 to 3.5.19 omit the name of a promoted learner
+			isKept = isKept || cmp.Or(m.Name, name) == name && slices.Equal(urls.StringSlice(), slices.Sorted(slices.Values(m.PeerURLs)))
+		}
+		if m.IsLearner || !isKept {
 			return false
 		}
-		for _, u := range m.PeerURLs {
-			before = append(before, m.Name+"="+u)
-		}
 	}
-	return slices.Equal(slices.Sorted(slices.Values(before)), slices.Sorted(strings.SplitSeq(o.InitialCluster, ",")))
+	return true
 }
 
 // printOthers prints what to run on the other hosts of the new cluster. They need no file of --target.

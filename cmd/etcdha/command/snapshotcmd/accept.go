@@ -66,13 +66,20 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 // printIfSuspicious warns if the newest ordinary backup is suspicious. backups is sorted by time.
 func printIfSuspicious(w io.Writer, backups []*snapshot.Backup, flags string) {
 	for _, b := range slices.Backward(backups) {
-		if b.Kind == snapshot.KindOrdinary {
-			if !b.Trusted() {
-				printSuspicious(w, b, flags)
-			}
+		switch {
+		case b.Kind != snapshot.KindOrdinary:
+		case !b.Trusted():
+			printSuspicious(w, b, flags)
+			return
+		case !isFuture(b):
 			return
 		}
 	}
+}
+
+// isFuture reports whether the date of a backup says nothing about its place among the others.
+func isFuture(b *snapshot.Backup) bool {
+	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
 }
 
 // printSuspicious warns of a backup, and prints how to accept it.

@@ -53,7 +53,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
-	if err := o.store.KeepOne(c); err != nil {
+	if _, err := o.store.KeepOne(c); err != nil {
 		return err
 	}
 	o.files = *cli.NewStringSlice(o.store.Settings.KeptFiles(c, o.files.Value())...)
@@ -70,7 +70,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if c.Would("capture into %s every %s", o.store.URLs.Value()[0], o.interval) {
 		return nil
 	}
-	if _, lost, err := option.OpenStores(ctx, c, &o.store, &s); err != nil || lost != nil {
+	if _, lost, err := option.OpenToSave(ctx, c, &o.store, &s); err != nil || lost != nil {
 		return cmp.Or(err, lost)
 	}
 	config, err := o.etcd.Config(ctx, c)

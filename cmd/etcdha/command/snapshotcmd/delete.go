@@ -35,10 +35,11 @@ func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error 
 	if len(c.Args) != 1 || c.Args[0] == "" {
 		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "etcdha snapshot prune removes backups by their age")
 	}
-	if err := o.source.Store.KeepOne(c); err != nil {
+	url, err := o.source.Store.KeepOne(c)
+	if err != nil {
 		return err
 	}
-	catalog, b, err := o.backup(ctx, c, o.source.Store.URLs.Value()[0], c.Args[0])
+	catalog, b, err := o.backup(ctx, c, url, c.Args[0])
 	if err != nil {
 		return err
 	}

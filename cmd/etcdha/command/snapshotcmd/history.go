@@ -40,8 +40,13 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 	if periods[len(periods)-1].Suspicious {
 		console.Printf(c.Stdout, "\nThe newest lineage is suspicious: now means the one before it, until etcdha snapshot accept ID.\n")
 	}
-	newest, flags := trusted[len(trusted)-1], o.store.Repeat(c)+o.store.MissingIdentity(all.sound...)
+	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
 	if len(trusted) > 1 {
+		choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true})
+		if err != nil {
+			return err
+		}
+		newest := choice.Backup.Cluster.Lineage
 		flags += " --cluster " + text.Quote(stores.Open[0].Catalog.Cluster+"/"+newest)
 		for _, s := range stores.Open {
 			s.Catalog.Lineage = newest
@@ -57,7 +62,9 @@ func (in *content) periods() (all []listedPeriod, trusted []string) {
 	parts, isTrusted, isCounted := make(map[string][]snapshot.Period), make(map[string]bool), make(map[string]bool)
 	for _, b := range in.sound {
 		if name := b.Cluster.Lineage; b.Kind == snapshot.KindOrdinary && !isCounted[name+b.ID] {
-			names = append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
+			if isDated := !isFuture(b); isDated || len(parts[name]) == 0 {
+				names = append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
+			}
 			parts[name], isCounted[name+b.ID] = append(parts[name], b.Period()), true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -63,7 +64,7 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is held: no prune removes it until it is released\n", copies[0].ID)
+	fmt.Fprintf(c.Stdout, "%s is held%s: no prune removes it until it is released\n", copies[0].ID, o.where(copies))
 	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c))
 	return nil
 }
@@ -87,8 +88,20 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is released: retention decides again\n", id)
+	fmt.Fprintf(c.Stdout, "%s is released%s: retention decides again\n", id, o.where(copies))
 	return nil
+}
+
+// where names the stores of some copies, if another store has failed and may have one, too.
+func (o *holdOptions) where(copies []storedBackup) string {
+	if o.source.Stores == nil || len(o.source.Stores.Failed) == 0 {
+		return ""
+	}
+	var stores []string
+	for _, b := range copies {
+		stores = append(stores, b.catalog.Store.String())
+	}
+	return " only in " + strings.Join(stores, ", ")
 }
 
 // A storedBackup is a backup in one store.
@@ -100,7 +113,7 @@ type storedBackup struct {
 // copies returns the backup in the arguments from each store that has it, and at least one.
 func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []storedBackup, _ error) {
 	id, err := c.OneArg("ID")
-	if err := cmp.Or(err, o.source.Store.CheckGiven(c)); err != nil {
+	if err := cmp.Or(err, o.source.Store.CheckGiven()); err != nil {
 		return nil, err
 	}
 	urls := o.source.Store.URLs.Value()

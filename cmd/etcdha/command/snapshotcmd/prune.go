@@ -1,7 +1,6 @@
 package snapshotcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,10 +80,14 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		return fail.Usagef("snapshot prune takes no arguments: the --keep flags decide what it removes")
 	}
 	o.apply = o.apply && !c.DryRun
-	if err := cmp.Or(o.complete(c), o.store.KeepOne(c)); err != nil {
+	if err := o.complete(c); err != nil {
 		return err
 	}
-	catalog, err := o.store.OpenCatalog(ctx, c, o.store.URLs.Value()[0])
+	url, err := o.store.KeepOne(c)
+	if err != nil {
+		return err
+	}
+	catalog, err := o.store.OpenCatalog(ctx, c, url)
 	if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if c.Would("save a snapshot to %s", strings.Join(slices.Concat(c.Args, o.store.URLs.Value()), ", ")) {
 		return nil
 	}
-	urls, lost, err := option.OpenStores(ctx, c, &o.store, &s)
+	urls, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if err != nil {
 		return err
 	}

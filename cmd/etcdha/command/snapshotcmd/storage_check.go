@@ -88,7 +88,7 @@ func (o *storageCheckOptions) url(c *cmdline.Call) (string, error) {
 		return c.Args[0], nil
 	}
 	if len(c.Args) == 0 && len(o.store.URLs.Value()) > 0 {
-		return o.store.URLs.Value()[0], o.store.KeepOne(c)
+		return o.store.KeepOne(c)
 	}
 	err := fail.Usagef("storage check takes one store")
 	return "", fail.WithHint(err, "etcdha storage check s3://bucket/prefix")
