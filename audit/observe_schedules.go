@@ -1,9 +1,11 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/systemdunit"
 )
 
 // Commands that back up etcd, and names that people give to jobs for it. Others, such as etcd-backup-cleanup, do something else.
@@ -87,7 +90,6 @@ func newSchedule(job *batchv1.CronJob) schedule {
 var (
 	cronFiles     = []string{"etc/crontab", "etc/cron.d/*", "var/spool/cron/*", "var/spool/cron/crontabs/*", "etc/cron.hourly/*", "etc/cron.daily/*"}
 	enabledTimers = "etc/systemd/system/*.wants/*.timer"
-	unitDirs      = []string{"etc/systemd/system", "run/systemd/system", "usr/local/lib/systemd/system", "usr/lib/systemd/system", "lib/systemd/system"}
 )
 
 // schedules returns the cron jobs and enabled systemd timers of a host that back up etcd.
@@ -104,21 +106,24 @@ func (f *files) schedules(root, host string) []schedule {
 		}
 	}
 	for _, timer := range f.glob(filepath.Join(root, enabledTimers)) {
-		unit := strings.TrimSuffix(filepath.Base(timer), ".timer") + ".service"
-		if named := timerUnit.FindStringSubmatch(f.active(timer)); named != nil {
-			unit = named[1]
-		}
-		for _, dir := range unitDirs {
-			if text := f.active(filepath.Join(root, dir, unit)); text != "" {
-				add("systemd timer", timer, strings.TrimSuffix(unit, ".service"), text)
-				break // the others are overridden
-			}
+		service, _ := within(f, func() (*systemdunit.Service, error) { return startedBy(root, filepath.Base(timer)), nil })
+		if service != nil {
+			words := slices.Concat(service.List("ExecStartPre"), service.List("ExecStart"), service.List("ExecStartPost"))
+			add("systemd timer", timer, strings.TrimSuffix(service.Name, ".service"), strings.Join(words, " "))
 		}
 	}
 	return all
 }
 
-var timerUnit = regexp.MustCompile(`(?m)^Unit=(\S+)$`)
+// startedBy returns the service that a timer starts, or nil if one of the two is missing or masked.
+func startedBy(root, name string) *systemdunit.Service {
+	units := systemdunit.Host{FS: os.DirFS(root)}
+	timer := units.Lookup(name)
+	if timer == nil {
+		return nil
+	}
+	return units.Lookup(cmp.Or(timer.Setting("Unit"), strings.TrimSuffix(name, ".timer")+".service"))
+}
 
 func (f *files) glob(pattern string) []string {
 	found, err := within(f, func() ([]string, error) { return filepath.Glob(pattern) })

@@ -89,6 +89,38 @@ func TestSchedulesOfAHost(t *testing.T) {
 	}
 }
 
+// A timer and its service are read as systemd reads them.
+func TestTimersFollowTheRulesOfSystemd(t *testing.T) {
+	const (
+		etc, lib = "etc/systemd/system/", "lib/systemd/system/"
+		saves    = "[Service]\nExecStart=etcdctl snapshot save /db\n"
+		cleans   = "[Service]\nExecStart=\nExecStart=rm /db\n"
+	)
+	for _, c := range []struct {
+		name  string
+		files map[string]string
+		want  int
+	}{
+		{"template", map[string]string{lib + "a@.service": saves}, 1},
+		{"continued line", map[string]string{lib + "a@1.service": "[Service]\nExecStart=etcdctl snapshot \\\n  save /db\n"}, 1},
+		{"spaces around =", map[string]string{etc + "a@1.timer": "[Timer]\nUnit = b.service\n", lib + "b.service": saves}, 1},
+		{"drop-in of the timer", map[string]string{etc + "a@.timer.d/x.conf": "[Timer]\nUnit=b@%i.service\n", lib + "b@1.service": saves}, 1},
+		{"drop-in that saves", map[string]string{lib + "a@1.service": cleans, etc + "a@1.service.d/x.conf": saves}, 1},
+		{"drop-in that replaces the command", map[string]string{lib + "a@1.service": saves, etc + "a@1.service.d/x.conf": cleans}, 0},
+		{"masked service", map[string]string{lib + "a@1.service": saves, etc + "a@1.service": ""}, 0},
+		{"masked timer", map[string]string{lib + "a@1.service": saves, etc + "a@1.timer": ""}, 0},
+		{"description", map[string]string{lib + "a@1.service": "[Unit]\nDescription=Clean up after snapshot save\n" + cleans}, 0},
+	} {
+		root := t.TempDir()
+		write(t, root, map[string]string{lib + "a@.timer": "[Timer]\nOnCalendar=hourly\n", etc + "timers.target.wants/a@1.timer": ""})
+		write(t, root, c.files)
+		f := &files{t.Context(), slog.New(slog.DiscardHandler)}
+		if got := f.schedules(root, "cp-1"); len(got) != c.want {
+			t.Errorf("%s: got %v, expected %d schedules", c.name, got, c.want)
+		}
+	}
+}
+
 // A virtual IP is known by the programs that move it.
 func TestVirtualIPs(t *testing.T) {
 	root := t.TempDir()

@@ -109,27 +109,38 @@ func (h hierarchy) find(unit string) (string, bool) {
 	return "", false
 }
 
+// cutType splits "a.timer" into "a" and ".timer". A unit that is neither a timer nor a mount is read as a service.
+func cutType(unit string) (name, suffix string) {
+	suffix = path.Ext(unit)
+	if sections[suffix] == "" {
+		suffix = ".service"
+	}
+	return strings.TrimSuffix(unit, suffix), suffix
+}
+
 // templateOf returns "a@.service" for "a@b.service", and "" for a unit without an instance.
 func templateOf(unit string) string {
-	prefix, instance, ok := strings.Cut(strings.TrimSuffix(unit, ".service"), "@")
+	name, suffix := cutType(unit)
+	prefix, instance, ok := strings.Cut(name, "@")
 	if !ok || instance == "" {
 		return ""
 	}
-	return prefix + "@.service"
+	return prefix + "@" + suffix
 }
 
 // shorter returns the next name whose drop-ins also apply to a unit: "a-b-.service" for
 // "a-b-c.service"; "" if there is none.
 func shorter(unit string) string {
-	prefix, instance, at := strings.Cut(strings.TrimSuffix(unit, ".service"), "@")
+	name, suffix := cutType(unit)
+	prefix, instance, at := strings.Cut(name, "@")
 	dash := strings.LastIndexByte(strings.TrimSuffix(prefix, "-"), '-')
 	switch {
 	case dash < 0:
 		return ""
 	case at:
-		return prefix[:dash+1] + "@" + instance + ".service"
+		return prefix[:dash+1] + "@" + instance + suffix
 	}
-	return prefix[:dash+1] + ".service"
+	return prefix[:dash+1] + suffix
 }
 
 // dropins returns the drop-ins of a unit in the order in which systemd reads them. If several
@@ -144,8 +155,9 @@ func (h hierarchy) dropins(unit string) (all []string, err error) {
 			}
 		}
 	}
+	_, suffix := cutType(unit)
 	for _, dir := range h.dirs {
-		dirs = append(dirs, path.Join(dir, "service.d"))
+		dirs = append(dirs, path.Join(dir, suffix[1:]+".d"))
 	}
 	byName := map[string]string{}
 	for _, dir := range dirs {

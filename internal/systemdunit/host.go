@@ -1,5 +1,5 @@
-// Package systemdunit reads a service as systemd does: its unit, drop-ins and environment files. It needs no running systemd, and
-// never writes a file. A value that only the running host knows stays in the text, and [Service.WhyUnknown] has the reason.
+// Package systemdunit reads a service, timer or mount as systemd does: its unit, drop-ins and environment files. It needs no running
+// systemd, and never writes a file. A value that only the running host knows stays in the text, and [Service.WhyUnknown] has the reason.
 //
 // The tests of package etcdservers compare it with systemd-analyze.
 package systemdunit

@@ -10,7 +10,10 @@ import (
 	"strings"
 )
 
-// Service has the settings of a service, merged from its unit and drop-ins.
+// sections has the section that is read for each type of unit.
+var sections = map[string]string{".service": "Service", ".timer": "Timer", ".mount": "Mount"}
+
+// Service has the settings of a service, timer or mount, merged from its unit and drop-ins.
 type Service struct {
 	Name  string // "kube-apiserver.service"
 	Files []File // the unit and its drop-ins
@@ -38,6 +41,19 @@ func (h Host) Load(unit string) (*Service, error) {
 	s := newService(where, path.Base(unit))
 	dropins, err := where.dropins(s.Name)
 	return s, cmp.Or(s.addAll(append([]string{unit}, dropins...)), err)
+}
+
+// Lookup reads the unit that systemd would load for a name such as "backup.timer". It returns nil if the unit is missing, masked or
+// unreadable. Of a malformed unit, it returns all that could be read.
+func (h Host) Lookup(unit string) *Service {
+	main := h.Find(unit)
+	if f, err := h.Read(main); err != nil || f.Text == "" {
+		return nil
+	}
+	s := newService(hierarchy{host: h, dirs: unitDirs}, unit)
+	dropins, _ := s.where.dropins(unit)
+	_ = s.addAll(append([]string{main}, dropins...))
+	return s
 }
 
 // ServiceOf reads the service to which a unit or drop-in belongs, and refuses a file that has no effect. The file may be in an image
@@ -100,9 +116,11 @@ func (s *Service) add(name string) error {
 	}
 	s.Files = append(s.Files, src)
 	all, err := settings(src)
+	_, suffix := cutType(s.Name)
 	for _, one := range all {
+		isSource := one.section == "Unit" && one.name == "SourcePath"
 		switch {
-		case one.section != "Service":
+		case one.section != sections[suffix] && !isSource:
 		case one.value == "": // all before it is forgotten
 			s.set[one.name] = nil
 		default:

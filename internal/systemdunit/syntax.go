@@ -77,7 +77,7 @@ func continued(line string) bool {
 // specifiersOf returns the values of those specifiers (systemd.unit(5), SPECIFIERS) that depend on
 // the name of the unit. The others are known only on the running host.
 func specifiersOf(unit string) map[string]string {
-	full := strings.TrimSuffix(unit, ".service")
+	full, _ := cutType(unit)
 	prefix, instance, _ := strings.Cut(full, "@")
 	last := prefix[strings.LastIndexByte(prefix, '-')+1:]
 	known := map[string]string{"%%": "%", "%n": unit, "%N": full, "%p": prefix, "%i": instance, "%j": last}
