@@ -51,7 +51,10 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 	}
 	book.Written, book.Version = s.Now(), s.Version
 	book.AddHosts("", s.Worker.cluster.DataDir, s.etcd)
-	stores := runbook.Stores{Cluster: s.Worker.cluster.Name, Identities: s.Worker.cluster.Encryption.IdentityFiles}
+	keys := s.Worker.cluster.Encryption
+	stores := runbook.Stores{
+		Cluster: s.Worker.cluster.Name, Identities: keys.IdentityFiles, Recipients: keys.Recipients, RecipientsFiles: keys.RecipientsFiles,
+	}
 	for _, store := range s.Worker.cluster.Stores {
 		stores.URLs = append(stores.URLs, store.URL)
 	}

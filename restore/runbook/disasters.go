@@ -1,6 +1,7 @@
 package runbook
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/text"
@@ -224,8 +225,8 @@ func (c *Cluster) overwritten() Disaster {
 	when := "The whole cluster goes back to the last good minute, and everything after it is lost. Put that minute into AT, in UTC."
 	save := []string{"etcdha snapshot save" + c.sealFlags + c.storeFlags}
 	if len(c.Backup.Recipients) > 0 && c.sealFlags == "" {
-		when += " Put the public key of your backups into RECIPIENT."
-		save = []string{"RECIPIENT=age1...", `etcdha snapshot save --encrypt-to="$RECIPIENT"` + c.storeFlags}
+		request, commands := c.saveWithTypedKeys()
+		when, save = when+" "+request, commands
 	}
 	return Disaster{
 		Title: "The API does not work any more after bad changes",
@@ -235,6 +236,23 @@ func (c *Cluster) overwritten() Disaster {
 			{Note: "The preview names the backup that has this minute.", On: OneMember, Commands: []string{c.chosen()}},
 		}, c.restoreAll(`"$BACKUP"`, `--at="$AT"`)...),
 	}
+}
+
+// saveWithTypedKeys asks for each recipient of the backup, whose manifest has only their fingerprints.
+func (c *Cluster) saveWithTypedKeys() (request string, commands []string) {
+	request, names := "Put the public key of your backups into RECIPIENT.", []string{"RECIPIENT"}
+	if n := len(c.Backup.Recipients); n > 1 {
+		request, names = fmt.Sprintf("Your backups have %d public keys: put each into one of the RECIPIENT variables.", n), nil
+		for i := range n {
+			names = append(names, fmt.Sprint("RECIPIENT", i+1))
+		}
+	}
+	save := "etcdha snapshot save"
+	for _, name := range names {
+		commands = append(commands, name+"=age1...")
+		save += ` --encrypt-to="$` + name + `"`
+	}
+	return request, append(commands, save+c.storeFlags)
 }
 
 func then(first []string, more ...string) []string {

@@ -126,10 +126,25 @@ func TestInstallersRestoreOneLineageFromAllStores(t *testing.T) {
 func TestASaveHasAllConfiguredRecipients(t *testing.T) {
 	c, book := stacked(), new(strings.Builder)
 	stores := runbook.Stores{Cluster: "prod", URLs: []string{"/a"}, Recipients: []string{"age1a", "age1b"}}
+	stores.RecipientsFiles = []string{"keys"}
+	t.Chdir("/")
 	if err := errors.Join(c.AddStores(stores), c.Write(book)); err != nil {
 		t.Fatal(err)
 	}
-	if text := book.String(); !strings.Contains(text, "save --encrypt-to=age1a --encrypt-to=age1b") || strings.Contains(text, "RECIPIENT") {
+	const want = "save --encrypt-to=age1a --encrypt-to=age1b --recipients-file=/keys\n"
+	if text := book.String(); !strings.Contains(text, want) || strings.Contains(text, "RECIPIENT") {
 		t.Error(text)
+	}
+}
+
+func TestASaveWithoutAConfigurationAsksForEachRecipient(t *testing.T) {
+	c, book := stacked(), new(strings.Builder)
+	c.Backup.Recipients = []string{"SHA256:abc", "SHA256:def"}
+	if err := c.Write(book); err != nil {
+		t.Fatal(err)
+	}
+	if !strings.Contains(book.String(), `RECIPIENT2=age1...
+    etcdha snapshot save --encrypt-to="$RECIPIENT1" --encrypt-to="$RECIPIENT2"`) {
+		t.Error(book)
 	}
 }

@@ -23,7 +23,16 @@ type Stores struct {
 // and a flag each.
 func (c *Cluster) AddStores(s Stores) (err error) {
 	c.Name, c.Store, c.storeFlags = s.Cluster, []string{"ETCDHA_CLUSTER=" + s.Cluster}, ""
-	c.sealFlags = repeat("encrypt-to", s.Recipients) + repeat("recipients-file", s.RecipientsFiles)
+	c.sealFlags = ""
+	for _, recipient := range s.Recipients {
+		c.sealFlags += " --encrypt-to=" + text.Quote(recipient)
+	}
+	for _, file := range s.RecipientsFiles {
+		if file, err = filepath.Abs(file); err != nil {
+			return err
+		}
+		c.sealFlags += " --recipients-file=" + text.Quote(file)
+	}
 	for _, setting := range []struct {
 		flag   string
 		values []string
@@ -47,13 +56,6 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 		}
 	}
 	return nil
-}
-
-func repeat(flag string, values []string) (flags string) {
-	for _, value := range values {
-		flags += " --" + flag + "=" + text.Quote(value)
-	}
-	return flags
 }
 
 // valuesOf returns the values of the settings for a name such as STORE.
