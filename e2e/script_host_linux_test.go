@@ -41,17 +41,18 @@ exec "$@"
 //	dns FILE                    answer DNS queries with the records in FILE
 //	endless ADDRESS [ENDPOINT]  serve a page without end, or pass requests on to an etcd and serve a snapshot without end
 //	eventually CMD...           run a command until it succeeds
+//	kubeapi CERT KEY CONFIGMAP  serve /readyz and the file of kubeadm's ConfigMap at 127.0.0.1:6443
 //	kubelet FILE                run the etcd in the manifest of a static pod, and wait until its probes pass
 //	ownetc                      replace /etc by a copy that the script may change
 //	setenv NAME                 set a variable to the first line of stdout
-//	threeways CODE RE CMD...    run a command of etcdha with its settings from three places; see cmdThreeWays
+//	threeways RE CMD...         run a command of etcdha with its settings from three places; see cmdThreeWays
 func TestHostScripts(t *testing.T) {
 	if *hostScript != "" {
 		params := scriptParams(t)
 		params.Files = []string{*hostScript}
 		maps.Copy(params.Cmds, map[string]func(*testscript.TestScript, bool, []string){
 			"dns": cmdDNS, "endless": cmdEndless, "eventually": cmdEventually, "kubelet": cmdKubelet, "ownetc": cmdOwnEtc,
-			"setenv": cmdSetenv, "threeways": cmdThreeWays,
+			"kubeapi": cmdKubeAPI, "setenv": cmdSetenv, "threeways": cmdThreeWays,
 		})
 		testscript.Run(t, params)
 		return
