@@ -24,7 +24,7 @@ func (s *slot) addRunbooks(ctx context.Context) {
 			return struct{}{}, nil
 		}
 		k, own := s.kept[i], *book
-		if err := own.AddBackup(ctx, k.Catalog, k.backup); err != nil {
+		if err := own.AddBackup(ctx, k.backup, k.Catalog); err != nil {
 			return struct{}{}, err
 		}
 		var markdown bytes.Buffer
@@ -53,7 +53,8 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 	book.AddHosts("", s.Worker.cluster.DataDir, s.etcd)
 	keys := s.Worker.cluster.Encryption
 	stores := runbook.Stores{
-		Cluster: s.Worker.cluster.Name, Identities: keys.IdentityFiles, Recipients: keys.Recipients, RecipientsFiles: keys.RecipientsFiles,
+		Cluster: s.Worker.cluster.Name, Identities: keys.IdentityFiles, VerifyKeys: keys.VerifyKeyFiles,
+		Recipients: keys.Recipients, RecipientsFiles: keys.RecipientsFiles, SignKey: keys.SignKeyFile,
 	}
 	for _, store := range s.Worker.cluster.Stores {
 		stores.URLs = append(stores.URLs, store.URL)

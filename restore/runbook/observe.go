@@ -57,11 +57,22 @@ func (c *Cluster) addAPIServers(endpoints []apiserver.Endpoint) {
 }
 
 // AddBackup adds the newest backup, and the newest one of the same life of the cluster that was restored in a rehearsal.
-func (c *Cluster) AddBackup(ctx context.Context, catalog *snapshot.Catalog, newest *snapshot.Backup) error {
+// catalogs are the stores that have the newest backup.
+func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalogs ...*snapshot.Catalog) error {
 	c.Backup = &Backup{ID: newest.ID, Lineage: newest.Cluster.Lineage, Revision: newest.Revision, Files: newest.Files != nil}
 	if newest.Encryption != nil {
 		c.Backup.Recipients = newest.Encryption.Recipients
 	}
+	for _, catalog := range catalogs {
+		if err := c.addRehearsed(ctx, catalog, newest); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addRehearsed adds the newest rehearsed backup of a store, unless another store has a later rehearsal.
+func (c *Cluster) addRehearsed(ctx context.Context, catalog *snapshot.Catalog, newest *snapshot.Backup) error {
 	found, err := catalog.Find(ctx, snapshot.Search{Ref: snapshot.LatestRehearsed, Skip: func(l snapshot.Listing) bool {
 		return l.Lineage != newest.Cluster.Lineage || l.ReportedAt(snapshot.ReportRehearsal).IsZero()
 	}})
@@ -72,7 +83,7 @@ func (c *Cluster) AddBackup(ctx context.Context, catalog *snapshot.Catalog, newe
 		return err
 	}
 	report, err := catalog.LatestReport(ctx, found.Backup, snapshot.ReportRehearsal)
-	if report != nil {
+	if report != nil && report.Time.After(c.Backup.RehearsedAt) {
 		c.Backup.Rehearsed, c.Backup.RehearsedAt = found.Backup.ID, report.Time
 	}
 	return err

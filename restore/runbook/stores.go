@@ -16,7 +16,9 @@ type Stores struct {
 	VerifyKeys []string
 	Config     string // a file with their credentials that commands do not find themselves; "" for none
 
-	Recipients, RecipientsFiles []string // of new backups
+	// These are for new backups.
+	Recipients, RecipientsFiles []string
+	SignKey                     string
 }
 
 // AddStores adds the settings for the backups. A variable of etcdha holds one value, so that several get numbered variables,
@@ -36,7 +38,10 @@ func (c *Cluster) AddStores(s Stores) (err error) {
 	for _, setting := range []struct {
 		flag   string
 		values []string
-	}{{"store", s.URLs}, {"identity", s.Identities}, {"verify-key", s.VerifyKeys}, {"config", []string{s.Config}}} {
+	}{
+		{"store", s.URLs}, {"identity", s.Identities}, {"verify-key", s.VerifyKeys},
+		{"sign-key", []string{s.SignKey}}, {"config", []string{s.Config}},
+	} {
 		name := strings.ToUpper(strings.ReplaceAll(setting.flag, "-", "_"))
 		for i, value := range setting.values {
 			if value == "" {

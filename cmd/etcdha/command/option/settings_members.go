@@ -178,7 +178,7 @@ func (o *Connection) useIdentity(c *cmdline.Call, s Settings, file etcdclient.Co
 	if len(readable(named)) < len(named) && hasOther { // such as the files of a pod, or of a lost host
 		return nil
 	}
-	givesCertificate := o.Client.Cert != ""
+	givesCertificate := o.Client.Cert != "" && (c.IsTyped("cert") || !o.isOfAPIServer) // see ConfigOfAPIServer
 	o.Client.CACert, o.Client.Cert = cmp.Or(o.Client.CACert, file.CACert), cmp.Or(o.Client.Cert, file.Cert)
 	o.Client.Key = cmp.Or(o.Client.Key, file.Key)
 	if !c.IsSet("insecure-skip-tls-verify") && !c.IsSet("cacert") {

@@ -162,7 +162,11 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 	if o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest); err != nil {
 		return err
 	}
-	return book.AddBackup(ctx, o.newest.Catalog, o.newest.Backup)
+	catalogs := []*snapshot.Catalog{o.newest.Catalog}
+	for _, other := range o.newest.Choice.Copies {
+		catalogs = append(catalogs, other.Catalog)
+	}
+	return book.AddBackup(ctx, o.newest.Backup, catalogs...)
 }
 
 // describeStores returns how other hosts open the same backups. It has no secrets.
@@ -173,7 +177,8 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 		s.URLs = append(s.URLs, from.WithParams(url))
 	}
 	if configured := from.Settings.Cluster; configured != nil {
-		s.Recipients, s.RecipientsFiles = configured.Encryption.Recipients, configured.Encryption.RecipientsFiles
+		keys := configured.Encryption
+		s.Recipients, s.RecipientsFiles, s.SignKey = keys.Recipients, keys.RecipientsFiles, keys.SignKeyFile
 	}
 	s.Config = namedCredentials(from)
 	if o.check && from.Settings.File == "" { // the commands run on this host, and must use the same settings
