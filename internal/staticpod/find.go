@@ -2,9 +2,11 @@ package staticpod
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"strings"
 
@@ -60,12 +62,19 @@ func All(host fs.FS) (pods []*Pod, err error) {
 // Files returns the paths of the files that kubelet may run: those in [Dir], and in the staticPodPath of its configuration.
 func Files(host fs.FS) ([]string, error) {
 	names, err := filesIn(host, Dir)
-	if dir := configuredPath(host); err == nil && dir != Dir {
+	if dir := configuredPath(host); err == nil && !isSame(host, dir, Dir) {
 		var more []string
 		more, err = filesIn(host, dir)
 		names = append(names, more...)
 	}
 	return names, err
+}
+
+// isSame reports whether two paths lead to one directory, perhaps through a link or a bind mount.
+func isSame(host fs.FS, a, b string) bool {
+	first, firstErr := fs.Stat(host, path.Join(".", a))
+	second, secondErr := fs.Stat(host, path.Join(".", b))
+	return a == b || cmp.Or(firstErr, secondErr) == nil && os.SameFile(first, second)
 }
 
 // configuredPath returns the staticPodPath of kubelet, or [Dir].

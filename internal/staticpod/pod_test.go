@@ -1,6 +1,8 @@
 package staticpod
 
 import (
+	"os"
+	"strings"
 	"testing"
 	"testing/fstest"
 
@@ -28,6 +30,19 @@ func TestAManifestInPlaceCountsUnlessItIsEmpty(t *testing.T) {
 		host := fstest.MapFS{InPlace("etcd")[1:]: {Data: []byte(text)}, Aside("etcd")[1:]: {Data: []byte("kind: Pod")}}
 		if got := Find(host, "etcd"); got != want {
 			t.Errorf("with %q in place: %s", text, got)
+		}
+	}
+}
+
+func TestEachManifestOfKubeletIsListedOnce(t *testing.T) {
+	root := t.TempDir()
+	files := fstest.MapFS{Dir[1:] + "/etcd.yaml": {}, "pods/api.yaml": {}, "pods/.hidden": {}, "var/lib/kubelet/config.yaml": {}}
+	expect.NoError(t, os.CopyFS(root, files))
+	expect.NoError(t, os.Symlink(Dir[1:], root+"/link"))
+	for dir, want := range map[string]string{"/link": InPlace("etcd"), "/pods/": InPlace("etcd") + " /pods/api.yaml"} {
+		expect.NoError(t, os.WriteFile(root+"/var/lib/kubelet/config.yaml", []byte("staticPodPath: "+dir), 0o600))
+		if got, err := Files(os.DirFS(root)); err != nil || strings.Join(got, " ") != want {
+			t.Errorf("with %s: %v, %v", dir, got, err)
 		}
 	}
 }
