@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -106,9 +107,23 @@ func judgeRecent(o *observation, r *Result) {
 		r.fail(remedy, "every backup is damaged")
 	case b == nil:
 		r.fail(remedy, "there is no backup")
+	case b.Lineage != "" && o.isUnsaved():
+		r.fail(remedy, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
 	case o.overdue(b.Started):
 		r.fail(remedy, "the newest backup is %s old", status.Age(o.at.Sub(b.Started)))
 	}
+}
+
+// isUnsaved is [status.Cluster.Unsaved], if a member has answered.
+func (o *observation) isUnsaved() bool {
+	if o.etcd == nil {
+		return false
+	}
+	c := status.Cluster{Observation: status.Observation{ID: fmt.Sprintf("%x", o.etcd.ClusterID)}}
+	for _, s := range o.stores {
+		c.Stores = append(c.Stores, s.Store)
+	}
+	return c.Unsaved()
 }
 
 // overdue reports whether there should have been a backup since the last one.

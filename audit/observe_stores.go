@@ -97,7 +97,10 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	backups = slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return !b.Trusted() }) // they may lack data
 	for _, b := range backups {
 		seen.files = seen.files || b.Files != nil
-		seen.Backups = append(seen.Backups, status.Backup{ID: b.ID, Started: b.Started, Finished: b.Finished, Emergency: b.Kind == snapshot.KindEmergency, Rung: status.Listed})
+		seen.Backups = append(seen.Backups, status.Backup{
+			ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Finished: b.Finished,
+			Emergency: b.Kind == snapshot.KindEmergency, Rung: status.Listed,
+		})
 	}
 	newest, err := newestSound(ctx, c, backups, seen.Backups)
 	if err != nil || newest == nil {

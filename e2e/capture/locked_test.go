@@ -123,6 +123,7 @@ server: {listen: "unix://`+socket+`"}
 		t.Errorf("/story is %q", got)
 	}
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "list")...), ", locked until ")
+	e2etest.MustEtcdha(t, s.ReadArgs("audit", "--only", "backup-recent")...)
 	s.ExpectFailure(11, []string{"snapshot", "hold", "latest"}, "is only an old version")
 	copies := filepath.Join(t.TempDir(), "copies")
 	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "copy", "--all", "--to", copies)...)

@@ -63,7 +63,7 @@ func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call, rawURL st
 		if catalog.Store, err = o.store.Open(ctx, c, rawURL, false); err != nil {
 			return nil, err
 		}
-		return catalog, o.store.FindCluster(ctx, c, catalog)
+		return catalog, o.store.FindBackups(ctx, c, catalog)
 	}
 	kind, u, ok := kinds.Find(o.store.WithParams(rawURL))
 	if !ok { // opening it says why

@@ -11,13 +11,13 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// findBackups is [Store.FindCluster] that also shows the backups which somebody has hidden in a store with versions. If no other
-// backup is left, it shows all deleted ones: a prune never removes the newest.
-func (o *Store) findBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
+// FindBackups chooses the only cluster of a store, and shows the backups which somebody has hidden in a store with versions. If no
+// other backup is left, it shows all deleted ones: a prune never removes the newest.
+func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	store := catalog.Store
 	versions, ok := store.(storage.Versioner)
 	if !ok {
-		return o.FindCluster(ctx, c, catalog)
+		return o.findCluster(ctx, c, catalog)
 	}
 	listed, err := catalog.Index(ctx)
 	if err != nil {
@@ -46,7 +46,7 @@ func (o *Store) findBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	if len(listed) > 0 {
 		return nil
 	}
-	return o.FindCluster(ctx, c, catalog)
+	return o.findCluster(ctx, c, catalog)
 }
 
 func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {

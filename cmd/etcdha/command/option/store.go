@@ -134,9 +134,9 @@ func (o *Store) OpenCatalog(ctx context.Context, c *cmdline.Call, rawURL string)
 	return catalog, err
 }
 
-// FindCluster chooses the cluster for a command that removes nothing. Without --cluster, a store that has no
+// findCluster chooses the cluster for a command that removes nothing. Without --cluster, a store that has no
 // backups under the default name and those of exactly one other cluster means that one.
-func (o *Store) FindCluster(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
+func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) error {
 	if o.HasCluster(c) {
 		return nil
 	}

@@ -32,7 +32,7 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 		return &catalog, err
 	})
 	if err == nil {
-		_, err = source.Read(ctx, stores, func(ctx context.Context, s source.Store) (any, error) { return nil, o.findBackups(ctx, c, s.Catalog) })
+		_, err = source.Read(ctx, stores, func(ctx context.Context, s source.Store) (any, error) { return nil, o.FindBackups(ctx, c, s.Catalog) })
 	}
 	if err == nil {
 		err = agreeOnCluster(ctx, stores, keys.Cluster)
