@@ -35,6 +35,8 @@ type Backup struct {
 
 	// Suspects are the other lineages that the stores of this host mark as suspicious.
 	Suspects []string `json:"suspects,omitempty"`
+	// IsUnjudged means that its store has no other lineage, and so could not see whether this one has lost data.
+	IsUnjudged bool `json:"unjudged,omitempty"`
 
 	Failed       []int    `json:"failed,omitempty"`       // indexes of the stores that cannot be read
 	FailedStores []string `json:"failedStores,omitempty"` // each with its reason
@@ -92,13 +94,17 @@ func (b *Backup) state() *State {
 // Within a lineage revisions decide, because a clock can be wrong. A directory that was lost with the cluster has no earlier backup
 // that would show the loss, so the suspicion of the other host counts.
 func (b *Backup) IsNewer(other *Backup) bool {
-	if suspects := slices.Contains(b.Suspects, other.Lineage); suspects != slices.Contains(other.Suspects, b.Lineage) {
-		return suspects
+	if b.suspects(other) != other.suspects(b) {
+		return b.suspects(other)
 	}
 	if b.ID == other.ID || b.Lineage == other.Lineage {
 		return cmp.Or(cmp.Compare(b.Log.Revision, other.Log.Revision), b.began().Compare(other.began())) > 0
 	}
 	return b.until().After(other.until())
+}
+
+func (b *Backup) suspects(other *Backup) bool {
+	return other.IsUnjudged && slices.Contains(b.Suspects, other.Lineage)
 }
 
 // began returns a time up to which the backup has every write. It is never in the future.
@@ -121,6 +127,9 @@ func (v *View) PassedOver() []string {
 	var backups []string
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)
+		if v.Backup.suspects(h.Backup) {
+			backups = append(backups, fmt.Sprintf("on %s, backup %s, whose lineage another host marks as suspicious", h.Name, h.Backup.ID))
+		}
 	}
 	slices.Sort(backups)
 	return slices.Concat(v.Backup.FailedStores, slices.Compact(backups))

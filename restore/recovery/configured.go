@@ -12,12 +12,13 @@ import (
 // hosts of another cluster.
 type Configured struct {
 	File      string
-	IsHere    bool     // the host on which recover was typed is of no other cluster
+	IsHere    bool     // the host on which recover was typed does not run another cluster's etcd
 	Endpoints []string // of its members, without those on loopback
 	EtcdCAs   []string // as in [Host]
+	Cluster   uint64   // the id in its newest backup; read only if nothing else identifies it
 }
 
-// Withheld says why a host has not got the stores.
+// Withheld says why a host did not receive the stores.
 func (c *Configured) Withheld() string {
 	return fmt.Sprintf("the hosts are not known to belong to the cluster in %s; if they do, give --config %[1]s", c.File)
 }
@@ -26,7 +27,11 @@ func (c *Configured) Withheld() string {
 // isKnown reports whether a host is known to belong to it already.
 func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 	endpoints := dbfile.Member{ClientURLs: c.Endpoints}
-	known := v.where(func(h *Host) bool { return isKnown(h) || h.runs(endpoints) || lists(h.knownMembers(), endpoints) })
+	known := v.where(func(h *Host) bool {
+		isAtEndpoint := h.runs(endpoints) || lists(h.knownMembers(), endpoints)
+		hasID := c.Cluster != 0 && h.state() != nil && h.state().Cluster == c.Cluster
+		return isKnown(h) || isAtEndpoint || hasID
+	})
 	if v.checkHosts() != nil {
 		return known
 	}
@@ -34,15 +39,21 @@ func (v *View) HostsOf(c *Configured, isKnown func(*Host) bool) []*Host {
 		isPeer := slices.ContainsFunc(known, func(k *Host) bool { return k == h || k.knows(h) || h.knows(k) })
 		return isPeer || slices.ContainsFunc(v.ownBackup().Members, h.runs)
 	}
-	// A new host, and one that has lost its data and has the CA of the cluster, show no other cluster.
-	showsOther := func(h *Host) bool {
-		hasOtherSetup := h.isSetUp() && !intersect(h.EtcdCAs, c.EtcdCAs)
-		return !isOwn(h) && (h.state() != nil || hasOtherSetup)
-	}
-	if slices.ContainsFunc(v.Hosts, showsOther) {
+	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return !isOwn(h) && c.seemsOther(h) }) {
 		return v.where(isOwn)
 	}
 	return v.Hosts
+}
+
+// seemsOther reports whether a host that is not known to belong to the cluster shows a sign of another one.
+func (c *Configured) seemsOther(h *Host) bool {
+	if s := h.state(); s != nil && !s.Empty {
+		return true
+	}
+	if len(h.EtcdCAs) > 0 && len(c.EtcdCAs) > 0 {
+		return differ(h.EtcdCAs, c.EtcdCAs)
+	}
+	return h.isSetUp() && len(c.Endpoints) > 0
 }
 
 // knows reports whether the data or the settings of a host name a member on another host.

@@ -30,6 +30,8 @@ type Fleet struct {
 	Credentials remote.Environment
 	// Configured is set if Settings come from a file that the user has not named. Only the hosts of its cluster get them.
 	Configured *recovery.Configured
+	// ReadHere returns the newest backup as this host reads it, or nil. It is called at most once, and may be nil.
+	ReadHere func(context.Context) *recovery.Backup
 	// Thorough verifies the backup even if no plan needs it.
 	Thorough bool
 	Log      *slog.Logger
@@ -64,7 +66,7 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 		switch v := f.view(); {
 		case len(v.Undiscovered()) > 0:
 			isFresh, err = false, f.discover(ctx, v)
-		case f.admit(v) || !isFresh:
+		case f.admit(ctx, v) || !isFresh:
 			isFresh, err = true, f.refresh(ctx, v.Query())
 		case f.backup == nil && v.Backup != nil && v.Backup.Opens && (f.Thorough || v.NeedsContent()):
 			err = f.inspect(ctx, v)

@@ -1,16 +1,24 @@
 package fleet
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // admit lets the hosts of the configured cluster get its settings. It reports whether there are new ones, which have to report again.
-func (f *Fleet) admit(v *recovery.View) (hasNew bool) {
+func (f *Fleet) admit(ctx context.Context, v *recovery.View) (hasNew bool) {
 	if f.Configured == nil {
 		return false
 	}
 	isAdmitted := func(h *recovery.Host) bool { return f.connection(h).isConfigured }
+	isUnidentified := len(f.Configured.Endpoints) == 0 && len(v.HostsOf(f.Configured, isAdmitted)) == 0
+	if isUnidentified && f.ReadHere != nil { // the file may be a copy from a member, with an endpoint on loopback
+		f.Configured.Cluster = cmp.Or(f.ReadHere(ctx), new(recovery.Backup)).Cluster
+		f.ReadHere = nil
+	}
 	for _, h := range v.HostsOf(f.Configured, isAdmitted) {
 		hasNew = hasNew || !isAdmitted(h)
 		f.connection(h).isConfigured = true

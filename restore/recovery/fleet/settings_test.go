@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -12,6 +14,7 @@ import (
 
 func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 	loseData := func(n *node) { n.Etcd.Data = nil }
+	beEmpty := func(n *node) { n.Etcd.Data.Empty = true }
 	beNew := func(n *node) { n.Etcd = recovery.Etcd{} }
 	beOther := func(n *node) {
 		n.Etcd.Data.Cluster, n.Etcd.Data.Members = 8, []dbfile.Member{{ID: 9, Name: n.Name, PeerURLs: n.Etcd.PeerURLs}}
@@ -24,6 +27,7 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 		endpoint string
 		changes  map[int]func(*node) // by the index of the node
 		ca       string              // of the file; the hosts have "own"
+		stored   uint64              // the cluster id of the newest backup
 		want     []string
 	}{
 		"the file names one member":          {endpoint: member, want: all},
@@ -33,11 +37,16 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 		"the named member has lost its data": {endpoint: member, changes: map[int]func(*node){0: loseData}, want: all},
 		"another cluster has lost its data":  {endpoint: elsewhere, changes: allLost},
 		"lost data behind a load balancer":   {endpoint: elsewhere, ca: "own", changes: allLost, want: all},
+		"a copied file with only loopback":   {stored: 7, want: all},
+		"a copied file of another cluster":   {stored: 8},
+		"a copied file, and empty clusters":  {changes: map[int]func(*node){0: beEmpty, 1: beEmpty, 2: loseData}, want: all},
+		"lost data with another CA":          {ca: "other", changes: allLost},
 		"new hosts":                          {endpoint: elsewhere, changes: map[int]func(*node){0: beNew, 1: beNew, 2: beNew}, want: all},
 		"a new host beside another cluster":  {endpoint: elsewhere, changes: map[int]func(*node){0: beNew}},
 	} {
 		s := newSite(t)
-		s.Configured = &recovery.Configured{File: "config.yaml", Endpoints: []string{c.endpoint}, EtcdCAs: []string{c.ca}}
+		s.Configured = &recovery.Configured{File: "config.yaml", Endpoints: strings.Fields(c.endpoint), EtcdCAs: strings.Fields(c.ca)}
+		s.ReadHere = func(context.Context) *recovery.Backup { return &recovery.Backup{Cluster: c.stored} }
 		s.StoresAreImplied, s.Settings.Login = true, new(remote.Login)
 		for i, n := range s.nodes {
 			n.EtcdCAs = []string{"own"}
@@ -76,10 +85,14 @@ func TestASalvageGetsAllStores(t *testing.T) {
 
 // Each host has its own directory. That of cp1 was lost, and now has a backup of the empty cluster.
 func TestTheSuspicionOfAnotherHostCounts(t *testing.T) {
-	s := newSite(t)
-	empty, good := twoBackups()[0], twoBackups()[1]
-	empty.Lineage, good.Suspects = "empty", []string{"empty"}
-	s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{empty}, []*recovery.Backup{good}
-	expect.NoError(t, s.connect("192.0.2.1"))
-	equal(t, "backup", s.observe().Backup.ID, "old")
+	for isUnjudged, want := range map[bool]string{true: "old", false: "new"} { // with the old backups, somebody has accepted it
+		s := newSite(t)
+		empty, good := twoBackups()[0], twoBackups()[1]
+		empty.Lineage, empty.IsUnjudged, good.Suspects = "empty", isUnjudged, []string{"empty"}
+		s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{empty}, []*recovery.Backup{good}
+		expect.NoError(t, s.connect("192.0.2.1"))
+		v := s.observe()
+		equal(t, "backup", v.Backup.ID, want)
+		equal(t, "the other one is named", len(v.PassedOver()) == 1, isUnjudged)
+	}
 }

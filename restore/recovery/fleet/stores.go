@@ -33,7 +33,7 @@ func (f *Fleet) allStores() (indexes []int) {
 // write runs a request with one store after the other until it succeeds, beginning with that of the host.
 func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (all error) {
 	c := f.connection(on)
-	for _, store := range f.storesOf(on) {
+	for _, store := range slices.Concat(f.storesOf(on), on.Backup.Failed) {
 		_, err := c.Run(ctx, f.withStores(r, c, store), progress)
 		if _, isOfCommand := errors.AsType[*remote.Failure](err); !isOfCommand {
 			return err
@@ -52,7 +52,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 		return err
 	}
 	c := f.connection(on)
-	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy"), c, f.allStores()...)
+	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name), c, f.allStores()...)
 	if _, err := c.Run(ctx, r, progress); err != nil {
 		f.Log.Warn("the new backup is not in all stores", "error", err, "hint", "when they work again: etcdha snapshot save")
 	}

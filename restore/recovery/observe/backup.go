@@ -32,6 +32,9 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged [
 	if err != nil {
 		return nil, err
 	}
+	if found.IsUnjudged, err = hasOneLineage(ctx, *choice.Catalog); err != nil {
+		return nil, err
+	}
 	found.Store, found.Log = identify(choice.Store), logOf(choice)
 	for _, other := range choice.Copies {
 		found.Copies = append(found.Copies, identify(other.Store))
@@ -57,6 +60,12 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged [
 		}
 	}
 	return found, nil
+}
+
+func hasOneLineage(ctx context.Context, catalog snapshot.Catalog) (bool, error) {
+	catalog.Lineage = ""
+	listed, err := catalog.Index(ctx)
+	return !slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != listed[0].Lineage }), err
 }
 
 func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (*recovery.Backup, error) {

@@ -110,7 +110,7 @@ func clientsOf(setup *etcdflags.Setup, login *etcdclient.Config) clients {
 	return clients{first, own}
 }
 
-// withQuorum is that function for the first client that is not refused. The error is that of the first client.
+// withQuorum tries each client until the server accepts one. The error is that of the first client.
 func (all clients) withQuorum(ctx context.Context, url string, fn func(context.Context, *clientv3.Client, *recovery.State)) error {
 	err := withQuorum(ctx, all[0], url, fn)
 	if err != nil && len(all) > 1 && all[1:].withQuorum(ctx, url, fn) == nil {

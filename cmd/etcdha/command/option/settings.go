@@ -24,7 +24,7 @@ type Settings struct {
 	IsDefault bool            // the user has not named the file
 	Cluster   *config.Cluster // whose backups the command is about; may be nil
 	Live      *config.Cluster // whose members the command connects to; may be nil
-	// HostIsOther means that the command is about other hosts, and that the members of this host are not those of Live.
+	// HostIsOther means that this host runs the etcd of another cluster. It is set only for a command with [Store.NamesHosts].
 	HostIsOther bool
 
 	stores         []config.Store // all of the file, for their credentials
@@ -151,6 +151,9 @@ func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Setti
 	if cmp.Or(s.Cluster, s.Live) == nil && !slices.ContainsFunc(f.Stores, r.namesStore) {
 		o.store.useIdentitiesForFiles(f)
 		return Settings{}, nil
+	}
+	if cluster := cmp.Or(s.Cluster, s.Live); cluster != nil && o.store != nil && o.store.NamesHosts != nil {
+		s.HostIsOther = s.IsDefault && r.hasMembers() && !r.isLive(cluster)
 	}
 	if s.Live != nil && len(f.Clusters) > 1 && o.store != nil {
 		s.isChosenByFlag = !r.givesMembers && c.IsTyped("cluster", "store")

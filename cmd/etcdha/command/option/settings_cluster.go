@@ -95,9 +95,6 @@ func (r *request) choose(s *Settings, f *config.File) error {
 	case s.IsDefault || r.givesMembers:
 		s.Live = only(filter(named, r.isLive))
 	}
-	if r.namesHosts && s.Live != nil {
-		s.HostIsOther = r.hasMembers() && !r.isLive(s.Live)
-	}
 	switch {
 	case r.givesStores:
 		s.Cluster = r.chooseBackups(s, owners)

@@ -149,7 +149,7 @@ func (o *Seal) use(s Settings) {
 }
 
 // KeptFiles returns the values of --with-files: the given ones, or else those of the file. A line that works without the file
-// does without those that are missing.
+// skips missing files.
 func (s Settings) KeptFiles(c *cmdline.Call, given []string) []string {
 	isOther := s.IsDefault && s.Live != s.Cluster
 	if len(given) > 0 || s.Cluster == nil || isOther {

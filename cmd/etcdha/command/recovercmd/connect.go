@@ -45,6 +45,13 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	if !o.hasStore() {
 		return f, nil
 	}
+	if f.StoresAreImplied {
+		f.ReadHere = func(ctx context.Context) *recovery.Backup {
+			defer c.Waiting(func() string { return "read the stores, to identify their cluster" })()
+			b, _ := readStores(ctx, c, &o.store, recovery.Query{StoresAreImplied: true}) // the hosts then get no stores, and say so
+			return b
+		}
+	}
 	o.store.WarnOfOthers(c)
 	err := o.addBackups(c, f)
 	if f.StoresAreImplied {

@@ -123,6 +123,8 @@ func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan
 	case isTrial: // it lists the store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
 		c.Log.Warn("only the data on the hosts count: no backup of "+o.store.Settings.File+" can be used", "error", why)
+	case v.StoresAreImplied:
+		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")
 	default: // an old disk could be taken for the newest data
 		hint := "fix that; if only the data on the hosts should count, omit --store, and give --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
