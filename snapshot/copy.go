@@ -101,8 +101,12 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 	return out, c.copyManifest(ctx, b, to, manifest)
 }
 
-// leftThere is the hint for an object that is in the way.
-const leftThere = "a failed copy, or a save to both stores that failed in this one, has left this object: it is never listed, and etcdha snapshot prune --apply removes it after a day, or when its Object Lock has ended; until then, copy to another directory or prefix"
+// leftThere adds the hint for an object that is in the way.
+func (c *Catalog) leftThere(err error) error {
+	return fail.WithHint(err, "a failed copy, or a save to both stores that failed in this one, has left this object: it is never listed, "+
+		"and etcdha snapshot prune --apply --store %s removes it after a day, or when its Object Lock has ended; "+
+		"until then, copy to another directory or prefix", text.Quote(c.Store.String()))
+}
 
 // copyData copies the data object and the files.
 func (c *Catalog) copyData(ctx context.Context, b *Backup, to *Catalog) error {
@@ -116,7 +120,7 @@ func (c *Catalog) copyData(ctx context.Context, b *Backup, to *Catalog) error {
 		return err
 	}
 	if err := to.CheckStored(ctx, b); err != nil {
-		return fail.WithHint(fmt.Errorf("read back: %w", err), leftThere)
+		return to.leftThere(fmt.Errorf("read back: %w", err))
 	}
 	if err := c.copyFiles(ctx, b, to); err != nil {
 		return fmt.Errorf("copy files: %w", err)

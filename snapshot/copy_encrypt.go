@@ -118,7 +118,7 @@ func (c *Catalog) encryptData(ctx context.Context, b *Backup, to *Catalog, copie
 	err = to.Store.Put(ctx, path.Join(copied.prefix, copied.Stored.Name), sealed)
 	switch {
 	case errors.Is(err, storage.ErrExist): // each encryption is another one, so that no copy can continue it
-		return fail.WithHint(err, leftThere)
+		return to.leftThere(err)
 	case errors.Is(err, seal.ErrNoIdentity):
 		return needsIdentity(b, err)
 	case err != nil:

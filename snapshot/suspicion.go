@@ -53,7 +53,9 @@ func lastSuspicious(backups []*Backup) *Backup {
 }
 
 // SinceTrusted returns the newest trusted ordinary backup of all lineages that can be read, and all backups since, oldest
-// first. It returns none if none is trusted. [Catalog.Find] also says which backups are unreadable or misdated.
+// first. It returns none if none is trusted.
+//
+// Deprecated: Use [Catalog.Find], which also says which backups are unreadable or misdated.
 func (c *Catalog) SinceTrusted(ctx context.Context) ([]*Backup, error) {
 	listed, err := c.Index(ctx)
 	if err != nil {

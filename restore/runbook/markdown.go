@@ -20,6 +20,10 @@ func (c *Cluster) Write(to io.Writer) error {
 	fmt.Fprintf(w, "Written on %s by etcdha %s. Write it again when members, addresses or stores change.\n\n", c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
 	c.writeFacts(w)
 	disasters := c.Disasters()
+	if c.Installer == nil {
+		fmt.Fprint(w, "\nIf members, the quorum or all data are lost, first run `etcdha recover` as root on a host of the cluster. "+
+			"It shows its plan, and asks. The steps below do the same without ssh between the hosts.\n")
+	}
 	fmt.Fprint(w, "\nExport the [settings](#settings) first. **If a command fails, stop there**: mend what it names, and run its lines again. "+
 		"Take the first case that fits:\n\n")
 	for _, d := range disasters {
@@ -90,6 +94,9 @@ func (c *Cluster) writeSettings(w io.Writer) {
 			fmt.Fprintf(w, "    # and the credentials for %s, unless this host has them: %s\n", kind.Name, kind.Credentials.Usual)
 		}
 	}
+	if len(c.valuesOf("STORE")) > 1 {
+		fmt.Fprint(w, "    # if the stores have different credentials: copy the configuration to /etc/etcdha, with the secrets that it names\n")
+	}
 	if slices.ContainsFunc(c.Connection, func(s string) bool { return strings.HasPrefix(s, "ETCDCTL_USER=") }) {
 		fmt.Fprint(w, "    # and the password of this user: ETCDHA_PASSWORD\n")
 	}
@@ -124,7 +131,7 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 			return
 		}
 		if s.On != ServingAPIServers && len(c.APIServers) > 0 {
-			names = " (" + plain(strings.Join(c.APIServers, ", ")) + ")"
+			names = " (seen when this was written: " + plain(strings.Join(c.APIServers, ", ")) + ")" // a stopped one is not seen
 		}
 	}
 	if s.Note != "" {

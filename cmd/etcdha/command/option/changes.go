@@ -108,8 +108,8 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 		"hint", fmt.Sprintf("to restore them too, give now in place of the backup, or add --rev %d", end.Revision))
 }
 
-// IsOfCopy reports whether an error means that what was read from a store is damaged or gone.
-func IsOfCopy(err error) bool {
+// IsDamagedOrGone reports whether an error means that what was read from a store is damaged or gone.
+func IsDamagedOrGone(err error) bool {
 	return errors.Is(err, fail.ErrVerification) || errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNotExist)
 }
 
@@ -121,7 +121,7 @@ func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source
 		return err
 	}
 	for _, other := range src.Choice.Copies {
-		if !IsOfCopy(err) {
+		if !IsDamagedOrGone(err) {
 			break
 		}
 		c.Log.Warn("a copy cannot be used: trying the one in "+other.Catalog.Store.String(), "error", err)

@@ -76,6 +76,10 @@ func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 // ReadKeptFiles reads the files that the flag names; nil if there are none.
 func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(values)
+	if err != nil && !c.IsSet("with-files") {
+		err = fail.As(fail.ErrUsage, fmt.Errorf("the files that the configuration keeps: %w", err))
+		return nil, fail.ReplaceHint(err, "run this on a control-plane host of its cluster, or name other files with --with-files")
+	}
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
 	}

@@ -16,15 +16,18 @@ import (
 // Commands in hints, remedies and "next" lines get the flags with which the command that prints them was typed. Without
 // them, a removal would go to the cluster that is the default, and a verification to no store.
 
-// commandName matches the words at the beginning of a command that can be its name.
-var commandName = regexp.MustCompile(`^([a-z-]+)(?: [a-z-]+)?`)
+var (
+	// commandName matches the words at the beginning of a command that can be its name.
+	commandName = regexp.MustCompile(`^([a-z-]+)(?: [a-z-]+)?`)
+	// fileArgument matches what follows that name if the first argument is a file, which needs no store.
+	fileArgument = regexp.MustCompile(`^(?: --\S+)* FILE\b`)
+)
 
 // AddTypedFlags adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
 // command, because a text does not show where the arguments end.
 func AddTypedFlags(c *cmdline.Call, text string) string {
-	const someIdentity = " --identity FILE"
 	if c.IsSet("identity") || c.Configured.Identity {
-		text = strings.ReplaceAll(text, someIdentity, "")
+		text = strings.ReplaceAll(text, " --identity FILE", "")
 	}
 	if c.IsSet("store") || c.Configured.Store {
 		text = strings.ReplaceAll(text, " --store=URL", "")
@@ -41,7 +44,7 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 		if takes.Connection {
 			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
 		}
-		if namesFile := strings.Contains(strings.ReplaceAll(rest, someIdentity, ""), "FILE"); takes.Store && !namesFile {
+		if takes.Store && !fileArgument.MatchString(rest) {
 			flags += repeatStore(c, has)
 		}
 		if takes.Config && !has("config") {

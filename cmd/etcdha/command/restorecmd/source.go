@@ -29,7 +29,7 @@ func (o *restoreOptions) withSource(ctx context.Context, c *cmdline.Call, use fu
 	}
 	defer done()
 	err = use(src)
-	isOfStore := option.IsOfCopy(err) || errors.Is(err, seal.ErrNoIdentity)
+	isOfStore := option.IsDamagedOrGone(err) || errors.Is(err, seal.ErrNoIdentity)
 	if o.fallBack == nil || !isOfStore {
 		return err
 	}

@@ -148,7 +148,9 @@ func storeElsewhere(c *cmdline.Call, from *option.Store, choice *source.Choice) 
 	if file := namedCredentials(from); file != "" {
 		flags += unlessTyped(c, "config", file)
 	}
-	if hasCredentials(from) || c.IsTyped("config") && from.Settings.File != "" {
+	if hasCredentials(from) {
+		files = append(files, from.Settings.File+" with the secrets that it names")
+	} else if c.IsTyped("config") && from.Settings.File != "" {
 		files = append(files, from.Settings.File)
 	}
 	if !hasRemote {

@@ -71,14 +71,14 @@ func printIfSuspicious(w io.Writer, backups []*snapshot.Backup, flags string) {
 		case !b.Trusted():
 			printSuspicious(w, b, flags)
 			return
-		case !isFuture(b):
+		case !isFarFuture(b):
 			return
 		}
 	}
 }
 
-// isFuture reports whether the date of a backup says nothing about its place among the others.
-func isFuture(b *snapshot.Backup) bool {
+// isFarFuture reports whether the date of a backup says nothing about its place among the others.
+func isFarFuture(b *snapshot.Backup) bool {
 	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
 }
 

@@ -105,7 +105,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 
 // encryption reads the keys with which backups are encrypted on their way.
 func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
-	if len(o.seal.Recipients.Value())+len(o.seal.RecipientFiles.Value()) == 0 {
+	if !o.seal.Encrypts() {
 		if c.IsTyped("sign-key") {
 			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: a copy without it keeps its signature")
 		}

@@ -62,7 +62,7 @@ func (in *content) periods() (all []listedPeriod, trusted []string) {
 	parts, isTrusted, isCounted := make(map[string][]snapshot.Period), make(map[string]bool), make(map[string]bool)
 	for _, b := range in.sound {
 		if name := b.Cluster.Lineage; b.Kind == snapshot.KindOrdinary && !isCounted[name+b.ID] {
-			if isDated := !isFuture(b); isDated || len(parts[name]) == 0 {
+			if isDated := !isFarFuture(b); isDated || len(parts[name]) == 0 {
 				names = append(slices.DeleteFunc(names, func(other string) bool { return other == name }), name)
 			}
 			parts[name], isCounted[name+b.ID] = append(parts[name], b.Period()), true
