@@ -77,7 +77,7 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
 			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
 	case count.Tolerates() == 0:
-		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "the next failure costs quorum: " + count.String(),
+		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.failedVoters() + "the next failure costs quorum: " + count.String(),
 			Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: "even-voters", Text: count.EvenCost(),
@@ -86,9 +86,28 @@ func findQuorum(o *Observation) []Finding {
 	return nil
 }
 
+// failedVoters names the voters that are not healthy, as the beginning of a sentence. It returns "" if all are.
+func (o *Observation) failedVoters() (words string) {
+	for _, m := range o.Listed() {
+		switch health := o.Health(m); {
+		case m.Learner || health.IsUp():
+		case health == Down:
+			words += m.Label() + " is down, and "
+		default:
+			words += m.Label() + " is not healthy, and "
+		}
+	}
+	return words
+}
+
+// recoverRemedy is for members that do not run. The command looks at their hosts, and asks before it changes anything.
+const recoverRemedy = "run on a host of the cluster: etcdha recover"
+
 // oneMore returns how the cluster can tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {
 	switch {
+	case o.has(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }):
+		return "to start a member that is down, or to replace it if its data are lost, " + recoverRemedy
 	case count.Able < count.Voters:
 		return "bring the members back that are not healthy, or replace them"
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
@@ -118,7 +137,7 @@ func quorumLost(o *Observation) []Finding {
 	f := Finding{Severity: Critical, Code: "quorum-lost"}
 	if len(left) == 0 {
 		f.Text = "quorum is lost and no member answers"
-		f.Remedy = "start every etcd whose data directory is there; replace only then a member that does not start (docs/disasters.md)"
+		f.Remedy = "to bring the cluster back with its newest data, " + recoverRemedy
 		return []Finding{f}
 	}
 	var words []string
@@ -129,8 +148,8 @@ func quorumLost(o *Observation) []Finding {
 	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. These can be recovered from, newest first: %s. "+
 		"Writes that only the others have received are not visible", voters, strings.Join(words, ", "))
 	f.Remedy = "1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
-		"2. start the members that are down, and let all reach each other at their peer URLs\n" +
-		"3. only if a majority is gone for good: stop the others, then etcdha restore salvage DIR... with all data directories that are left (docs/disasters.md)"
+		"2. to bring the cluster back with its newest data, " + recoverRemedy + "\n" +
+		"docs/disasters.md has the steps without ssh"
 	return []Finding{f}
 }
 

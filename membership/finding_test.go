@@ -57,7 +57,8 @@ func TestFindings(t *testing.T) {
 			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> etcdha member add NAME --peer-urls=URL --wait 10m\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
-			"warning quorum-at-limit: the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> bring the members back that are not healthy, or replace them",
+			"warning quorum-at-limit: m3 is down, and the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> " +
+				"to start a member that is down, or to replace it if its data are lost, run on a host of the cluster: etcdha recover",
 			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> start its etcd; if its data is lost, replace it before its etcd starts: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
@@ -68,7 +69,8 @@ func TestFindings(t *testing.T) {
 			"notice never-started beef: the learner beef was added at https://192.0.2.4:2380 and its etcd has never run -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a voter that never ran", "m1 leader\nm2\nm3 never-started id=beef", []string{
-			"warning quorum-at-limit: the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> bring the members back that are not healthy, or replace them",
+			"warning quorum-at-limit: beef is not healthy, and the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> " +
+				"bring the members back that are not healthy, or replace them",
 			"warning never-started beef: the voter beef was added at https://192.0.2.3:2380 and its etcd has never run, which counts as a failure -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a learner that waits", "m1 leader\nm2\nm3\nm4 learner", []string{
@@ -77,7 +79,8 @@ func TestFindings(t *testing.T) {
 		{"quorum is lost", "m1 behind=7\nm2 stopped\nm3\nm4 stopped\nm5 stopped", []string{
 			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. These can be recovered from, newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
 				"Writes that only the others have received are not visible -> 1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
-				"2. start the members that are down, and let all reach each other at their peer URLs\n3. only if a majority is gone for good: stop the others, then etcdha restore salvage DIR... with all data directories that are left (docs/disasters.md)",
+				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
+				"docs/disasters.md has the steps without ssh",
 			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd", "warning member-down m4: *", "warning member-down m5: *",
 		}},
 		{"quorum is lost, and a db is full", "m1 nospace db=2GiB inuse=1.9GiB\nm2 stopped\nm3 stopped", []string{

@@ -33,7 +33,7 @@ func TestHealth(t *testing.T) {
 		_, err = w.do(jobname.Health, w.slot())
 		return wait.That(err != nil && strings.Contains(err.Error(), "the next failure costs quorum"), "the job returns %v", err)
 	})
-	if !strings.Contains(err.Error(), "(and ") || !strings.Contains(fail.Hint(err), "bring the members back") {
+	if !strings.Contains(err.Error(), "(and ") || !strings.Contains(fail.Hint(err), "etcdha recover") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -115,7 +115,7 @@ func (j *judgement) emergency() {
 	if e == nil {
 		return
 	}
-	hint := "etcdha member status shows which members are missing: bring them back until a majority runs"
+	hint := QuorumHint
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
 		hint = "the other members have a quorum: look at its network to them, and at the peer certificates"
 	}
@@ -185,7 +185,7 @@ func (j *judgement) members() {
 func (j *judgement) quorum() {
 	switch {
 	case !j.Quorum && !j.found("quorum-lost"):
-		j.add(Danger, "bring members back until a majority runs", "quorum is lost: the cluster accepts no writes")
+		j.add(Danger, QuorumHint, "quorum is lost: the cluster accepts no writes")
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
 		j.add(Warning, "look from a host that reaches every member", "there is quorum, but too few members are seen to be healthy")
@@ -251,6 +251,9 @@ func (j *judgement) jobs() {
 
 // KeyHint says what to do about [Observation.KeyErr].
 const KeyHint = "give the private key of one of the recipients; age-keygen -y FILE prints the recipient of a key"
+
+// QuorumHint says what to do about the loss of quorum.
+const QuorumHint = "to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover"
 
 // quorumFirst is the hint for a problem that follows from the loss of quorum.
 const quorumFirst = "bring quorum back first"

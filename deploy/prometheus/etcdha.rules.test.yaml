@@ -625,8 +625,7 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Nothing can be written. Bring members back until a majority runs. To see which are missing: etcdha
-          member status
+          Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
   - {alertname: EtcdhaQuorumLost, eval_time: 22m}
   - {alertname: EtcdhaMemberDown, eval_time: 18m}
   - {alertname: EtcdhaNoActiveInstance, eval_time: 18m}
@@ -714,8 +713,7 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Some members have no emergency backup yet. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, bring members back until a majority runs. To see which
-          are missing: etcdha member status
+          Some members have no emergency backup yet. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
   - alertname: EtcdhaEmergency
     eval_time: 15m
     exp_alerts:
@@ -724,8 +722,7 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, bring members back until a majority runs. To
-          see which are missing: etcdha member status
+          Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
   - alertname: EtcdhaQuorumLost
     eval_time: 4m
     exp_alerts:
@@ -734,8 +731,7 @@ tests:
         summary: >-
           production has no quorum.
         description: >-
-          Nothing can be written. Bring members back until a majority runs. To see which are missing: etcdha
-          member status
+          Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
   - {alertname: EtcdhaQuorumLost, eval_time: 15m}
 
 - name: 'the cluster was bootstrapped anew on an empty disk, and the members with the data come back'
@@ -819,8 +815,7 @@ tests:
         summary: >-
           A member of production has no leader.
         description: >-
-          Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, bring members back until a majority runs. To
-          see which are missing: etcdha member status
+          Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
 
 - name: 'a host is cut off from one member: the others see what is left'
   interval: 1m

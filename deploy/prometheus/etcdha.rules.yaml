@@ -207,7 +207,7 @@ groups:
         {{ if eq (. | first | value) 1.0 }}Emergency backups of the members were saved.
         {{- else }}Some members have no emergency backup yet.{{ end }}{{ end }}
         If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If
-        not, bring members back until a majority runs. To see which are missing: etcdha member status
+        not, run on a host of the cluster: etcdha recover
 
   - alert: EtcdhaQuorumLost
     expr: |-
@@ -218,7 +218,7 @@ groups:
     annotations:
       summary: '{{ $labels.cluster }} has no quorum.'
       description: >-
-        Nothing can be written. Bring members back until a majority runs. To see which are missing: etcdha member status
+        Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
 
   - alert: EtcdhaDataLost
     expr: max by (cluster) (etcdha_cluster_data_lost) == 1
