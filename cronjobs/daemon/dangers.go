@@ -76,12 +76,13 @@ func (d *danger) next(c *status.Cluster, v status.Verdict, now time.Time) (worst
 	return worst
 }
 
-// tellDangers sends the events of [Dangers] until ctx ends.
+// tellDangers sends the events of [Dangers] and of [stalls] until ctx ends.
 func (s *Service) tellDangers(ctx context.Context) {
-	dangers := make(Dangers)
+	dangers, stalled := make(Dangers), make(stalls)
 	for timer.Sleep(ctx, judgePeriod) == nil {
 		s.contained(func() {
-			for _, e := range dangers.Update(s.fleet()) {
+			fleet := s.fleet()
+			for _, e := range slices.Concat(dangers.Update(fleet), stalled.update(fleet)) {
 				s.notify.Tell(e)
 			}
 		})

@@ -42,6 +42,7 @@ const (
 	Data     Subject = "data"     // the cluster has lost its data
 	Backups  Subject = "backups"  // see [Notice]
 	Danger   Subject = "danger"   // the page of the instance shows a danger
+	Capture  Subject = "capture"  // no changes have reached a store for minutes
 	Test     Subject = "test"     // a person tries the webhook
 )
 
