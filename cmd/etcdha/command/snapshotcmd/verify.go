@@ -1,6 +1,7 @@
 package snapshotcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,12 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	done, err := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: in.Checks.Err() == nil, Checks: in.Checks})
+	var wrongKey error // without any identity, the user has asked only for the stored bytes
+	if len(o.source.Store.Identities.Value()) > 0 {
+		wrongKey = in.Readable()
+	}
+	passed := cmp.Or(in.Checks.Err(), wrongKey) == nil
+	done, err := o.format.Print(c.Stdout, console.ChecksOutput{Snapshot: src.Name, Passed: passed, Checks: in.Checks})
 	if err != nil {
 		return err
 	}
@@ -87,7 +93,8 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 		console.Printf(c.Stdout, "%s\n", src.Name)
 		console.PrintChecks(c.Stdout, in.Checks)
 	}
-	if err := src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: cmdline.Now(), Checks: in.Checks, Etcdha: c.Version}); err != nil || done {
+	err = src.Record(ctx, snapshot.Report{Kind: snapshot.ReportVerification, Time: cmdline.Now(), Checks: in.Checks, Etcdha: c.Version})
+	if err := cmp.Or(err, wrongKey); err != nil || done {
 		return err
 	}
 	if in.Report == nil {
