@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // known is a cached backup.
@@ -18,18 +19,22 @@ type known struct {
 	cluster       string // etcd's id of its cluster, in hex
 	history       snapshot.Period
 	asConfigured  bool
-	manifest      *snapshot.Backup // kept only if changes are captured
+	manifest      *snapshot.Backup  // kept only if changes are captured
+	objects       snapshot.Manifest // only the names and sizes of its objects
+	isWhole       bool              // those were listed
 
 	records int    // number of its records when it was read
 	newest  string // name of the last record
 	err     error  // why it could not be read completely
 }
 
-// changed reports whether a backup has to be read. Objects are never overwritten, so only new records change a backup.
+// changed reports whether a backup has to be read. Objects are never overwritten, so only new records and lost objects change it.
 // A backup that could not be read is read again each time.
 func (k *known) changed(l snapshot.Listing) bool {
-	unread := k == nil || k.err != nil
-	return unread || k.records != l.Records || k.newest != l.Newest
+	if k == nil || k.err != nil {
+		return true
+	}
+	return k.records != l.Records || k.newest != l.Newest || k.isWhole != l.HasObjectsOf(&k.objects)
 }
 
 func (k *known) key() string { return k.lineage + "/" + k.id }
@@ -67,8 +72,24 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 	if before.ID != "" {
 		k.Rung = before.Rung
 	}
-	k.err = k.prove(ctx, c, b)
+	k.objects, k.isWhole = snapshot.Manifest{Stored: b.Stored, Files: b.Files}, l.HasObjectsOf(b.Manifest)
+	if k.err = k.prove(ctx, c, b); k.err == nil && !k.isWhole {
+		k.err = k.checkData(ctx, c, b)
+	}
 	return k
+}
+
+// checkData marks a backup as damaged if its data are gone, as after a lifecycle rule by size. A listing alone does not show
+// that, because it is not atomic.
+func (k *known) checkData(ctx context.Context, c *vault, b *snapshot.Backup) error {
+	_, err := c.Decrypts(ctx, b)
+	switch {
+	case errors.Is(err, fail.ErrVerification):
+		k.Rung = status.Failed
+	case !errors.Is(err, seal.ErrNoIdentity):
+		return err
+	}
+	return nil
 }
 
 // suspicious returns why a backup is not trusted, or "".

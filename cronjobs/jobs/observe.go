@@ -23,6 +23,9 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	var members status.Observation
 	wg.Go(func() { members = w.ObserveMembers(ctx) })
 	wg.Wait()
+	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
+		members = w.ObserveMembers(ctx) // the backup may be newer than what the members have said
+	}
 	members.Stores = seen
 	return members
 }
