@@ -20,7 +20,7 @@ type salvageOutput struct {
 	Verdict    salvage.Verdict `json:"verdict"`
 	Sources    []string        `json:"sources,omitempty"`
 	Unverified int             `json:"unverified"`         // values without a second copy
-	Doubtful   []string        `json:"doubtful,omitempty"` // keys whose value looks damaged
+	Doubtful   []string        `json:"doubtful,omitempty"` // keys whose value looks damaged; the snapshot does not have them
 	Missing    [][2]int64      `json:"missing,omitempty"`  // first and last revisions
 	Affected   []string        `json:"affected,omitempty"` // keys
 

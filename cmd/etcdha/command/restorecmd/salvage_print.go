@@ -64,7 +64,7 @@ func (s salvaged) print(w io.Writer) {
 	if s.Unverified > 0 {
 		fmt.Fprintf(w, "  %s could not be compared with a second copy; changed bytes there can go unnoticed\n", english.Plural(s.Unverified, "value", ""))
 	}
-	printList(w, "These values are included, and look damaged", s.Doubtful)
+	printList(w, "These values look damaged, and are left out", s.Doubtful)
 	printList(w, "Known to be affected; compare these keys with a backup or with your manifests", s.Guessed)
 }
 
@@ -100,6 +100,10 @@ func (s salvaged) printVerdict(w io.Writer) {
 			fmt.Fprintln(w, "Later writes are left behind a gap. restore salvage --accept-missing takes them too, and is not exact")
 		}
 	case salvage.Partial:
+		if s.OtherKeys.IsExact() {
+			s.printDoubt(w)
+			return
+		}
 		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion\n", console.Paint(w, console.Red, "Revisions are missing"))
 		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
 		if s.SettingsLost {
@@ -107,6 +111,16 @@ func (s salvaged) printVerdict(w io.Writer) {
 		}
 	case salvage.Lost: // the error says so
 	}
+}
+
+// printDoubt prints the verdict if only doubtful values keep the result from being exact.
+func (s salvaged) printDoubt(w io.Writer) {
+	others := "The other keys have every acknowledged write"
+	if s.OtherKeys != salvage.Complete {
+		others = "The other keys can lack the newest writes"
+	}
+	lost := console.Paint(w, console.Red, english.Plural(len(s.Doubtful), "object", "")+" cannot be recovered")
+	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s\n", lost, others)
 }
 
 // end returns up to where an exact result has everything.
@@ -138,7 +152,10 @@ func missingRevisions(plan *salvage.Plan) string {
 		}
 		parts = append(parts, fmt.Sprintf("%d to %d", r.First, r.Last))
 	}
-	return strings.Join(append(parts, fmt.Sprintf("possibly some after %d", plan.Revision)), ", ")
+	if plan.OtherKeys != salvage.Complete {
+		parts = append(parts, fmt.Sprintf("possibly some after %d", plan.Revision))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func printList(w io.Writer, title string, items []string) {
