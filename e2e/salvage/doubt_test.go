@@ -79,3 +79,11 @@ func (c *crash) replacesADoubtfulValue(t *testing.T) {
 	})]
 	prints(t, 0, "restore salvage --dry-run "+c.with(t, disk{dbFile: malformed(c.earlier[0][0][dbFile], rewritten)}), everyWrite)
 }
+
+// admitsASingleCopy has values that are older than the WAL.
+func (c *crash) admitsASingleCopy(t *testing.T) {
+	const but = `can be recovered, but \d+ values could not be compared with a second copy`
+	prints(t, 0, "restore salvage "+c.with(t, nil), "Every acknowledged write "+but)
+	prints(t, 0, "restore salvage "+c.with(t, disk{c.disks[0].newest("wal"): nil}), `Everything up to revision \d+ `+but)
+	prints(t, 0, "restore salvage "+c.with(t, nil)+" "+disk{"s": c.backups[1]}.writeTo(t, t.TempDir())+"/member/s", everyWrite+": ")
+}

@@ -30,6 +30,7 @@ func TestPowerCut(t *testing.T) {
 	t.Run("doubtful value", c.leavesOutADoubtfulValue)
 	t.Run("doubtful value and lost page", c.leavesItOutOfAPartialResult)
 	t.Run("doubtful value with a copy", c.replacesADoubtfulValue)
+	t.Run("no second copy", c.admitsASingleCopy)
 	t.Run("old pages", c.noticesOldPages)
 	t.Run("other commands", c.looksIntoADirectory)
 	t.Run("member list", c.survivesADamagedID)

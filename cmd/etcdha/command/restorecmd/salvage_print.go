@@ -62,7 +62,8 @@ func (s salvaged) print(w io.Writer) {
 		printSalvageResult(w, s.result)
 	}
 	if s.Unverified > 0 {
-		fmt.Fprintf(w, "  %s could not be compared with a second copy; changed bytes there can go unnoticed\n", english.Plural(s.Unverified, "value", ""))
+		fmt.Fprintf(w, "  changed bytes can go unnoticed in %s without a second copy; another member or a backup of any age can have one\n",
+			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
 	printList(w, "Known to be affected; compare these keys with a backup or with your manifests", s.Guessed)
@@ -90,12 +91,18 @@ func (s salvaged) printVerdict(w io.Writer) {
 	voters := fmt.Sprintf("%d of %d voters are here with the end of their raft log", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
-		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", console.Paint(w, console.Green, "Every acknowledged write can be recovered"), voters)
+		colour := console.Green
+		if s.Unverified > 0 {
+			colour = console.Yellow
+		}
+		headline := console.Paint(w, colour, "Every acknowledged write can be recovered"+s.reservation("but"))
+		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", headline, voters)
 	case salvage.Prefix:
 		if s.Survivors > s.Voters/2 {
 			voters = "the raft logs have a gap, or do not fit the db"
 		}
-		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"), voters)
+		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
+		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
 		if s.LaterData {
 			fmt.Fprintln(w, "Later writes are left behind a gap. restore salvage --accept-missing takes them too, and is not exact")
 		}
@@ -104,7 +111,8 @@ func (s salvaged) printVerdict(w io.Writer) {
 			s.printDoubt(w)
 			return
 		}
-		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion\n", console.Paint(w, console.Red, "Revisions are missing"))
+		headline := console.Paint(w, console.Red, "Revisions are missing")
+		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion%s\n", headline, s.reservation("and"))
 		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
 		if s.SettingsLost {
 			fmt.Fprintln(w, "  users, roles and alarms of etcd are lost, and its authentication is off")
@@ -120,7 +128,15 @@ func (s salvaged) printDoubt(w io.Writer) {
 		others = "The other keys can lack the newest writes"
 	}
 	lost := console.Paint(w, console.Red, english.Plural(len(s.Doubtful), "object", "")+" cannot be recovered")
-	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s\n", lost, others)
+	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s%s\n", lost, others, s.reservation("but"))
+}
+
+// reservation ends a headline if some values have no second copy.
+func (s salvaged) reservation(conjunction string) string {
+	if s.Unverified == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %s %s could not be compared with a second copy", conjunction, english.Plural(s.Unverified, "value", ""))
 }
 
 // end returns up to where an exact result has everything.
