@@ -161,6 +161,18 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 	return hasMajority && len(p.Strangers) == 0, err
 }
 
+// HasV2Keys reports whether a member has keys of etcd's v2 API, or recent requests to it. No snapshot has such keys. Each call reads
+// the logs again. It does not find keys behind damage.
+func (p *Plan) HasV2Keys() bool {
+	if c := p.source(); c != nil && c.StorageVersion != "" { // etcd 3.6 does not start with them
+		return false
+	}
+	return slices.ContainsFunc(p.Members, func(m *Member) bool {
+		found, _ := m.files.HasV2Keys() // the member has the damage
+		return found
+	})
+}
+
 // Err returns nil if [Plan.Write] makes a snapshot, and otherwise an error of verification that says why not.
 func (p *Plan) Err() error {
 	switch {

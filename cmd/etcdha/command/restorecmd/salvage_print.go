@@ -55,6 +55,10 @@ func (s salvaged) print(w io.Writer) {
 	printList(w, "Used", s.Sources)
 	printList(w, "Not used, because nothing shows that it has the same history", s.Ignored)
 	s.printVerdict(w)
+	if s.HasV2Keys() {
+		fmt.Fprintf(w, "%s: this etcd has some, and no snapshot contains them. Keep the data directories\n",
+			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
+	}
 	for _, m := range s.Strangers {
 		console.Printf(w, "%s does not fit the raft log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
 	}
