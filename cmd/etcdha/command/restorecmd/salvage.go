@@ -102,7 +102,12 @@ func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, more .
 
 func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot.Backup) {
 	if s.result == nil || o.dryRun {
-		console.PrintNext(c.Stdout, "%s --out FILE", o.repeat(c, newest, "accept-missing"))
+		line := o.repeat(c, newest, "accept-missing") + " --out FILE"
+		if c.IsTyped("store") {
+			console.PrintThen(c.Stdout, "To write the file, and to add it to the store as a backup:", line)
+		} else {
+			console.PrintNext(c.Stdout, "%s", line)
+		}
 		return
 	}
 	if o.out == "" {
