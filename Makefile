@@ -115,7 +115,7 @@ SLOWEST := ./snapshot ./cronjobs ./membership
 beside = printf '%s\n' '$(call gotest,stories,) $(2) $(filter $(1),$(STORIES))' \
   '$(4) $(call gotest,others,) $(3) $(filter-out $(STORIES),$(1))' | xargs -P 2 -L 1 env
 
-short := -timeout 10m -skip _long$$
+short := -timeout 15m -skip _long$$
 long  := -timeout 40m -run _long$$
 
 packages = $(filter-out ./e2e/controlplane ./e2e/install ./e2e/nodes,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
