@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -89,13 +90,20 @@ func observeLearner(t *testing.T, c *throwaway.Cluster, root *membership.EtcdCli
 		t.Error("nobody listens after the member has started")
 	}
 
-	began := reader.StartTime(t.Context(), m.ClientURL)
+	startTime := func() (at time.Time) { // a busy member does not always send its metrics in time
+		wait.Until(t, "the start time", func(ctx context.Context) error {
+			at = reader.StartTime(ctx, m.ClientURL)
+			return wait.That(!at.IsZero(), "it is not known")
+		})
+		return at
+	}
+	began := startTime()
 	c.KillMember(m)
 	if err := c.StartMember(m); err != nil {
 		t.Fatal(err)
 	}
 	sees("m2 learner able")
-	if again := reader.StartTime(t.Context(), m.ClientURL); began.IsZero() || !again.After(began) {
+	if again := startTime(); !again.After(began) {
 		t.Errorf("it was started at %s, and again at %s", began, again)
 	}
 	config.Endpoints = []string{m.ClientURL}
