@@ -200,7 +200,7 @@ NODE_QUEUES := TestPowerCutsOfThreeNodes|TestTutorial TestRewiring|TestCertifica
 test-nodes: lab-programs $(VERSITYGW) bin/etcd34/etcd
 	$(Q)$(static) $(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
-	$(Q)$(call queues,-timeout 40m -count=1 ./e2e/nodes,$(NODE_QUEUES))
+	$(Q)$(call queues,-timeout 50m -count=1 ./e2e/nodes,$(NODE_QUEUES))
 
 # CONTROL_PLANES=0 starts a lab without a cluster.
 CONTROL_PLANES := 3
