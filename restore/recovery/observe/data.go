@@ -87,8 +87,7 @@ func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recov
 		return nil // etcd has ended before it found a cluster
 	}
 	d.Cluster, d.Member = m.Cluster, m.Member
-	// The log has added members. Without a base, it has only a part of the list.
-	if plan.OtherKeys.IsExact() && len(plan.Cluster) > len(d.Members) {
+	if plan.Verdict.IsExact() && len(plan.Cluster) > len(d.Members) { // the log has added members; without a base, it has only a part of the list
 		d.Members = plan.Cluster
 	}
 	if m.Err() != nil { // the log can be all that is left
