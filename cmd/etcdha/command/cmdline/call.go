@@ -26,7 +26,7 @@ type Call struct {
 	Note       func(line string) // prints a plain line on stderr, or logs it if the log is JSON; it has the level info
 }
 
-// Takes says which flags a command gets from another one that prints it.
+// Takes lists the groups of typed flags that are added to a command in a hint.
 type Takes struct{ Config, Store, Connection bool }
 
 // SetCommands sets [Call.Commands].
