@@ -1,12 +1,12 @@
 package audit
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -65,16 +65,20 @@ const (
 const lateness = day + time.Hour
 
 // newest returns the newest backup of all stores on the given rung or above, or nil.
-func (o *observation) newest(least status.Rung) *status.Backup { return newestIn(o.stores, least) }
+func (o *observation) newest(least status.Rung) *status.Backup {
+	return o.cluster(o.stores).Latest(least)
+}
 
-func newestIn(stores []store, least status.Rung) *status.Backup {
-	var newest *status.Backup
-	for i := range stores {
-		if b := stores[i].Latest(least); b != nil && (newest == nil || b.Started.After(newest.Started)) {
-			newest = b
-		}
+// cluster returns the members and some stores in the form that package status judges.
+func (o *observation) cluster(stores []store) *status.Cluster {
+	c := new(status.Cluster)
+	if o.etcd != nil {
+		c.Observation = observed.Identity(o.etcd)
 	}
-	return newest
+	for _, s := range stores {
+		c.Stores = append(c.Stores, s.Store)
+	}
+	return c
 }
 
 // hasBackups reports whether there is a backup, or that the check cannot be made.
@@ -94,9 +98,13 @@ func judgeRecent(o *observation, r *Result) {
 		return
 	}
 	const remedy = "etcdha snapshot save\nand a schedule: docs/backup.md"
+	lost := o.findLost()
 	for _, s := range o.stores {
 		if s.Err != "" {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
+		}
+		if b := s.Suspicious(); b != nil && lost == nil {
+			r.warn(s.SuspiciousHint(b), "the newest backup in %s is suspicious and not used: %s %s", s.URL, b.ID, b.Suspicious)
 		}
 	}
 	damaged := func(s store) bool {
@@ -107,23 +115,25 @@ func judgeRecent(o *observation, r *Result) {
 		r.fail(remedy, "every backup is damaged")
 	case b == nil:
 		r.fail(remedy, "there is no backup")
-	case b.Lineage != "" && o.isUnsaved():
+	case lost != nil:
+		r.down(status.LostHint, "%s", lost.String())
+	case b.Lineage != "" && o.cluster(o.stores).Unsaved():
 		r.fail(remedy, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
 	case o.overdue(b.Started):
 		r.fail(remedy, "the newest backup is %s old", status.Age(o.at.Sub(b.Started)))
 	}
 }
 
-// isUnsaved is [status.Cluster.Unsaved], if a member has answered.
-func (o *observation) isUnsaved() bool {
-	if o.etcd == nil {
-		return false
+// findLost is [status.FindLost] for the backups from before the audit. A later one can be newer than what the members have said.
+func (o *observation) findLost() *status.Lost {
+	c := o.cluster(o.stores)
+	if c.Revision == 0 {
+		return nil
 	}
-	c := status.Cluster{Observation: status.Observation{ID: fmt.Sprintf("%x", o.etcd.ClusterID)}}
-	for _, s := range o.stores {
-		c.Stores = append(c.Stores, s.Store)
+	for i, s := range c.Stores {
+		c.Stores[i].Backups = slices.DeleteFunc(slices.Clone(s.Backups), func(b status.Backup) bool { return b.Finished.After(o.at) })
 	}
-	return c.Unsaved()
+	return status.FindLost(&c.Observation, c.Stores)
 }
 
 // overdue reports whether there should have been a backup since the last one.
@@ -203,7 +213,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	}
 	const remedy = "etcdha snapshot copy --all --to s3://BUCKET/PREFIX"
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
-	switch b := newestIn(outside, status.Listed); {
+	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
 		r.warn(remedy, "all backups are in directories of this host: they are lost with it, unless their volume is kept")
 	case b == nil:

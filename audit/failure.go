@@ -288,7 +288,7 @@ func (f *failure) successor(c *Cost, l *lease) {
 // backupLeft returns the newest backup that is not lost with the hosts, or nil.
 func (f *failure) backupLeft() *status.Backup {
 	lost := func(s store) bool { return s.lostWithHost() && f.hits(f.here.name) }
-	return newestIn(slices.DeleteFunc(slices.Clone(f.stores), lost), status.Listed)
+	return f.cluster(slices.DeleteFunc(slices.Clone(f.stores), lost)).Latest(status.Listed)
 }
 
 // backupCost reports whether a current backup is left.

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/prometheus/procfs"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
@@ -94,15 +94,11 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	if err != nil {
 		return seen, err
 	}
-	backups = slices.DeleteFunc(backups, func(b *snapshot.Backup) bool { return !b.Trusted() }) // they may lack data
 	for _, b := range backups {
-		seen.files = seen.files || b.Files != nil
-		seen.Backups = append(seen.Backups, status.Backup{
-			ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Finished: b.Finished,
-			Emergency: b.Kind == snapshot.KindEmergency, Rung: status.Listed,
-		})
+		seen.files = seen.files || b.Files != nil && b.Trusted()
+		seen.Backups = append(seen.Backups, observed.Backup(b))
 	}
-	newest, err := newestSound(ctx, c, backups, seen.Backups)
+	newest, err := proveNewest(ctx, c, backups, seen.Backups)
 	if err != nil || newest == nil {
 		return seen, err
 	}
@@ -111,61 +107,34 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	seen.saved = lastRun(ctx, c, jobname.Snapshot)
 	seen.tried = lastRun(ctx, c, status.RecoveryTried)
 	seen.pruner = pruner(seen.saved, lastRun(ctx, c, jobname.Prune))
-	for _, prove := range []struct {
-		kind string
-		rung status.Rung
-	}{{snapshot.ReportVerification, status.Verified}, {snapshot.ReportRehearsal, status.Rehearsed}} {
-		i, at, err := newestProven(ctx, c, backups, seen.Backups, prove.kind)
-		if err != nil {
-			return seen, err
-		}
-		if i < 0 {
-			continue
-		}
-		b := &seen.Backups[i]
-		b.Rung = prove.rung
-		if prove.rung == status.Rehearsed {
-			b.Rehearsed = at
-		}
-		if at.After(b.Verified) { // a rehearsal verifies the backup first
-			b.Verified = at
-		}
-	}
 	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
 }
 
-// newestSound returns the newest ordinary backup that is not known to be damaged, or nil. It marks newer ones as failed.
-func newestSound(ctx context.Context, c *snapshot.Catalog, backups []*snapshot.Backup, seen []status.Backup) (*snapshot.Backup, error) {
-	for i, b := range slices.Backward(backups) {
-		if seen[i].Emergency {
+// proveNewest reads reports only as far back as the newest backup of each rung. It returns the newest trusted ordinary backup that
+// is not damaged, or nil.
+func proveNewest(ctx context.Context, c *snapshot.Catalog, all []*snapshot.Backup, seen []status.Backup) (*snapshot.Backup, error) {
+	var newest *snapshot.Backup
+	best := status.Failed
+	for i, b := range slices.Backward(all) {
+		isRehearsed := !b.ReportedAt(snapshot.ReportRehearsal).IsZero()
+		mayBeBetter := best < status.Verified || best < status.Rehearsed && isRehearsed
+		if seen[i].Emergency || !b.Trusted() || !mayBeBetter {
 			continue
 		}
-		r, err := c.LatestReport(ctx, b, snapshot.ReportVerification, snapshot.ReportRehearsal)
-		if err != nil || r == nil || r.Sound() {
-			return b, err
+		err := observed.Prove(ctx, c, b, &seen[i])
+		if err == nil && seen[i].Rung > best {
+			err = observed.CheckObjects(ctx, c, b, &seen[i])
 		}
-		seen[i].Rung = status.Failed
-	}
-	return nil, nil
-}
-
-// newestProven returns the index of the newest ordinary backup that has a report of a kind which found all of it sound,
-// or -1, and the time of the report. It reads no more reports than needed.
-func newestProven(ctx context.Context, c *snapshot.Catalog, backups []*snapshot.Backup, seen []status.Backup, kind string) (int, time.Time, error) {
-	for i, b := range slices.Backward(backups) {
-		if seen[i].Emergency || seen[i].Rung == status.Failed || b.ReportedAt(kind).IsZero() {
-			continue
-		}
-		r, err := c.LatestReport(ctx, b, kind)
 		if err != nil {
-			return -1, time.Time{}, err
+			return nil, err
 		}
-		if r != nil && r.Sound() && (kind == snapshot.ReportRehearsal || r.Reached(snapshot.RungStructure)) {
-			return i, r.Time, nil
+		if newest == nil && seen[i].Rung > status.Failed {
+			newest = b
 		}
+		best = max(best, seen[i].Rung)
 	}
-	return -1, time.Time{}, nil
+	return newest, nil
 }
 
 // newDatabase compares the newest backup with earlier ones of the same lineage: compaction removes old revisions.

@@ -92,6 +92,14 @@ func (c *Catalog) Gone(ctx context.Context, b *Backup) (bool, error) {
 	return err == nil && (len(all) == 0 || !all[0].committed()), err
 }
 
+// LacksObjects reports whether an object that the manifest names is missing, or has another size. It lists the backup again,
+// because a listing is not atomic. A backup that has been removed lacks nothing.
+func (c *Catalog) LacksObjects(ctx context.Context, b *Backup) (bool, error) {
+	all, err := c.entries(ctx, b.prefix+"/")
+	listed := committed(all)
+	return err == nil && len(listed) > 0 && !listed[0].HasObjectsOf(b.Manifest), err
+}
+
 // ReportedAt returns the time in the name of the newest report of the given kinds,
 // whatever its result. It is zero if there is none.
 func (b *Backup) ReportedAt(kinds ...string) time.Time {

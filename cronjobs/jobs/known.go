@@ -2,13 +2,11 @@ package jobs
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // known is a cached backup.
@@ -57,92 +55,15 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 	if len(w.cluster.Capture) > 0 {
 		k.manifest = b
 	}
-	var members []string
-	for _, m := range b.Members {
-		members = append(members, m.Name)
-	}
-	k.Backup = status.Backup{
-		Suspicious: suspicious(b), Members: append(members, b.Member.Name),
-		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
-		Started: b.Started, Finished: b.Finished, Revision: b.Revision,
-		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
-		Rung: status.Listed, Held: b.Held(), Encrypted: b.Encryption != nil,
-		Verified: before.Verified, Rehearsed: before.Rehearsed, Rehearsal: before.Rehearsal, RehearsalTime: before.RehearsalTime,
-	}
+	k.Backup = observed.Backup(b)
+	k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = before.Verified, before.Rehearsed, before.Rehearsal, before.RehearsalTime
 	if before.ID != "" {
 		k.Rung = before.Rung
 	}
 	k.objects, k.isWhole = snapshot.Manifest{Stored: b.Stored, Files: b.Files}, l.HasObjectsOf(b.Manifest)
-	if k.err = k.prove(ctx, c, b); k.err == nil && !k.isWhole {
-		k.err = k.checkData(ctx, c, b)
+	k.err = observed.Prove(ctx, c.Catalog, b, &k.Backup)
+	if k.err == nil && !k.isWhole {
+		k.err = observed.CheckObjects(ctx, c.Catalog, b, &k.Backup)
 	}
 	return k
-}
-
-// checkData marks a backup as damaged if its data are gone, as after a lifecycle rule by size. A listing alone does not show
-// that, because it is not atomic.
-func (k *known) checkData(ctx context.Context, c *vault, b *snapshot.Backup) error {
-	_, err := c.Decrypts(ctx, b)
-	switch {
-	case errors.Is(err, fail.ErrVerification):
-		k.Rung = status.Failed
-	case !errors.Is(err, seal.ErrNoIdentity):
-		return err
-	}
-	return nil
-}
-
-// suspicious returns why a backup is not trusted, or "".
-func suspicious(b *snapshot.Backup) string {
-	if b.Trusted() {
-		return ""
-	}
-	return b.Suspicious
-}
-
-// prove reads from the reports how well a backup is proven. After an error, nothing is changed.
-func (k *known) prove(ctx context.Context, c *vault, b *snapshot.Backup) error {
-	verified, err := c.LatestReport(ctx, b, snapshot.ReportVerification)
-	rehearsed, rehearsedErr := c.LatestReport(ctx, b, snapshot.ReportRehearsal)
-	if err := errors.Join(err, rehearsedErr); err != nil {
-		return err
-	}
-	k.Rung, k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = status.Listed, time.Time{}, time.Time{}, nil, time.Time{}
-	if verified != nil && verified.Sound() {
-		k.Rung = status.Sampled
-		if verified.Reached(snapshot.RungStructure) {
-			k.Rung, k.Verified = status.Verified, verified.Time
-		}
-	}
-	if rehearsed != nil {
-		k.Rehearsal, k.RehearsalTime = stages(rehearsed.Checks), rehearsed.Time
-	}
-	if rehearsed != nil && rehearsed.Sound() {
-		k.Rung, k.Rehearsed = status.Rehearsed, rehearsed.Time
-		if rehearsed.Time.After(k.Verified) { // a rehearsal verifies the backup first
-			k.Verified = rehearsed.Time
-		}
-	}
-	if damaged(verified, rehearsed) || damaged(rehearsed, verified) {
-		k.Rung = status.Failed
-	}
-	return nil
-}
-
-// damaged reports whether a report found damage, and the other report has not disproved that since. A report that covers
-// only the stored bytes cannot disprove it. Names of reports are in the order of time.
-func damaged(r, other *snapshot.Report) bool {
-	if r == nil || r.Sound() {
-		return false
-	}
-	deep := other != nil && (other.Kind == snapshot.ReportRehearsal || other.Reached(snapshot.RungStructure))
-	return !deep || !other.Sound() || other.Name < r.Name
-}
-
-func stages(checks snapshot.Checks) []status.Stage {
-	var out []status.Stage
-	for _, c := range checks {
-		out = append(out, status.Stage{Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds})
-	}
-	return out
 }

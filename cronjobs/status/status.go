@@ -156,6 +156,7 @@ type Backup struct {
 	RehearsalTime     time.Time // time of that rehearsal, whether it passed or not; zero: never, or not known
 	Held              bool
 	Encrypted         bool
+	Recipients        []string // fingerprints of the keys that open it
 }
 
 // Stage is one stage of a rehearsal.

@@ -9,9 +9,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/quorum"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -42,7 +42,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []
 			return found, err
 		}
 		for _, b := range append([]*snapshot.Backup{newest.Backup}, newest.Later()...) {
-			found.Backups = append(found.Backups, backupStatus(b))
+			found.Backups = append(found.Backups, observed.Backup(b))
 		}
 		return found, nil
 	})
@@ -52,24 +52,9 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []
 	return found
 }
 
-func backupStatus(b *snapshot.Backup) clusterstatus.Backup {
-	out := clusterstatus.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Revision: b.Revision,
-		Emergency: b.Kind == snapshot.KindEmergency, Members: []string{b.Member.Name}}
-	if !b.Trusted() {
-		out.Suspicious = b.Suspicious
-	}
-	for _, m := range b.Members {
-		out.Members = append(out.Members, m.Name)
-	}
-	return out
-}
-
 // findLost returns a finding if the cluster lacks data that a backup has.
 func findLost(o *membership.Observation, before []clusterstatus.Store) []membership.Finding {
-	seen := clusterstatus.Observation{ID: quorum.ID(o.ClusterID).String(), Revision: o.Revision()}
-	for _, m := range o.Listed() {
-		seen.Members = append(seen.Members, clusterstatus.Member{ID: m.ID.String(), Name: m.Name})
-	}
+	seen := observed.Identity(o)
 	if seen.Revision == 0 {
 		return nil
 	}

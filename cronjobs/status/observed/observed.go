@@ -1,0 +1,103 @@
+// Package observed turns manifests, reports and members into the values that package status judges. The daemon, the audit
+// and member status share it, so that they agree on what a backup is worth.
+//
+// It is not offered to other programs: see docs/testing.md.
+package observed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// Backup returns what the manifest says about a backup. Its rung is [status.Listed] until [Prove] has read the reports.
+func Backup(b *snapshot.Backup) status.Backup {
+	seen := status.Backup{
+		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
+		Started: b.Started, Finished: b.Finished, Revision: b.Revision,
+		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
+		Rung: status.Listed, Held: b.Held(),
+	}
+	for _, m := range b.Members {
+		seen.Members = append(seen.Members, m.Name)
+	}
+	seen.Members = append(seen.Members, b.Member.Name)
+	if !b.Trusted() {
+		seen.Suspicious = b.Suspicious
+	}
+	if b.Encryption != nil {
+		seen.Encrypted, seen.Recipients = true, b.Encryption.Recipients
+	}
+	return seen
+}
+
+// Identity returns the part of an observation that [status.FindLost] compares with backups.
+func Identity(o *membership.Observation) status.Observation {
+	seen := status.Observation{ID: fmt.Sprintf("%x", o.ClusterID), Revision: o.Revision()}
+	for _, m := range o.Listed() {
+		seen.Members = append(seen.Members, status.Member{ID: m.ID.String(), Name: m.Name})
+	}
+	return seen
+}
+
+// CheckObjects marks a backup as damaged if an object of its manifest is missing or has another size, as after a lifecycle rule.
+func CheckObjects(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *status.Backup) error {
+	lacks, err := c.LacksObjects(ctx, b)
+	if lacks {
+		seen.Rung = status.Failed
+	}
+	return err
+}
+
+// Prove reads from the reports how well a backup is proven. After an error, nothing is changed.
+func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *status.Backup) error {
+	verified, err := c.LatestReport(ctx, b, snapshot.ReportVerification)
+	rehearsed, rehearsedErr := c.LatestReport(ctx, b, snapshot.ReportRehearsal)
+	if err := errors.Join(err, rehearsedErr); err != nil {
+		return err
+	}
+	seen.Rung, seen.Verified, seen.Rehearsed = status.Listed, time.Time{}, time.Time{}
+	seen.Rehearsal, seen.RehearsalTime = nil, time.Time{}
+	if verified != nil && verified.Sound() {
+		seen.Rung = status.Sampled
+		if verified.Reached(snapshot.RungStructure) {
+			seen.Rung, seen.Verified = status.Verified, verified.Time
+		}
+	}
+	if rehearsed != nil {
+		seen.Rehearsal, seen.RehearsalTime = stages(rehearsed.Checks), rehearsed.Time
+	}
+	if rehearsed != nil && rehearsed.Sound() {
+		seen.Rung, seen.Rehearsed = status.Rehearsed, rehearsed.Time
+		if rehearsed.Time.After(seen.Verified) { // a rehearsal verifies the backup first
+			seen.Verified = rehearsed.Time
+		}
+	}
+	if damaged(verified, rehearsed) || damaged(rehearsed, verified) {
+		seen.Rung = status.Failed
+	}
+	return nil
+}
+
+// damaged reports whether a report found damage, and the other report has not disproved that since. A report that covers
+// only the stored bytes cannot disprove it. Names of reports are in the order of time.
+func damaged(r, other *snapshot.Report) bool {
+	if r == nil || r.Sound() {
+		return false
+	}
+	deep := other != nil && (other.Kind == snapshot.ReportRehearsal || other.Reached(snapshot.RungStructure))
+	return !deep || !other.Sound() || other.Name < r.Name
+}
+
+func stages(checks snapshot.Checks) []status.Stage {
+	var out []status.Stage
+	for _, c := range checks {
+		out = append(out, status.Stage{Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds})
+	}
+	return out
+}
