@@ -84,7 +84,7 @@ func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
 		seen.Lost = c.observed.Lost // whether it is over is not known
 	}
 	if seen.Stores == nil { // see memberObserver
-		seen.Stores = c.observed.Stores
+		seen.Stores, seen.Restore = c.observed.Stores, c.observed.Restore
 	}
 	seen.Stores = c.stores(seen.Stores)
 	for i, s := range seen.Stores {

@@ -52,6 +52,7 @@ defaults:
   encryption:
     recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
     recipientsFiles: [secrets/keys/recipients.txt]
+    recoveryRecipient: age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p  # its private key is in the safe
     identityFiles: [secrets/keys/rehearsal.agekey]  # required to verify and rehearse encrypted backups
     signKeyFile: secrets/keys/sign.pem
     verifyKeyFiles: [secrets/keys/sign.pub.pem]

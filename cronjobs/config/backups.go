@@ -17,6 +17,9 @@ type Encryption struct {
 	IdentityFiles   []string
 	SignKeyFile     string
 	VerifyKeyFiles  []string
+
+	// RecoveryRecipient is the recipient whose private key is kept away from the cluster, or "". It is only checked.
+	RecoveryRecipient string
 }
 
 // KeyFiles returns all files with keys. One that is not set is "".
@@ -27,21 +30,26 @@ func (e Encryption) KeyFiles() []string {
 func (e Encryption) encrypts() bool { return len(e.Recipients)+len(e.RecipientsFiles) > 0 }
 
 func (e *Encryption) shape() *shape {
-	var all seal.Recipients
 	return &shape{"encryption", []key{
-		list("recipients", &e.Recipients, func(r *reader, v value) string {
-			if !v.unknown() {
-				if err := all.Add(v.text); err != nil {
-					r.wrong(v, err.Error(), "use what age-keygen -y prints, age1..., or an ssh public key; a file of them goes into recipientsFiles")
-				}
-			}
-			return v.text
-		}),
+		list("recipients", &e.Recipients, recipientOf(new(seal.Recipients))),
 		files("recipientsFiles", &e.RecipientsFiles),
+		text("recoveryRecipient", &e.RecoveryRecipient, recipientOf(new(seal.Recipients))),
 		files("identityFiles", &e.IdentityFiles),
 		file("signKeyFile", &e.SignKeyFile),
 		files("verifyKeyFiles", &e.VerifyKeyFiles),
 	}}
+}
+
+// recipientOf returns a reader of public keys that have to fit together.
+func recipientOf(all *seal.Recipients) func(*reader, value) string {
+	return func(r *reader, v value) string {
+		if !v.unknown() {
+			if err := all.Add(v.text); err != nil {
+				r.wrong(v, err.Error(), "use what age-keygen -y prints, age1..., or an ssh public key; a file of them goes into recipientsFiles")
+			}
+		}
+		return v.text
+	}
 }
 
 func keepShape(p *retention.Policy) *shape {

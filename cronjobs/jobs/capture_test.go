@@ -236,7 +236,7 @@ func TestObserveLog(t *testing.T) {
 		s := worker.Observe(t.Context()).Stores[0]
 		got = append(got, fmt.Sprint(reads.Load(), s.Log.Behind()))
 	}
-	if want := "1 false, 0 false, 1 true, 1 true"; strings.Join(got, ", ") != want {
+	if want := "2 false, 0 false, 1 true, 1 true"; strings.Join(got, ", ") != want { // the first also asks for a restore
 		t.Errorf("reads, and whether it is behind: %q, want %s", got, want)
 	}
 	w.must(os.Remove(w.file("local", "/log/000000000002")))

@@ -58,6 +58,9 @@ type Worker struct {
 	signKey    ed25519.PrivateKey
 	verifyKeys []ed25519.PublicKey
 	identities *seal.Identities
+	keys       status.Keys
+
+	restore atomic.Pointer[knownRestore] // nil: no good answer yet
 
 	shelves []*shelf
 	local   *local // nil if there is no member on this host

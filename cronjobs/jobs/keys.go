@@ -70,7 +70,18 @@ func (w *Worker) readKeys(e config.Encryption) error {
 	if w.verifyKeys, err = keys.Verify(e.VerifyKeyFiles); err != nil {
 		return err
 	}
+	w.noteKeys(e.RecoveryRecipient)
 	return w.checkKeys()
+}
+
+// noteKeys keeps the fingerprints for the observations. The configuration has checked recovery, which may be "".
+func (w *Worker) noteKeys(recovery string) {
+	if key := new(seal.Recipients); key.Add(recovery) == nil {
+		w.keys.Recovery = key.Fingerprints()[0]
+	}
+	if all := w.seal.Recipients; all != nil {
+		w.keys.Recipients, w.keys.Own = all.Fingerprints(), all.OpenedBy(w.identities)
+	}
 }
 
 // ErrUnsigned is the [fail.ErrUsage] of a cluster that asks for signatures, and has no key to make them.

@@ -16,9 +16,11 @@ import (
 // does not delay the others.
 func (w *Worker) Observe(ctx context.Context) status.Observation {
 	seen := make([]status.Store, len(w.shelves))
+	reading, cancel := w.leaveTime(ctx)
+	defer cancel()
 	var wg fail.Group
 	for i, s := range w.shelves {
-		wg.Go(func() { seen[i] = w.seeStore(ctx, s) })
+		wg.Go(func() { seen[i] = w.seeStore(reading, s) })
 	}
 	var members status.Observation
 	wg.Go(func() { members = w.ObserveMembers(ctx) })
@@ -26,8 +28,17 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
 		members = w.ObserveMembers(ctx) // the backup may be newer than what the members have said
 	}
-	members.Stores = seen
+	members.Stores, members.Restore = seen, w.seeRestore(ctx, seen)
 	return members
+}
+
+// leaveTime returns a context that ends a sixth before ctx. A store that hangs must leave time to ask the others for a restore.
+func (w *Worker) leaveTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	ends, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, ends.Add(-ends.Sub(w.Now())/6))
 }
 
 // ObserveMembers is [Worker.Observe] without the stores. It has a time limit, since the files of the certificates may
@@ -48,6 +59,7 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
+	seen.Keys = w.keys
 	if err := w.CheckIdentities(); err != nil {
 		seen.KeyErr = err.Error()
 	}

@@ -23,14 +23,20 @@ type knownLog struct {
 	backups []*known          // the store had these when the log was read
 }
 
+// holds reports whether the log need not be read again. A problem is checked each time, so that its alarm ends with it.
+func (k *knownLog) holds(backups []*known, now time.Time) bool {
+	isSound := !k.Behind() && k.Damage == ""
+	hasSameBackups := slices.EqualFunc(k.backups, backups, func(a, b *known) bool { return a.key() == b.key() })
+	return isSound && hasSameBackups && now.Sub(k.Read) < logPeriod
+}
+
 // forgetLog makes the next observation read the log.
 func (v *cache) forgetLog() { v.logChanged.Store(true) }
 
 // refreshLog reads the log of the newest lineage if it is time. backups are the ordinary ones that can be restored, oldest first.
 func (w *Worker) refreshLog(ctx context.Context, s *shelf, backups []*known) error {
 	changed := s.cache.logChanged.Swap(false)
-	if k := s.cache.log.Load(); k != nil && !changed && !k.Behind() && w.Now().Sub(k.Read) < logPeriod &&
-		slices.EqualFunc(k.backups, backups, func(a, b *known) bool { return a.key() == b.key() }) {
+	if k := s.cache.log.Load(); k != nil && !changed && k.holds(backups, w.Now()) {
 		return nil
 	}
 	k, err := within(ctx, w.Log, 0, func() (*knownLog, error) { return w.readLog(ctx, s, backups) })

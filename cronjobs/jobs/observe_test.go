@@ -113,7 +113,9 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	w.mustDo(jobname.Verify, w.slot())
 	worker := w.worker()
 	var before []status.Backup
-	for i, want := range []int{3 + 3*2, 2, 2} { // the lineages and their backups; at first the lock of the bucket, and two objects of each backup
+	const ofRestore = 4 // the lineages, their backups, the newest manifest, and the log
+	// Each lists the lineages and their backups. The first also reads the lock of the bucket, and two objects of each backup.
+	for i, want := range []int{3 + 3*2 + ofRestore, 2, 2} {
 		from := len(proxy.Requests())
 		s := worker.Observe(t.Context()).Stores[0]
 		requests := proxy.Requests()[from:]
@@ -127,7 +129,7 @@ func TestRefreshOfABucketOnlyLists(t *testing.T) {
 	}
 	w.save(1)
 	from := len(proxy.Requests())
-	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 3 {
+	if s := worker.Observe(t.Context()).Stores[0]; len(s.Backups) != 4 || len(proxy.Requests())-from != 3+ofRestore {
 		t.Errorf("after a new backup: %q; %+v", proxy.Requests()[from:], s)
 	}
 

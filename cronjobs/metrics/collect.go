@@ -8,6 +8,10 @@ import (
 )
 
 func (s *scrape) cluster(c *status.Cluster) {
+	verdict := status.Judge(*c, s.now)
+	for level := range status.Danger + 1 {
+		s.put(clusterVerdict, bit(level == verdict.Level), c.Name, level.String())
+	}
 	s.put(clusterActive, bit(c.Here), c.Name)
 	if c.Active != "" {
 		s.put(clusterActiveIs, 1, c.Name, c.Active)

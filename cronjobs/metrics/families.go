@@ -43,6 +43,9 @@ var (
 	notifications  = counter("notifications_total", "Events for a webhook by result: sent, or failed if the webhook did not accept the event in time.", "webhook", "result")
 )
 
+var clusterVerdict = gauge("cluster_verdict",
+	"1 for the level that the page and etcdha status show (safe, warning or danger), 0 for the others.", "cluster", "level")
+
 // A cluster and its members.
 var (
 	clusterActive   = gauge("cluster_active", "1 if this instance runs the jobs of the cluster.", "cluster")

@@ -53,9 +53,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	}
 	j.protection()
 	j.backups()
-	if j.KeyErr != "" {
-		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
-	}
+	j.restore()
 	j.stores()
 	j.captures()
 	j.sizes()

@@ -60,6 +60,8 @@ type Observation struct {
 	Stores       []Store // all stores of the configuration, in its order
 	Certificates []Certificate
 	KeyErr       string // why the identities of this instance do not open its backups; "" if they do, or if it has none
+	Keys         Keys
+	Restore      Restore
 }
 
 // MaxTroubles limits the number of errors that are kept.

@@ -86,6 +86,16 @@ func (r *Recipients) Len() int { return len(r.all) }
 // of the text age1... of other recipients.
 func (r *Recipients) Fingerprints() []string { return slices.Clone(r.fingerprints) }
 
+// OpenedBy returns the fingerprints of the recipients whose private keys are in ids, which may be nil.
+func (r *Recipients) OpenedBy(ids *Identities) (fingerprints []string) {
+	for i := range r.all {
+		if ids != nil && ids.Check(&Recipients{all: r.all[i : i+1]}) == nil {
+			fingerprints = append(fingerprints, r.fingerprints[i])
+		}
+	}
+	return fingerprints
+}
+
 // parseRecipient does not repeat s in its errors: it may be a secret key that was
 // given by mistake.
 func parseRecipient(s string) (age.Recipient, string, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -65,6 +66,7 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 	}
 	defer done()
 	options.Only, options.Skip = o.only.Value(), skip
+	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.sources.store.Settings, o.sources.timeout)
 	report, err := audit.Run(ctx, options)
 	if err != nil {
 		return err
@@ -74,7 +76,7 @@ func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
 			r.Findings[i].Remedy = option.AddTypedFlags(c, r.Findings[i].Remedy)
 		}
 	}
-	if err := printAudit(c, o, report); err != nil {
+	if err := printAudit(c, o, auditJSON{report, waitForVerdict()}); err != nil {
 		return err
 	}
 	return o.judge(report)

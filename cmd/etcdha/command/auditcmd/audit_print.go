@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -21,17 +22,26 @@ const (
 	formJUnit    option.Format = "junit"
 )
 
-func printAudit(c *cmdline.Call, o *auditOptions, report *audit.Report) error {
+// auditJSON is the output of audit.
+type auditJSON struct {
+	*audit.Report
+	Verdict *daemoncmd.Verdict `json:"verdict,omitempty"` // of a configured cluster
+}
+
+func printAudit(c *cmdline.Call, o *auditOptions, out auditJSON) error {
 	switch o.form {
 	case formMarkdown:
-		return writeMarkdown(console.DataWriter(c.Stdout), report)
+		return writeMarkdown(console.DataWriter(c.Stdout), out.Report)
 	case formJUnit:
-		return writeJUnit(console.DataWriter(c.Stdout), report)
+		return writeJUnit(console.DataWriter(c.Stdout), out.Report)
 	}
-	if done, err := o.form.Print(c.Stdout, report); done {
+	if done, err := o.form.Print(c.Stdout, out); done {
 		return err
 	}
-	printReport(c.Stdout, report, o.all)
+	if out.Verdict != nil {
+		fmt.Fprintln(c.Stdout, out.Verdict)
+	}
+	printReport(c.Stdout, out.Report, o.all)
 	return nil
 }
 

@@ -54,7 +54,7 @@ func TestAuditForms(t *testing.T) {
 	for _, form := range []option.Format{option.Simple, formMarkdown, formJUnit, option.JSON} {
 		var out bytes.Buffer
 		c := &cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}
-		if err := printAudit(c, &auditOptions{form: form}, report); err != nil {
+		if err := printAudit(c, &auditOptions{form: form}, auditJSON{Report: report}); err != nil {
 			t.Fatal(err)
 		}
 		file := filepath.Join("testdata", "audit", string(form)+".txt")
@@ -83,7 +83,8 @@ func TestAuditInTheDocs(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	if err := printAudit(&cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}, new(auditOptions), &report); err != nil {
+	call := &cmdline.Call{Console: console.Console{Stdout: console.NewScreen(&out), Stderr: console.NewScreen(&out)}}
+	if err := printAudit(call, new(auditOptions), auditJSON{Report: &report}); err != nil {
 		t.Fatal(err)
 	}
 	showsExample(t, "../../../../docs/audit.md", out.String())

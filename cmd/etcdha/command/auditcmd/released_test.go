@@ -11,7 +11,7 @@ import (
 // The output of -w json still has all released fields.
 func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
-		released.Fields("audit", audit.Report{}),
+		released.Fields("audit", auditJSON{}),
 		released.Fields("loadbalancer check", checkedFront{}),
 		released.Fields("topology", audit.Topology{}),
 	))

@@ -58,20 +58,13 @@ type reasonJSON struct {
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
-	options, err := o.service.complete(c)
-	if err := cmp.Or(c.NoArgs(), err); err != nil {
-		return err
-	}
-	options.Jobs.Log = slog.New(slog.DiscardHandler) // the verdict has the errors
-	options.Load = func() (*config.File, error) { return option.ReadConfig(options.Config) }
-	s, err := daemon.New(options)
-	if err != nil {
+	if err := c.NoArgs(); err != nil {
 		return err
 	}
 	stop := c.Waiting(func() string { return "ask the members and the stores" })
-	fleet := s.Inspect(ctx)
-	if stop(); ctx.Err() != nil {
-		return ctx.Err()
+	fleet, err := o.service.inspect(ctx, c, option.ReadConfig)
+	if stop(); err != nil {
+		return err
 	}
 	verdicts, unsafe := judge(fleet)
 	done, err := o.format.Print(c.Stdout, verdicts)
@@ -82,6 +75,22 @@ func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
 		return cmp.Or(err, fail.As(fail.ErrFindings, fmt.Errorf("not safe: %s", strings.Join(unsafe, ", "))))
 	}
 	return err
+}
+
+// inspect observes the clusters once. read gets the name of the configuration.
+func (o *serviceOptions) inspect(ctx context.Context, c *cmdline.Call, read func(string) (*config.File, error)) (status.Fleet, error) {
+	options, err := o.complete(c)
+	if err != nil {
+		return status.Fleet{}, err
+	}
+	options.Jobs.Log = slog.New(slog.DiscardHandler) // the verdict has the errors
+	options.Load = func() (*config.File, error) { return read(options.Config) }
+	s, err := daemon.New(options)
+	if err != nil {
+		return status.Fleet{}, err
+	}
+	fleet := s.Inspect(ctx)
+	return fleet, ctx.Err()
 }
 
 func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {

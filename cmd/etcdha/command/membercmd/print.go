@@ -8,14 +8,18 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 // printMemberStatus prints the state of a cluster, and next, which may be "": what to run after the command.
-func printMemberStatus(w io.Writer, o *membership.Observation, findings []membership.Finding, next string) {
+func printMemberStatus(w io.Writer, o *membership.Observation, findings []membership.Finding, verdict *daemoncmd.Verdict, next string) {
 	fmt.Fprintln(w, paintSummary(w, o))
+	if verdict != nil {
+		fmt.Fprintln(w, verdict)
+	}
 	fmt.Fprintln(w)
 	printMemberTable(w, o)
 	if zones := o.Reported().Zones(); len(zones) > 0 {

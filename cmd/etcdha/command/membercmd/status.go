@@ -9,11 +9,15 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
+
+// verdictWait allows for a member that does not answer. A store must not keep an operator waiting for longer.
+const verdictWait = 10 * time.Second
 
 // memberStatusOptions are the flags of member status.
 type memberStatusOptions struct {
@@ -51,6 +55,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		return err
 	}
 	defer m.Client.Close()
+	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.store.Settings, verdictWait)
 	before := o.readStore(ctx, c)
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	if err != nil {
@@ -68,8 +73,10 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	membership.SortFindings(findings)
 	next := option.AddTypedFlags(c, option.NextAfter(findings))
 	findings = option.AddToRemedies(c, findings)
-	if done, err := o.format.Print(c.Stdout, statusOf(seen, findings)); !done {
-		printMemberStatus(c.Stdout, seen, findings, next)
+	out := statusOf(seen, findings)
+	out.Verdict = waitForVerdict()
+	if done, err := o.format.Print(c.Stdout, out); !done {
+		printMemberStatus(c.Stdout, seen, findings, out.Verdict, next)
 	} else if err != nil {
 		return err
 	}
@@ -114,6 +121,7 @@ type memberStatusJSON struct {
 	Members   []memberStateJSON    `json:"members"`
 	Zones     []zoneLossJSON       `json:"zones,omitempty"`
 	Findings  []membership.Finding `json:"findings"`
+	Verdict   *daemoncmd.Verdict   `json:"verdict,omitempty"` // of a configured cluster
 }
 
 type memberStateJSON struct {

@@ -27,9 +27,16 @@ type Settings struct {
 	// HostIsOther means that this host runs the etcd of another cluster. It is set only for a command with [Store.NamesHosts].
 	HostIsOther bool
 
-	stores         []config.Store // all of the file, for their credentials
-	isRequired     bool           // the user has named the file, or the command has no store without it
-	isChosenByFlag bool           // --store or --cluster has chosen Live among several
+	content        config.File // its other stores have credentials, too
+	isRequired     bool        // the user has named the file, or the command has no store without it
+	isChosenByFlag bool        // --store or --cluster has chosen Live among several
+}
+
+// Alone returns the configuration without the other clusters. s.Cluster must not be nil.
+func (s Settings) Alone() *config.File {
+	f := s.content
+	f.Clusters = []config.Cluster{*s.Cluster}
+	return &f
 }
 
 // options are those of one command that the configuration can complete. Each may be nil.
@@ -137,7 +144,7 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 
 // apply completes the options from a file, as far as the command is about it.
 func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Settings, f *config.File) (Settings, error) {
-	s.stores = f.Stores
+	s.content = *f
 	if err := r.choose(&s, f); err != nil {
 		if s.isRequired {
 			return Settings{}, err

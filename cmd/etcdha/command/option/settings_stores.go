@@ -90,7 +90,7 @@ func (o *Store) useVerifyKeys(c *cmdline.Call, s Settings) error {
 func (o *Store) complete(given []string) error {
 	o.completed = make(map[string]string)
 	for _, url := range given {
-		meant := filter(o.Settings.stores, func(store config.Store) bool { return o.means(url, store) })
+		meant := filter(o.Settings.content.Stores, func(store config.Store) bool { return o.means(url, store) })
 		if exact := filter(meant, func(store config.Store) bool { return SamePlace(o.WithParams(url), store.URL) }); len(exact) > 0 {
 			meant = exact
 		}
@@ -183,7 +183,7 @@ func (o *Store) Secrets(rawURL string) map[string]string {
 // credentials in variables, the default file does not replace them.
 func (o *Store) credentialsFor(rawURL string) *config.Store {
 	s := o.Settings
-	all := s.stores
+	all := s.content.Stores
 	if s.Cluster != nil { // two clusters can have their own credentials for one store
 		all = slices.Concat(s.Cluster.Stores, all)
 	}

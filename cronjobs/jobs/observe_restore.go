@@ -1,0 +1,81 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// knownRestore is what a restore would give while the stores keep their state. It never changes.
+type knownRestore struct {
+	status.Restore
+	states []storeState
+}
+
+// storeState has the facts of a store that change what a restore begins with.
+type storeState struct {
+	shelf           *shelf
+	latest          string // id
+	backups, unread int
+	isBroken        bool
+}
+
+// seeRestore asks what a restore would give. That takes a listing and a read of the change log, so a good answer is kept until
+// the backups change. stores are those of w.shelves.
+func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.Restore {
+	var states []storeState
+	for i, s := range stores {
+		if latest := s.Latest(status.Listed); latest != nil && s.Err == "" {
+			states = append(states, storeState{w.shelves[i], latest.ID, len(s.Backups), s.Unread, s.Log.Broken})
+		}
+	}
+	if len(states) == 0 {
+		return status.Restore{}
+	}
+	if k := w.restore.Load(); k != nil && slices.Equal(k.states, states) {
+		return k.Restore
+	}
+	r, err := within(ctx, w.Log, 0, func() (status.Restore, error) { return w.askRestore(ctx, states) })
+	if err != nil {
+		_, asks := errors.AsType[*snapshot.LineagesError](err)
+		isUnknown := errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil
+		return status.Restore{Err: err.Error(), Hint: fail.Hint(err), Asks: asks, Unknown: isUnknown}
+	}
+	w.restore.Store(&knownRestore{r, states})
+	return r
+}
+
+// askRestore does not ask the members: a disaster takes them away.
+func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Restore, error) {
+	stores := source.Stores{Log: w.Log}
+	for _, s := range states {
+		v, err := w.vault(ctx, s.shelf)
+		if err != nil {
+			return status.Restore{}, err
+		}
+		stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
+	}
+	choice, err := stores.Choose(ctx, source.Query{Ref: source.Now, Unattended: true})
+	if err != nil {
+		return status.Restore{}, err
+	}
+	if len(stores.Failed) > 0 { // it may have a newer backup
+		return status.Restore{}, fail.As(storage.ErrUnavailable, stores.Failed[0].Reason)
+	}
+	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup)}
+	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })
+	if r.Backup.Encrypted && w.identities != nil && !isOwn {
+		var opens bool
+		opens, err = choice.Catalog.Decrypts(ctx, choice.Backup)
+		r.Unopened = !opens
+	}
+	return r, cmp.Or(choice.Unreadable, choice.Damage, choice.Unread, err)
+}

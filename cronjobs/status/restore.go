@@ -1,0 +1,86 @@
+package status
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+)
+
+// Restore is what a restore of the newest moment would begin with after the loss of the cluster, from all stores that can be read.
+// [Cluster.Restorable] has the moment itself. The zero value means that there was no backup to ask about.
+type Restore struct {
+	Store     string // name in the configuration
+	Backup    Backup // as its manifest describes it
+	Unopened  bool   // this host has identities, and none of them opens Backup
+	Err, Hint string // why the restore would stop; the other fields are then zero
+	Asks      bool   // it would go on after the user has chosen a lineage
+	Unknown   bool   // Err is a failure of a store, which may be over at the next request
+}
+
+// Keys has the fingerprints of the public keys in the configuration.
+type Keys struct {
+	Recipients []string // of what this instance writes
+	Own        []string // the recipients whose private keys are on this host
+	Recovery   string   // "" if the configuration does not say which key is kept away from the cluster
+}
+
+// restore judges whether a restore would succeed with the backups that the other checks count.
+func (j *judgement) restore() {
+	r := &j.Restore
+	switch {
+	case j.KeyErr != "":
+		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
+	case r.Unknown:
+		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "it is not known what a restore would give")
+	case r.Asks:
+		j.addCaused(Warning, r.Hint, r.Err, "a restore would ask which backups are meant")
+	case r.Err != "":
+		j.addCaused(Danger, cmp.Or(r.Hint, "etcdha snapshot verify now"), r.Err, "a restore would fail")
+	case r.Unopened:
+		j.add(Danger, "give all hosts the same keys; "+j.byHand(jobname.Snapshot),
+			"the keys of this host do not open the newest backup, %s in the store %s", r.Backup.ID, r.Store)
+	}
+	j.recoveryKey()
+}
+
+// recoveryKey judges whether new backups can be opened after all hosts are lost.
+func (j *judgement) recoveryKey() {
+	const hint = "put it back into recipients on every host; if it was replaced on purpose, name the new key as recoveryRecipient"
+	key, b := j.Keys.Recovery, &j.Restore.Backup
+	switch {
+	case key == "":
+		if first := j.firstWithOtherKeys(); first != nil {
+			j.add(Warning, hint, "the recovery key may be missing: backup %s has a key that does not open new backups", first.ID)
+		}
+	case !slices.Contains(j.Keys.Recipients, key):
+		j.add(Danger, hint, "the recovery key is not a recipient: it does not open new backups")
+	case b.Encrypted && !slices.Contains(b.Recipients, key):
+		j.add(Danger, "give all hosts the same recipients; "+j.byHand(jobname.Snapshot),
+			"the recovery key does not open the newest backup, %s in the store %s", b.ID, j.Restore.Store)
+	}
+}
+
+// firstWithOtherKeys returns the oldest encrypted backup of the restored lineage if it has keys that are kept elsewhere, and none
+// of those opens new backups. Otherwise it returns nil.
+func (j *judgement) firstWithOtherKeys() *Backup {
+	newest := &j.Restore.Backup
+	isOwn := func(key string) bool { return slices.Contains(j.Keys.Own, key) }
+	opensNew := func(key string) bool {
+		return slices.Contains(newest.Recipients, key) && slices.Contains(j.Keys.Recipients, key)
+	}
+	if !newest.Encrypted || len(j.Keys.Recipients) == 0 {
+		return nil
+	}
+	for b := range j.ordinary() {
+		if !b.Encrypted || b.Lineage != newest.Lineage {
+			continue
+		}
+		elsewhere := slices.DeleteFunc(slices.Clone(b.Recipients), isOwn)
+		if len(elsewhere) == 0 || slices.ContainsFunc(elsewhere, opensNew) {
+			return nil
+		}
+		return b
+	}
+	return nil
+}
