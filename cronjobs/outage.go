@@ -212,11 +212,14 @@ func (w *watcher) save(m *LocalMember, now time.Time) {
 		return
 	}
 	v.due, v.pause, v.told = now.Add(emergencyPeriod), firstPause, false
-	c.setEmergency(&status.Emergency{Member: m.Name, Since: v.outage.since, Backup: id})
+	before := c.setEmergency(&status.Emergency{Member: m.Name, Since: v.outage.since, Backup: id})
 	c.log.Error("an emergency backup was taken", "member", m.Name, "backup", id)
 	what := fmt.Sprintf("%s; %s was backed up as %s", c.leaderless(m), m.Name, id)
 	c.trouble("emergency", errors.New(what))
-	c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Member, Text: c.config.Name + ": " + what})
+	if before.Backup == "" { // without a leader, later backups have the same data
+		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups,
+			Text: fmt.Sprintf("%s: saved an emergency backup from %s: %s", c.config.Name, m.Name, id)})
+	}
 	signal(c.look)
 }
 

@@ -82,9 +82,7 @@ func TestOutage(t *testing.T) {
 		w.same("told", w.told(), []string{
 			"08:55:10 a failure: c: no instance runs the jobs: no instance has the lock of the election",
 			"09:01:00 a emergency: c: quorum is lost",
-			"09:01:00 a emergency: c: quorum is lost; m1 was backed up as e1",
-			"10:01:00 a emergency: c: quorum is lost; m1 was backed up as e2",
-			"11:01:00 a emergency: c: quorum is lost; m1 was backed up as e3",
+			"09:01:00 a notice: c: saved an emergency backup from m1: e1",
 			"11:31:00 a recovery: c: the outage of member m1 is over"})
 		if since := w.events[5].Since.UTC().Format(time.TimeOnly); since != "09:00:00" {
 			t.Errorf("recovered from %s on", since)
@@ -198,7 +196,7 @@ func TestEmergencyBackupFails(t *testing.T) {
 		w.same("told", w.told(), []string{
 			"09:01:00 a emergency: c: member m1 has no leader",
 			"09:01:00 a emergency: c: member m1 has no leader, and the backup of m1 failed",
-			"09:02:10 a emergency: c: member m1 has no leader; m1 was backed up as e1"})
+			"09:02:10 a notice: c: saved an emergency backup from m1: e1"})
 	})
 }
 

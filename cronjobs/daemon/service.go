@@ -11,6 +11,8 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,8 +32,8 @@ import (
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
 
-// LastWords is how long the end of the daemon waits for events to be sent. If a job keeps failing, the next active
-// instance sends an event again.
+// LastWords is how long the end of the daemon waits for events to be sent. The next active instance sends the alerts that
+// were not delivered.
 const LastWords = 5 * time.Second
 
 // configPeriod is the time between two checks whether the configuration has changed. Kubernetes
@@ -63,7 +65,13 @@ type Service struct {
 	metrics *metrics.Metrics
 	notify  *notify.Notifier
 
-	first *config.File // the configuration at the start
+	first   *config.File // the configuration at the start
+	current atomic.Pointer[config.File]
+
+	started   time.Time
+	alerters  sync.Map      // by the name of their cluster
+	inherited sync.Map      // its keys are new recoveries of jobs that began to fail before started
+	wake      chan struct{} // makes the alerters judge at once
 }
 
 // New reads the configuration.
@@ -76,13 +84,14 @@ func New(o Options) (*Service, error) {
 	}
 	now, log := o.Jobs.Now, o.Jobs.Log
 	s := &Service{Options: o, log: log, watch: &configWatch{path: o.Config, run: o.Single, files: files{now: now}}}
+	s.started, s.wake = now(), make(chan struct{}, 1)
 	s.metrics = metrics.New(s.fleet)
 	s.metrics.Log = log
-	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, StillTrue: s.stillTrue})
+	s.notify = notify.New(notify.Options{Now: now, Log: log, Done: s.metrics.Notified, Accepted: s.accepted, StillTrue: s.stillTrue})
 	c := cronjobs.Options{
 		Instance: o.Jobs.Instance, Version: o.Jobs.Version,
 		Load: s.watch.read, Use: s.use, Try: s.try, Open: s.open, Grace: o.Grace,
-		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.notify.Tell, Passed: s.notify.Ping,
+		Now: now, Log: log, Ran: s.metrics.Ran, Tell: s.report, Passed: s.notify.Ping,
 	}
 	if o.Offline {
 		c.Load = func() (*config.File, error) { return config.Read(o.Config, config.WithoutSecrets()) }
@@ -108,6 +117,7 @@ func (s *Service) fleet() shown.Fleet { return s.daemon.Fleet() }
 // use applies a configuration to everything except the daemon itself.
 func (s *Service) use(f *config.File) {
 	s.notify.Use(f.Webhooks)
+	s.current.Store(f)
 	s.metrics.Use(f.Webhooks)
 	for _, store := range f.Stores {
 		exposed.Warn(s.log, store.URL)
@@ -205,7 +215,7 @@ func (s *Service) Run(ctx context.Context, asked <-chan os.Signal) error {
 		return nil
 	})
 	go s.contained(s.sweep)
-	go s.tellDangers(working)
+	go s.runAlerters(working)
 	go s.contained(func() { s.follow(working, asked) }) // run does not wait for it: a file may hang
 	err := s.daemon.Run(working)
 	hide()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // shelf is a configured store of the cluster, with its last known contents.
@@ -44,6 +45,31 @@ func ask[T any](ctx context.Context, w *Worker, wait time.Duration, question fun
 	}
 	asking.Wait()
 	return answers
+}
+
+// AskStores calls question for all stores of a cluster concurrently, each for a few seconds at most. It needs none of the cluster's
+// keys. It returns the answers in the order of the configuration, and an error only if there is none.
+func AskStores[T any](ctx context.Context, c config.Cluster, o Options,
+	question func(ctx context.Context, store string, catalog *snapshot.Catalog) (T, error),
+) ([]T, error) {
+	w := &Worker{Options: o, cluster: c}
+	if w.Stores == nil {
+		w.Stores = NewStores()
+	}
+	for _, s := range c.Stores {
+		w.shelves = append(w.shelves, &shelf{config: s})
+	}
+	answers, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (none T, _ error) {
+		store, err := w.Stores.open(ctx, s.config, w.Options)
+		if err != nil {
+			return none, err
+		}
+		return question(ctx, s.config.Name, &snapshot.Catalog{Store: store, Cluster: c.Name, Now: w.Now, Log: w.Log})
+	}))
+	if len(answers) == 0 {
+		return nil, errors.Join(failed...)
+	}
+	return answers, nil
 }
 
 // split separates the values from the errors.

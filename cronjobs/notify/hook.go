@@ -109,6 +109,9 @@ func (h *hook) ended(w *waiting, err error) {
 		return
 	}
 	h.o.Done(h.name, err)
+	if err == nil {
+		h.o.Accepted(w.Event)
+	}
 	if err != nil {
 		h.o.Log.Error("an event was not sent to a webhook", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster, "job", w.Job, "error", err)
 	}
@@ -150,11 +153,15 @@ func stillFiring(firing []Event, e Event) []Event {
 	return firing
 }
 
+func (h *hook) isAlertmanager() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.config.Template == "alertmanager"
+}
+
 // repeat sends events again if the webhook is an Alertmanager. After a failure, it waits for the next turn.
 func (h *hook) repeat(ctx context.Context, firing []Event) {
-	h.mu.Lock()
-	wanted := h.config.Template == "alertmanager" && h.o.StillTrue != nil
-	h.mu.Unlock()
+	wanted := h.isAlertmanager() && h.o.StillTrue != nil
 	for _, e := range firing {
 		if !wanted || h.o.StillTrue(e) && h.try(ctx, e) != nil {
 			return

@@ -28,8 +28,8 @@ type Kind string
 const (
 	Failure   Kind = "failure"   // a job has begun to fail, or still fails a day later
 	Recovery  Kind = "recovery"  // the job passes again
-	Emergency Kind = "emergency" // a member has no leader, an emergency backup was taken or has failed, or the cluster has lost its data
-	Notice    Kind = "notice"    // the backups begin a new lineage, the newest one is suspicious, or the captured changes have a hole
+	Emergency Kind = "emergency" // a member has no leader, an emergency backup has failed, or the cluster has lost its data
+	Notice    Kind = "notice"    // news without an end: a new lineage, a suspicious or emergency backup, or a hole in the changes
 )
 
 // Subject is what an event is about, if not the result of a job. A recovery has the subject of the events that it ends.
@@ -67,6 +67,8 @@ type Options struct {
 	// Done is called for each event that was sent, and with an error for each that the webhook did not accept within an
 	// hour or will never accept. It is for metrics, and may be nil.
 	Done func(webhook string, err error)
+	// Accepted is called each time that a webhook has accepted an event. It may be nil.
+	Accepted func(Event)
 	// StillTrue reports whether a failure or an emergency without a recovery is to be repeated to an Alertmanager. Default: none is.
 	StillTrue func(Event) bool
 	// Sleep waits between attempts. Default: a timer.
@@ -91,6 +93,9 @@ func New(o Options) *Notifier {
 	}
 	if o.Done == nil {
 		o.Done = func(string, error) {}
+	}
+	if o.Accepted == nil {
+		o.Accepted = func(Event) {}
 	}
 	return &Notifier{o: o, client: newClient(tryTimeout), changed: make(chan struct{}, 1)}
 }
@@ -134,6 +139,18 @@ func (n *Notifier) Tell(e Event) {
 	defer n.mu.Unlock()
 	for _, h := range n.hooks {
 		h.queue(e)
+	}
+}
+
+// Repeat is [Notifier.Tell] for an event that another process has sent. Only an Alertmanager gets it, which expects repetitions.
+func (n *Notifier) Repeat(e Event) {
+	e.Text = text.Line(e.Text)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, h := range n.hooks {
+		if h.isAlertmanager() {
+			h.queue(e)
+		}
 	}
 }
 

@@ -40,6 +40,12 @@ type Reason struct {
 	Kind    string // stays the same while the figures in Text change
 }
 
+// Kinds of a [Reason] that alerts treat in their own way.
+const (
+	ReasonInactive = "inactive" // no instance runs the jobs
+	ReasonTampered = "tampered" // locked objects were deleted or overwritten
+)
+
 // Judge judges the state of a cluster, and lists its problems. Missing information never counts as safe.
 func Judge(c Cluster, now time.Time) Verdict {
 	j := &judgement{Cluster: &c, now: now}
@@ -107,6 +113,9 @@ func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) 
 	j.reasons = append(j.reasons, Reason{Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Kind: format})
 }
 
+// setKind sets the kind of the last reason.
+func (j *judgement) setKind(kind string) { j.reasons[len(j.reasons)-1].Kind = kind }
+
 // emergency judges a member without a leader if it is not known that the cluster has lost its quorum.
 func (j *judgement) emergency() {
 	e := j.Emergency
@@ -167,7 +176,7 @@ func (j *judgement) members() {
 		case f.Code == "db-near-quota" && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
 			j.add(Danger, f.Remedy, "%s", f.Text)
-			j.reasons[len(j.reasons)-1].Kind = f.Code
+			j.setKind(f.Code)
 		case f.Severity == "warning":
 			j.add(Warning, f.Remedy, "%s", f.Text)
 		}
@@ -230,6 +239,7 @@ func (j *judgement) jobs() {
 			hint = quorumFirst
 		}
 		j.add(Danger, hint, "no instance runs the jobs of this cluster")
+		j.setKind(ReasonInactive)
 	}
 	for i := range j.Jobs {
 		job := &j.Jobs[i]

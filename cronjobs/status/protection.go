@@ -9,6 +9,7 @@ func (j *judgement) protection() {
 		switch t := s.Tampering; {
 		case t.Backups > 0:
 			j.add(Danger, "they can still be restored; replace the credentials of the store, and follow docs/locks.md", "in the store %s, %s", s.Name, t.What)
+			j.setKind(ReasonTampered)
 		case t.Err != "" && s.Err == "":
 			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be seen", s.Name)
 		}

@@ -14,7 +14,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/metrics"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/statustest"
@@ -164,7 +163,7 @@ type sample struct {
 	Value  float64 `yaml:"value"`
 }
 
-// The page, the alerts and the webhooks agree. In each lasting situation, a critical alert fires and an event is sent if and only if the page
+// The page and the alerts agree. In each lasting situation, a critical alert fires if and only if the page
 // shows a danger, and an alert fires if it shows a warning.
 func TestPageAndAlertsAgree_long(t *testing.T) {
 	var situations []situation
@@ -174,9 +173,6 @@ func TestPageAndAlertsAgree_long(t *testing.T) {
 		}
 		c := s.Cluster("production")
 		level := status.Judge(c, statustest.Now).Level
-		if got := dangerEvents(c); got != map[bool]string{true: "failure recovery "}[level == status.Danger] {
-			t.Errorf("%s has the level %s, and the events %q", s.Name, level, got)
-		}
 		if slices.Contains(onThePage, s.Name) {
 			if level != status.Warning {
 				t.Errorf("%s has the level %s: add an alert, or list it in onThePage", s.Name, level)
@@ -205,19 +201,6 @@ func TestPageAndAlertsAgree_long(t *testing.T) {
 		situations = append(situations, one)
 	}
 	e2etest.MustRun(t, e2etest.Tool("promtool"), "test", "rules", situationsFile(t, situations...))
-}
-
-// dangerEvents returns the kinds of the events for a situation that lasts for a while, and ends.
-func dangerEvents(c status.Cluster) (kinds string) {
-	first := statustest.Fleet(c)
-	first.Now = first.Now.Add(-daemon.DangerDelay)
-	dangers := make(daemon.Dangers)
-	for _, fleet := range []status.Fleet{first, statustest.Fleet(c), statustest.Fleet(c), statustest.Fleet(statustest.Healthy(c.Name))} {
-		for _, e := range dangers.Update(fleet) {
-			kinds += string(e.Kind) + " "
-		}
-	}
-	return kinds
 }
 
 // situationsFile writes the file for promtool.

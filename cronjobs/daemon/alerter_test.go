@@ -1,0 +1,314 @@
+package daemon
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// site has daemons with one record and one webhook.
+type site struct {
+	*testing.T
+	now           time.Time
+	hosts         []*host
+	active        string
+	change        func(*status.Cluster) // of a healthy cluster
+	stored        []alert
+	reads, writes int
+	events        []notify.Event
+}
+
+type host struct {
+	*site
+	alerter                  *alerter
+	local                    func(*status.Cluster) // what only this host sees
+	isDead, noStore, isMuted bool
+	repeated                 []notify.Kind
+}
+
+func newSite(t *testing.T) (s *site, cp1, cp2, cp3 *host) {
+	s = &site{T: t, now: statustest.Now, active: "cp1", change: healthy}
+	cp1, cp2, cp3 = s.add("cp1", "1"), s.add("cp2", "2"), s.add("cp3", "3")
+	s.run(judgePeriod)
+	return s, cp1, cp2, cp3
+}
+
+func healthy(*status.Cluster) {}
+
+func in(situation string) func(*status.Cluster) {
+	return statustest.Situations[slices.IndexFunc(statustest.Situations, func(s statustest.Situation) bool { return s.Name == situation })].Do
+}
+
+func (s *site) add(name, machine string) *host {
+	h := &host{site: s, local: healthy}
+	h.alerter = newAlerter(witness{Instance: name, Machine: machine}, h)
+	s.hosts = append(s.hosts, h)
+	return h
+}
+
+func (h *host) restart() {
+	h.alerter = newAlerter(witness{Instance: h.alerter.self.Instance, Machine: h.alerter.self.Machine}, h)
+}
+
+func (h *host) Repeat(e notify.Event) { h.repeated = append(h.repeated, e.Kind) }
+
+func (h *host) Tell(e notify.Event) {
+	if !h.isMuted {
+		h.events = append(h.events, e)
+		h.alerter.outbox.accepted(e)
+	}
+}
+
+func (h *host) read(context.Context) ([]alert, error) {
+	if h.noStore {
+		return nil, storage.ErrUnavailable
+	}
+	h.reads++
+	return slices.Clone(h.stored), nil
+}
+
+func (h *host) write(_ context.Context, all []alert) error {
+	h.stored, h.writes = slices.Clone(all), h.writes+1
+	return nil
+}
+
+func (h *host) judge() {
+	c := statustest.Healthy("prod")
+	c.Observed, c.Active, c.Here = h.now, h.active, h.active == h.alerter.self.Instance
+	for i := range c.Stores {
+		c.Stores[i].Read = h.now
+	}
+	h.change(&c)
+	h.local(&c)
+	h.alerter.update(h.Context(), &c, h.now, h)
+}
+
+// run lets time pass, and expects events as "instance kind topic".
+func (s *site) run(d time.Duration, want ...string) {
+	s.Helper()
+	s.pass(d)
+	var got []string
+	for _, e := range s.events {
+		got = append(got, fmt.Sprintf("%s %s %s%s", e.Instance, e.Kind, e.Subject, e.Job))
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		s.Fatalf("events (-want +got):\n%s%+v", diff, s.events)
+	}
+}
+
+func (s *site) pass(d time.Duration) {
+	s.events = nil
+	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(judgePeriod) {
+		for _, h := range s.hosts {
+			if !h.isDead {
+				h.judge()
+			}
+		}
+	}
+}
+
+func TestEachDangerIsOneAlertAndOneEnd(t *testing.T) {
+	for _, situation := range statustest.Situations {
+		t.Run(situation.Name, func(t *testing.T) {
+			s, _, _, _ := newSite(t)
+			s.change = situation.Do
+			s.pass(settleDelay + judgePeriod)
+			dangers := 0
+			for _, e := range s.events {
+				if !topicOf(e).isOfActive() {
+					dangers++
+				}
+				if e.Hint == "" || !strings.Contains(e.Text, "cp") {
+					t.Errorf("no remedy or no host: %+v", e)
+				}
+			}
+			opened := len(s.events)
+			if opened > 1 || (dangers == 1) != (situation.Level == status.Danger) {
+				t.Errorf("the level is %s, and the events are %+v", situation.Level, s.events)
+			}
+			s.change = healthy
+			s.pass(time.Minute)
+			if len(s.events) != opened || slices.ContainsFunc(s.stored, func(a alert) bool { return a.isOpen() }) {
+				t.Errorf("%d alerts have ended with %+v", opened, s.events)
+			}
+		})
+	}
+}
+
+func TestARecoveryFromLostQuorumIsOneIncident(t *testing.T) {
+	s, cp1, _, _ := newSite(t)
+	s.active, s.change = "", func(c *status.Cluster) {
+		in("quorum lost")(c)
+		in("nobody active")(c)
+	}
+	s.run(10*time.Minute, "cp1 emergency member")
+	cp1.isDead, s.change = true, in("unreachable")
+	s.run(10 * time.Minute)
+	s.active, s.change = "cp3", in("created again")
+	s.run(time.Minute, "cp1 recovery member")
+	s.change = healthy
+	s.run(10 * time.Minute)
+}
+
+func TestAnAlertOutlastsRestartsAndHandovers(t *testing.T) {
+	for situation, events := range map[string][2]string{
+		"wrong identity": {"cp1 failure danger", "cp1 recovery danger"},
+		"data lost":      {"cp1 emergency data", "cp1 recovery data"},
+		"job failing":    {"cp1 failure prune", "cp2 recovery prune"},
+	} {
+		s, cp1, cp2, _ := newSite(t)
+		s.change = in(situation)
+		s.run(2*time.Minute, events[0])
+		cp1.restart()
+		s.run(2 * time.Minute)
+		if len(cp1.repeated) != 1 {
+			t.Errorf("%s: after the restart, Alertmanager got %q", situation, cp1.repeated)
+		}
+		cp1.isDead, s.active = true, "cp2"
+		s.run(10 * time.Minute)
+		cp2.restart()
+		s.change = healthy
+		s.run(time.Minute, events[1])
+		cp1.isDead = false
+		s.run(10 * time.Minute)
+	}
+}
+
+func TestAProblemOfOneHostStaysOpen(t *testing.T) {
+	s, _, cp2, _ := newSite(t)
+	cp2.local = in("wrong identity")
+	s.run(4*time.Hour, "cp2 failure danger")
+	if s.writes > 20 {
+		t.Errorf("%d writes", s.writes)
+	}
+	s.now = s.now.Add(remindAfter)
+	s.run(time.Minute, "cp2 failure danger")
+	cp2.local = healthy
+	s.run(judgePeriod, "cp2 recovery danger")
+}
+
+func TestALateObservationDoesNotReopenAnAlert(t *testing.T) {
+	s, cp1, cp2, _ := newSite(t)
+	cp1.local, cp2.local = in("unreachable"), in("unreachable")
+	s.run(time.Minute, "cp1 failure danger")
+	cp1.local = healthy
+	s.run(time.Minute, "cp1 recovery danger")
+	cp2.local = healthy
+	s.run(5 * time.Minute)
+}
+
+func TestTwoAlertsAreBetterThanNone(t *testing.T) {
+	s, _, cp2, _ := newSite(t)
+	cp2.noStore, s.change = true, in("quorum lost")
+	s.run(5*time.Minute, "cp1 emergency member", "cp2 emergency member")
+	cp2.noStore, s.change = false, healthy
+	s.run(5*time.Minute, "cp1 recovery member", "cp2 recovery member")
+}
+
+func TestAnUndeliveredAlertIsSentByAnother(t *testing.T) {
+	s, cp1, _, cp3 := newSite(t)
+	cp1.isMuted, cp3.isDead, s.change = true, true, in("quorum lost")
+	s.run(2*time.Minute, "cp1 emergency member")
+	s.change = healthy
+	s.run(2*time.Minute, "cp1 recovery member")
+}
+
+func TestTheRecordCannotHideTampering(t *testing.T) {
+	s, cp1, _, _ := newSite(t)
+	s.change = in("tampering")
+	s.run(5*time.Minute, "cp1 failure danger")
+	cp1.restart()
+	s.run(5*time.Minute, "cp1 failure danger")
+}
+
+func TestACloneNeitherSilencesNorEndsAnAlert(t *testing.T) {
+	for _, name := range []string{"cp1", "staging"} {
+		s, cp1, cp2, cp3 := newSite(t)
+		cp2.isDead, cp3.isDead = true, true
+		clone := s.add(name, "4")
+		clone.local = func(c *status.Cluster) { c.Active, c.Here = name, true }
+		s.change = in("alarm")
+		s.run(time.Minute, "cp1 failure danger", name+" failure danger")
+		cp1.isDead, s.change = true, healthy
+		s.run(10*time.Minute, name+" recovery danger")
+	}
+}
+
+func TestAStoppedCaptureIsOneAlertAndOneEnd(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	stop := s.now
+	complete := &stop
+	s.change = func(c *status.Cluster) { c.Captures = []status.Capture{{Store: "s3", Complete: *complete}} }
+	s.run(stallLimit)
+	s.run(judgePeriod, "cp1 failure capture")
+	if got := s.events[0].Text; got != "prod: cp1 has captured no changes in the store s3 for 5 minutes" {
+		t.Error(got)
+	}
+	s.active = "cp2"
+	s.run(10 * time.Minute)
+	complete = &s.now
+	s.run(judgePeriod, "cp2 recovery capture")
+}
+
+func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.change = func(c *status.Cluster) {
+		in("one store down")(c)
+		in("job failing")(c)
+		c.Job(jobname.Snapshot).Last.Passed = false
+	}
+	s.run(10*time.Minute, "cp1 failure snapshot")
+}
+
+func TestASafeClusterWritesNothing(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	s.reads = 0
+	s.run(time.Hour)
+	if s.reads != 3*12 || s.writes != 0 {
+		t.Errorf("%d reads, %d writes", s.reads, s.writes)
+	}
+}
+
+func TestTheRecordAcceptsOneOfTwoWriters(t *testing.T) {
+	stores := []config.Store{{Name: "gone", URL: t.TempDir() + "/gone"}, {Name: "a", URL: t.TempDir()}, {Name: "b", URL: t.TempDir()}}
+	now := func() time.Time { return statustest.Now }
+	first := alertRecord{
+		cluster: config.Cluster{Name: "prod", Stores: stores},
+		options: jobs.Options{Random: rand.Reader, Now: now, Log: slog.New(slog.DiscardHandler)},
+	}
+	second := first
+	var want []alert
+	for version := range keptStates + 3 {
+		for _, r := range []*alertRecord{&first, &second} {
+			got, err := r.read(t.Context())
+			if diff := cmp.Diff(want, got); diff != "" || err != nil {
+				t.Fatalf("%v (-want +got):\n%s", err, diff)
+			}
+		}
+		want = []alert{{ID: "first", Version: version, Event: notify.Event{Time: now()}}}
+		expect.NoError(t, first.write(t.Context(), want))
+		if err := second.write(t.Context(), []alert{{ID: "second"}}); !errors.Is(err, storage.ErrExist) {
+			t.Fatalf("the second write: %v", err)
+		}
+	}
+	if got := len(first.listed["b"]); got != keptStates {
+		t.Errorf("%d states are kept", got)
+	}
+}

@@ -1,0 +1,142 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+const (
+	// doubtWait is how long other instances have to confirm an alert. They read the record twice in that time.
+	doubtWait = 2*dangerReadPeriod + judgePeriod/2
+	// maxDoubtPause limits the pause between two doubts, which doubles. Each costs two writes.
+	maxDoubtPause = time.Hour
+	// deliveryWait is how long an event may be undelivered before other instances send it, too.
+	deliveryWait = time.Minute
+)
+
+// decision is the next state of the alerts of a cluster, and the events that lead to it.
+type decision struct {
+	*alerter
+	next     []alert
+	events   []notify.Event
+	isShared bool // the record was just read
+}
+
+// decide changes nothing.
+func (t *alerter) decide(isShared bool) *decision {
+	d := &decision{alerter: t, next: slices.Clone(t.alerts), isShared: isShared}
+	for i := range d.next {
+		if a := &d.next[i]; a.isOpen() && t.self.owns(a) {
+			t.self.sign(a)
+			d.review(a)
+		}
+	}
+	for _, p := range t.problems {
+		if t.isDue(p) {
+			d.raise(p)
+		}
+	}
+	for i := range d.next {
+		if a := &d.next[i]; !a.Delivered && t.self.owns(a) {
+			d.checkDelivery(a)
+		}
+	}
+	return d
+}
+
+// review confirms, doubts or ends an open alert.
+func (d *decision) review(a *alert) {
+	now, isKeeper := d.view.now, a.Keeper == d.self.Instance
+	if d.hasProblem(a.topic()) {
+		if !a.Doubted.IsZero() && (isKeeper || d.view.speaks()) {
+			a.Keeper, a.Doubted, a.Confirmed, a.Version = d.self.Instance, time.Time{}, now, a.Version+1
+		}
+		return
+	}
+	text, isKnown := d.view.ending(a)
+	switch {
+	case !isKnown:
+	case a.topic().isOfActive():
+		d.end(a, text)
+	case now.Sub(d.view.Since) < 2*judgePeriod: // the records of the jobs may not be known yet
+	case isKeeper:
+		d.end(a, text)
+	case !d.isShared:
+	case a.Doubted.IsZero():
+		if now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
+			a.Doubted, a.Version = now, a.Version+1
+		}
+	case now.Sub(a.Doubted) >= doubtWait:
+		d.end(a, text)
+	}
+}
+
+func (d *decision) end(a *alert, text string) {
+	d.send(a, notify.Event{Kind: notify.Recovery, Subject: a.Event.Subject, Job: a.Event.Job, Text: text, Since: a.Since})
+}
+
+// raise opens an alert for a problem, or adds the problem to the open alert of its topic.
+func (d *decision) raise(p problem) {
+	now, about := d.view.now, topicOf(p.Event)
+	a := d.findOpen(d.next, about)
+	switch {
+	case a == nil && d.isCovered(p):
+		return
+	case a == nil:
+		d.next = append(d.next, alert{
+			ID:    digest(fmt.Sprint(d.self.witness, about, now.UnixNano())),
+			Since: cmp.Or(p.Since, d.since[keyOf(p)]), Witnesses: []witness{d.self.witness},
+		})
+		a = &d.next[len(d.next)-1]
+	case now.Sub(a.Event.Time).Abs() >= remindAfter:
+		a.Reasons = nil
+	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
+	case about.isOfActive() || slices.Contains(a.Reasons, p.reason):
+		return
+	}
+	if !slices.Contains(a.Reasons, p.reason) {
+		a.Reasons = append(slices.Clone(a.Reasons), p.reason)
+	}
+	if !slices.Contains(d.events, a.Event) { // of several new problems, the worst is sent
+		p.Since = time.Time{}
+		d.send(a, p.Event)
+	}
+}
+
+// isCovered reports whether an open alert of another topic is about the same incident. A danger is news after a failed job.
+func (d *decision) isCovered(p problem) bool {
+	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isOfActive()
+	return hasCommonCause && slices.ContainsFunc(d.next, func(a alert) bool {
+		isOfOtherTrouble := p.reason == reasonEtcd && len(a.Reasons) > 1
+		isOursAndOpen := a.isOpen() && d.self.owns(&a)
+		return isOursAndOpen && slices.Contains(a.Reasons, p.reason) && !isOfOtherTrouble
+	})
+}
+
+// send makes e the last event of an alert.
+func (d *decision) send(a *alert, e notify.Event) {
+	e.Time, e.Cluster, e.Instance = d.view.now, d.view.Name, d.self.Instance
+	if !topicOf(e).isOfActive() { // Alertmanager pairs these events by their instance
+		e.Instance = cmp.Or(a.Event.Instance, e.Instance)
+	}
+	a.Event, a.Delivered, a.Keeper, a.Doubted, a.Version = e, false, d.self.Instance, time.Time{}, a.Version+1
+	d.events = append(d.events, e)
+}
+
+// checkDelivery notes that an event has arrived, or sends an event that another process could not deliver.
+func (d *decision) checkDelivery(a *alert) {
+	isDelivered, wasSent := d.outbox.state(a.Event)
+	isReopened := !a.isOpen() && d.findOpen(d.next, a.topic()) != nil
+	switch age := d.view.now.Sub(a.Event.Time); {
+	case isDelivered || isReopened:
+		a.Delivered, a.Version = true, a.Version+1
+	case wasSent, age < deliveryWait, age > remindAfter:
+	case d.view.speaks():
+		d.events = append(d.events, a.Event)
+	}
+}

@@ -1,0 +1,229 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+const (
+	// dangerDelay is how long a danger lasts before it is an alert. An election of etcd, or a restart of a member, is over by then.
+	dangerDelay = 30 * time.Second
+	// settleDelay is longer than the time between two observations. It is the delay of a problem that may be over already.
+	settleDelay = 90 * time.Second
+	// firstBackupDelay is how long the first backup of a restored cluster may run before its absence is an alert.
+	firstBackupDelay = 10 * time.Minute
+	// stallLimit is the history that Kubernetes keeps. After a longer stop of a capture, the changes get a hole.
+	stallLimit = 5 * time.Minute
+)
+
+// Reasons of problems, beside the kinds of [status.Reason].
+const (
+	reasonEtcd  = "etcd"  // it does not serve its data
+	reasonStore = "store" // one cannot be read
+)
+
+// topic pairs a recovery with the events that it ends.
+type topic struct {
+	subject notify.Subject
+	job     string
+}
+
+func topicOf(e notify.Event) topic { return topic{e.Subject, e.Job} }
+
+// isOfActive reports whether only the active instance knows the current state of the topic.
+func (t topic) isOfActive() bool { return t.subject == "" || t.subject == notify.Capture }
+
+// problem is a reason for an alert.
+type problem struct {
+	notify.Event
+	reason    string        // stays the same while the text changes
+	delay     time.Duration // before it is sent
+	isSymptom bool          // of another problem: it keeps an alert open, but opens none
+}
+
+// view is what one instance knows of a cluster at one moment.
+type view struct {
+	*status.Cluster
+	instance string
+	now      time.Time
+	// steady is since when this instance has been active for a cluster that serves. Earlier runs may have failed for a past reason.
+	steady time.Time
+}
+
+// problems returns the dangers of the verdict, the failed jobs and a stopped capture, the worst first. inOutage means that an alert
+// for a member without a leader is open.
+func (v view) problems(inOutage bool) (all []problem) {
+	dangers := slices.DeleteFunc(status.Judge(*v.Cluster, v.now).Reasons, func(r status.Reason) bool { return r.Level != status.Danger })
+	for i, r := range dangers {
+		if i == 0 && v.isDown() { // the verdict has the cause first
+			all = append(all, v.downProblem(r, inOutage))
+		} else {
+			all = append(all, v.dangerProblem(r))
+		}
+	}
+	if !v.Here {
+		return all
+	}
+	for i := range v.Jobs {
+		if job := &v.Jobs[i]; v.Fails(job) {
+			all = append(all, v.jobProblem(job, len(dangers) > 0))
+		}
+	}
+	for _, c := range v.Coverages(v.now) {
+		if c.Behind {
+			return append(all, v.captureProblem(c))
+		}
+	}
+	return all
+}
+
+// isDown reports whether etcd does not serve its data, as seen from this host.
+func (v view) isDown() bool { return v.isLeaderless() || v.Lost != nil || v.Err != "" }
+
+func (v view) isLeaderless() bool { return v.Emergency != nil || v.QuorumLost(v.now) }
+
+// failedStores counts the stores whose last read has failed.
+func (v view) failedStores() (n int) {
+	for _, s := range v.Stores {
+		if s.Err != "" {
+			n++
+		}
+	}
+	return n
+}
+
+func (v view) hasNoStore() bool { return len(v.Stores) > 0 && v.failedStores() == len(v.Stores) }
+
+func (v view) seesStores() bool {
+	return !slices.ContainsFunc(v.Stores, func(s status.Store) bool { return !s.InSight(v.now) })
+}
+
+// speaks reports whether this instance opens alerts. One that sees everything leaves that to the active one, which has the same verdict.
+func (v view) speaks() bool {
+	isPassive := v.Active != "" && !v.Here
+	seesMembers := v.Err == "" && v.InSight(v.now) && !v.isLeaderless()
+	seesBackups := v.seesStores() && v.KeyErr == ""
+	return !isPassive || !seesMembers || !seesBackups
+}
+
+func (v view) dangerEvent(r status.Reason) notify.Event {
+	return notify.Event{
+		Kind: notify.Failure, Subject: notify.Danger, Error: r.Text, Hint: cmp.Or(r.Hint, "on "+v.instance+": etcdha status"),
+		Text: fmt.Sprintf("%s is in danger: %s (seen on %s)", v.Name, r.Summary, v.instance),
+	}
+}
+
+func (v view) downProblem(r status.Reason, inOutage bool) problem {
+	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
+	switch {
+	case v.Lost != nil && v.Emergency == nil:
+		p.Kind, p.Subject, p.reason, p.delay = notify.Emergency, notify.Data, "", 0
+	case v.isLeaderless() || inOutage: // a recovery stops the last members
+		p.Kind, p.Subject = notify.Emergency, notify.Member
+	}
+	return p
+}
+
+func (v view) dangerProblem(r status.Reason) problem {
+	p := problem{Event: v.dangerEvent(r), reason: r.Kind, delay: dangerDelay, isSymptom: v.isDown()}
+	switch {
+	case r.Kind == status.ReasonTampered:
+		p.isSymptom, p.delay = false, 0
+	case r.Kind == status.ReasonInactive:
+		p.Subject = notify.Election
+	case v.hasNoStore() && !v.hasCriticalFinding():
+		p.reason = reasonStore
+	case v.Unsaved():
+		p.delay = settleDelay
+		if job := v.Job(jobname.Snapshot); job != nil && job.Attempt == 1 {
+			p.delay = firstBackupDelay
+		}
+	}
+	return p
+}
+
+func (v view) hasCriticalFinding() bool {
+	return slices.ContainsFunc(v.Findings, func(f status.Finding) bool { return f.Severity == "critical" })
+}
+
+func (v view) jobProblem(job *status.Job, inDanger bool) problem {
+	r := job.Last
+	p := problem{isSymptom: v.isDown() || v.isSymptom(job, inDanger), Event: notify.Event{
+		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: cmp.Or(r.Hint, status.ByHand(job.Name)), Since: r.Started,
+		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, job.Name, r.Error, cmp.Or(r.Instance, v.instance)),
+	}}
+	switch {
+	case r.Started.Before(v.steady):
+		p.delay = settleDelay
+	case job.Name == jobname.Health: // the next observation may show a danger
+		p.delay = judgePeriod
+	}
+	if v.failedStores() > 0 && job.Name != jobname.Health {
+		p.reason = reasonStore
+	}
+	return p
+}
+
+// isSymptom reports whether another alert has the cause of the failure of a job.
+func (v view) isSymptom(job *status.Job, inDanger bool) bool {
+	switch job.Name {
+	case jobname.Health:
+		return v.hasCriticalFinding()
+	case jobname.Audit:
+		health := v.Job(jobname.Health)
+		return inDanger || health != nil && v.Fails(health)
+	case jobname.Verify, jobname.Rehearse:
+		return v.KeyErr != "" || v.Disproves(job)
+	}
+	return v.Disproves(job)
+}
+
+func (v view) captureProblem(c status.Coverage) problem {
+	p := problem{delay: stallLimit, isSymptom: v.isDown() || v.hasNoStore(), Event: notify.Event{
+		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
+		Error: c.Err, Hint: cmp.Or(c.Hint, "on "+v.instance+": etcdha storage check"),
+		Text: fmt.Sprintf("%s: %s has captured no changes in the store %s", v.Name, v.instance, c.Store),
+	}}
+	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
+		p.Text += " for " + status.Age(stopped)
+		p.delay = settleDelay
+	}
+	if v.failedStores() > 0 {
+		p.reason = reasonStore
+	}
+	return p
+}
+
+// ending returns the text of the recovery for an alert without a problem. isKnown is false if this instance would not see the problem.
+func (v view) ending(a *alert) (text string, isKnown bool) {
+	seesMembers := v.Err == "" && v.InSight(v.now)
+	switch a.Event.Subject {
+	case "":
+		return fmt.Sprintf("%s: %s succeeds again", v.Name, a.Event.Job), v.Here && v.hasRunSince(jobname.Name(a.Event.Job), a.Since)
+	case notify.Capture:
+		isUnknown := slices.ContainsFunc(v.Coverages(v.now), func(c status.Coverage) bool { return c.Complete.IsZero() })
+		return v.Name + ": changes are captured again", v.Here && !isUnknown
+	case notify.Election:
+		return fmt.Sprintf("%s: %s runs the jobs", v.Name, v.Active), v.Active != ""
+	case notify.Member:
+		return v.Name + ": the outage is over, and etcd has a leader", seesMembers && !v.isLeaderless()
+	case notify.Data:
+		hasData := v.Revision > 0 && v.Lost == nil
+		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
+		return v.Name + ": the cluster has the data of its backups again, or a newer backup was accepted", hasData && wasRead
+	}
+	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Read.IsZero() })
+	return v.Name + " is no longer in danger", seesMembers && !isUnread && !v.isDown()
+}
+
+// hasRunSince reports whether the last known run of a job is not older than a time. It is true for a job that was turned off.
+func (v view) hasRunSince(name jobname.Name, since time.Time) bool {
+	job := v.Job(name)
+	return job == nil || job.Last != nil && !job.Last.Finished.Before(since)
+}

@@ -1,0 +1,151 @@
+package daemon
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// report takes an event of package cronjobs, which knows only this process. A single run sends it as it is. A daemon leaves
+// failures and recoveries to its alerters.
+func (s *Service) report(e notify.Event) {
+	isJobRecovery := e.Kind == notify.Recovery && e.Subject == ""
+	switch {
+	case s.Single != nil && isJobRecovery:
+		s.notify.Tell(e)
+		s.recordRecovery(e)
+	case s.Single != nil, e.Kind == notify.Notice:
+		s.notify.Tell(e)
+	case e.Subject == notify.Member && e.Error != "": // an emergency backup has failed; the outage has its alert
+		e.Kind, e.Subject = notify.Notice, notify.Backups
+		s.notify.Tell(e)
+	case isJobRecovery && e.Since.Before(s.started):
+		s.inherited.Store(e, nil)
+	}
+	s.judgeSoon()
+}
+
+// recordRecovery ends the alert of a job that a single run has repeated, so that the daemon sends no second recovery.
+func (s *Service) recordRecovery(e notify.Event) {
+	record := s.alertRecord(e.Cluster)
+	if record == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), LastWords)
+	defer cancel()
+	all, _ := record.read(ctx) // after an error, the daemon ends the alert
+	if a := s.alerter(record.cluster).findOpen(all, topicOf(e)); a != nil {
+		a.Event, a.Delivered, a.Version = e, true, a.Version+1
+		_ = record.write(ctx, all)
+	}
+}
+
+func (s *Service) judgeSoon() {
+	select {
+	case s.wake <- struct{}{}:
+	default: // one is pending
+	}
+}
+
+// runAlerters updates the alerts of all clusters until ctx ends.
+func (s *Service) runAlerters(ctx context.Context) {
+	tick := time.NewTicker(judgePeriod)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		s.contained(func() { s.updateAlerts(ctx) })
+		select {
+		case <-ctx.Done():
+		case <-tick.C:
+		case <-s.wake:
+		}
+	}
+}
+
+func (s *Service) updateAlerts(ctx context.Context) {
+	var inherited []notify.Event
+	for e := range s.inherited.Range {
+		inherited = append(inherited, e.(notify.Event))
+		s.inherited.Delete(e)
+	}
+	fleet := s.fleet()
+	var all fail.Group
+	for _, c := range fleet.Clusters {
+		if record := s.alertRecord(c.Name); record != nil {
+			all.Go(func() {
+				t := s.alerter(record.cluster)
+				t.update(ctx, &c, fleet.Now, record)
+				t.endUnrecorded(inherited)
+			})
+		}
+	}
+	all.Wait()
+}
+
+// alertRecord returns nil without webhooks, and for a cluster that the configuration does not have.
+func (s *Service) alertRecord(cluster string) *alertRecord {
+	f := s.current.Load()
+	if f == nil || len(f.Webhooks) == 0 {
+		return nil
+	}
+	i := slices.IndexFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == cluster })
+	if i < 0 {
+		return nil
+	}
+	return &alertRecord{cluster: f.Clusters[i], options: s.Jobs}
+}
+
+func (s *Service) alerter(c config.Cluster) *alerter {
+	t, ok := s.alerters.Load(c.Name)
+	if !ok {
+		self := witness{Instance: s.Jobs.Instance, Machine: machine(), Endpoints: digest(fmt.Sprint(c.Endpoints))}
+		t, _ = s.alerters.LoadOrStore(c.Name, newAlerter(self, s.notify))
+	}
+	return t.(*alerter)
+}
+
+// machine tells a host from a clone with the same name, as far as this process can read its ids.
+func machine() string {
+	system, _ := os.ReadFile("/etc/machine-id")
+	hardware, _ := os.ReadFile("/sys/class/dmi/id/product_uuid")
+	return digest("etcdha " + string(system) + string(hardware))
+}
+
+func digest(text string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text))) }
+
+// accepted implements [notify.Options.Accepted].
+func (s *Service) accepted(e notify.Event) {
+	if t, ok := s.alerters.Load(e.Cluster); ok {
+		t.(*alerter).outbox.accepted(e)
+		s.judgeSoon()
+	}
+}
+
+// stillTrue implements [notify.Options.StillTrue].
+func (s *Service) stillTrue(e notify.Event) bool {
+	t, ok := s.alerters.Load(e.Cluster)
+	return ok && s.alertRecord(e.Cluster) != nil && t.(*alerter).outbox.isFiring(topicOf(e))
+}
+
+// errUnheard is the warning for a configuration in which a failure shows only in the log.
+var errUnheard = fail.WithHint(errors.New("nobody would be told of a failure"), "add a webhook, a ping of a job, or a server that Prometheus can reach")
+
+// isHeard reports whether a failure of a cluster can reach a person.
+func isHeard(f *config.File, c config.Cluster) bool {
+	isScraped := f.Server.TokenFile != "" || f.Server.ClientCAFile != "" // any address but loopback needs one
+	return len(f.Webhooks) > 0 || isScraped || slices.ContainsFunc(c.Jobs, func(j config.Job) bool { return j.Ping != "" })
+}
+
+// TestWebhooks sends a notice to each webhook, once.
+func (s *Service) TestWebhooks(ctx context.Context) error {
+	name := s.first.Clusters[0].Name
+	return s.notify.Try(ctx, notify.Event{Kind: notify.Notice, Subject: notify.Test, Time: s.Jobs.Now(), Instance: s.Jobs.Instance, Cluster: name,
+		Text: name + ": this is a test of etcdha; failures will arrive here"})
+}
