@@ -25,6 +25,8 @@ type plan struct {
 	slot   time.Time
 	at     time.Time // when the run begins; at once if that is past
 	missed int       // earlier slots without a run
+
+	isExtra bool // it repeats a failed run; see [recheck]
 }
 
 // due decides which slot of a job is run next. Of several past slots, the newest is run and the

@@ -36,6 +36,7 @@ type job struct {
 	running time.Time // start of the current run, zero: none
 	attempt int
 	around  around
+	recheck recheck
 }
 
 func newJob(cluster string, j config.Job, now time.Time) *job {

@@ -15,7 +15,7 @@ const (
 	observePeriod = time.Minute
 	// troubledPeriod takes its place for the members while one is not healthy, so that the page does not advise against a problem that is over.
 	troubledPeriod = 10 * time.Second
-	// askPeriod is the shortest time between two reads of the records of the same job to learn what others have run.
+	// askPeriod is the shortest time between two reads of the records of a job that does not fail, to learn what others have run.
 	askPeriod = 5 * time.Minute
 )
 
@@ -150,11 +150,9 @@ func (c *cluster) behind(j *job) bool {
 	defer c.mu.Unlock()
 	now := c.o.Now()
 	switch {
-	case now.Sub(j.asked) < askPeriod:
-		return false
 	case j.last != nil && !j.last.Passed && j.running.IsZero():
-		return true
-	case c.here:
+		return now.Sub(j.asked) >= observePeriod-troubledPeriod
+	case c.here || now.Sub(j.asked) < askPeriod:
 		return false
 	case j.last == nil:
 		return true

@@ -41,6 +41,7 @@ func (t *term) run(ctx context.Context, j *job) bool {
 	if p.slot.IsZero() || p.at.After(c.o.Now()) {
 		return false
 	}
+	j.recheck.begin(p)
 	_, err := t.complete(ctx, j, p, leave)
 	return !errors.Is(err, errInterrupted)
 }
@@ -101,7 +102,7 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 		}
 		r.logRetry(ctx, pause, err)
 		c.trouble(string(r.job.Name), err)
-		c.sleep(limited, pause)
+		r.pause(limited, pause)
 		var ok bool
 		leave, ok = c.enter(limited, r.job.Name)
 		switch {

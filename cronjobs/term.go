@@ -79,9 +79,14 @@ func (t *term) step(ctx context.Context, j *job, h *history) time.Duration {
 	c := t.opened.cluster
 	h.load(ctx)
 	h.save(ctx)
+	period := maxSleep
+	if w, ok := t.opened.worker.(rechecker); ok {
+		period = recheckPeriod
+		t.recheck(ctx, j, w)
+	}
 	now := c.o.Now()
 	p, ready := c.decide(j, now)
-	wait := min(maxSleep, h.next.Sub(now))
+	wait := min(period, h.next.Sub(now))
 	switch {
 	case !ready || p.slot.IsZero():
 		return wait
@@ -113,6 +118,10 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	past := j.past()
 	past.anew = j.known && past.last != nil && (c.failedElsewhere(past.last) || j.life != c.observed.ID && c.seen().Unsaved())
 	j.plan = due(j.Job, j.jitter, past, now)
+	if j.isExtraDue(j.plan, now) {
+		j.plan = ownSlot(j.last, now)
+		j.plan.isExtra = true
+	}
 	return j.plan, j.known || j.Name.Traits().Urgent
 }
 

@@ -1,0 +1,85 @@
+package cronjobs
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+type probing struct {
+	Worker
+	mayPass func() bool
+}
+
+func (p probing) MayPass(context.Context, status.Record) bool { return p.mayPass() }
+
+func (w *world) startProbing(name jobname.Name, mayPass func() bool) *node {
+	n := w.node("a", named("c", w.job(name, "0 4 * * *")))
+	n.o.Open = func(f *config.File, c config.Cluster) (Worker, error) {
+		worker, err := n.open(f, c)
+		return probing{worker, mayPass}, err
+	}
+	n.run()
+	return n
+}
+
+func TestAFailureEndsWithItsCause(t *testing.T) {
+	final := fail.Usagef("refused")
+	for name, c := range map[string]struct {
+		job                            jobname.Name
+		err                            error
+		isProbed, isObserved, restarts bool
+		passes                         bool
+	}{
+		"a fixed finding":     {job: jobname.Audit, err: final, isProbed: true, passes: true},
+		"a better verdict":    {job: jobname.Verify, err: final, isObserved: true, passes: true},
+		"between two retries": {job: jobname.Verify, err: errors.New("refused"), isObserved: true, passes: true},
+		"a restart":           {job: jobname.Rehearse, err: final, restarts: true, passes: true},
+		"no sign of a change": {job: jobname.Verify, err: final},
+		"a defragmentation":   {job: jobname.Defrag, err: final, isObserved: true},
+	} {
+		tell(t, "2026-03-10T03:59:00Z", func(w *world) {
+			var isFixed atomic.Bool
+			w.quorum = func() bool { return !c.isObserved || isFixed.Load() }
+			w.do = func(context.Context, string, Run) (string, error) {
+				if isFixed.Load() {
+					return "done", nil
+				}
+				return "", c.err
+			}
+			mayPass := func() bool { return c.isProbed && isFixed.Load() }
+			n := w.startProbing(c.job, mayPass)
+			w.until("04:31:00")
+			isFixed.Store(true)
+			if c.restarts {
+				n.stop()
+				n = w.startProbing(c.job, mayPass)
+			}
+			defer n.stop()
+			w.until("04:32:30")
+			job := n.of("c").Jobs[0]
+			if job.Last == nil || job.Last.Passed != c.passes || job.Next.UTC().Format(time.DateTime) != "2026-03-11 04:00:00" {
+				t.Errorf("%s: the last run is %+v, the next one at %s", name, job.Last, job.Next)
+			}
+		})
+	}
+}
+
+func TestExtraRunsAreLimited(t *testing.T) {
+	tell(t, "2026-03-10T03:59:00Z", func(w *world) {
+		w.do = func(context.Context, string, Run) (string, error) { return "", fail.Usagef("refused") }
+		n := w.startProbing(jobname.Audit, func() bool { return true })
+		w.until("03:58:00")
+		n.stop()
+		if got := w.tries(jobname.Audit); len(got) != 1+14 {
+			t.Errorf("%d runs in a day: %q", len(got), got)
+		}
+	})
+}
