@@ -52,7 +52,7 @@ type settings struct {
 	Secrets        map[string]string // files, by the key of the store
 
 	NodeKey, NodeRecipient, RecoveryRecipient string
-	Webhook, Template                         string
+	Webhook, Template, Ping                   string
 	ForChart                                  bool
 
 	contents map[string]string // of the files with secrets
@@ -127,15 +127,24 @@ func (s *setup) ask(ctx context.Context, set *settings) error {
 			return err
 		}
 	}
-	if s.webhook == "" && console.CanAsk() {
-		url, err := console.Ask(ctx, "URL of a webhook that is told of failures, or nothing: ")
-		if err != nil {
-			return err
+	mayAsk := s.webhook == "" && console.CanAsk() // a line with --store and --webhook runs without questions
+	for _, q := range []struct {
+		url, file      *string
+		name, question string
+	}{
+		{&s.webhook, &set.Webhook, "webhook", "URL of a webhook that is told of failures, or nothing: "},
+		{&s.pingURL, &set.Ping, "ping", "URL of a dead man's switch that expects a call each hour, or nothing: "},
+	} {
+		if *q.url == "" && mayAsk {
+			url, err := console.Ask(ctx, q.question)
+			if err != nil {
+				return err
+			}
+			*q.url = strings.TrimSpace(url)
 		}
-		s.webhook = strings.TrimSpace(url)
-	}
-	if s.webhook != "" {
-		set.Webhook = set.addSecret("webhook", s.webhook)
+		if *q.url != "" {
+			*q.file = set.addSecret(q.name, *q.url)
+		}
 	}
 	_, err := s.store.KeepOne(s.Call)
 	return err
@@ -216,7 +225,8 @@ func (set *settings) render(path string) (string, error) {
 		},
 	})
 	if err != nil {
-		return "", fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the flags would give a wrong configuration: %w", err)), "no file was written: correct --store, --cluster or --webhook")
+		return "", fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the flags would give a wrong configuration: %w", err)),
+			"no file was written: correct --store, --cluster, --webhook or --ping-url")
 	}
 	return content.String(), nil
 }

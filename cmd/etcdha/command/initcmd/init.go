@@ -32,6 +32,7 @@ import (
 type initOptions struct {
 	config, recoveryKey string
 	webhook, template   string
+	pingURL             string
 	print               string
 	store               option.Store
 	etcd                option.Connection
@@ -57,6 +58,13 @@ the store come from the usual variables. It overwrites nothing, and can be repea
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "webhook", Destination: &o.webhook, Action: cmdline.NotEmpty("webhook"), Usage: "`URL` that is told of failures", EnvVars: []string{"ETCDHA_WEBHOOK"}},
 			&cli.StringFlag{Name: "webhook-template", Destination: &o.template, Action: cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"), Usage: "`slack`, teams or alertmanager (default: the event as JSON)"},
+			&cli.StringFlag{
+				Name:        "ping-url",
+				Destination: &o.pingURL,
+				Action:      cmdline.NotEmpty("ping-url"),
+				Usage:       "`URL` of a dead man's switch, called after each backup",
+				EnvVars:     []string{"ETCDHA_PING_URL"},
+			},
 			&cli.StringFlag{Name: "recovery-key", Destination: &o.recoveryKey, Value: "etcdha-recovery-key.txt", Action: cmdline.NotEmpty("recovery-key"), Usage: "`FILE` for the key that you take away"},
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
 			&cli.StringFlag{Name: "print", Destination: &o.print, Action: cmdline.OneOf("print", printValues, printPolicy), Usage: "`values` of the chart in place of the service, or only the IAM policy"},
@@ -117,6 +125,7 @@ func (s *setup) keepConfig() error {
 		"webhook": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.URL.Reveal() == s.webhook }),
 
 		"endpoints":        slices.ContainsFunc(f.Clusters, s.hasTypedEndpoint),
+		"ping-url":         slices.Contains(pingURLs(f), s.pingURL),
 		"webhook-template": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.Template == s.template }),
 		"recovery-key":     s.hasRecoveryKey(f) || errors.Is(keyErr, fs.ErrNotExist), // it was taken away
 	} {
@@ -126,6 +135,18 @@ func (s *setup) keepConfig() error {
 	}
 	s.ok("configuration", "%s exists, and is kept", s.config)
 	return nil
+}
+
+// pingURLs returns the dead man's switches of all jobs.
+func pingURLs(f *config.File) (urls []string) {
+	for _, c := range f.Clusters {
+		for _, job := range c.Jobs {
+			if job.Ping != "" {
+				urls = append(urls, job.Ping.Reveal())
+			}
+		}
+	}
+	return urls
 }
 
 // hasTypedEndpoint reports whether a cluster has one of the --endpoints, which may lack their schemes.
@@ -209,6 +230,10 @@ func (s *setup) hasRecoveryKey(f *config.File) bool {
 }
 
 func (s *setup) printEnd(f *config.File) error {
+	if len(pingURLs(f)) == 0 {
+		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is told. To hear of that, give a job\n"+
+			"the URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
+	}
 	if s.hasRecoveryKey(f) {
 		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here.\n"+
 			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
