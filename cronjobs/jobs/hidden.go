@@ -51,6 +51,7 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 		v.cache.listings.versions.Changed(w.Now())
 	}
 	if hasFailed || isGone || w.Now().Sub(last.at) >= searchPeriod {
+		v.cache.doubtChanges()
 		if w.findHidden(ctx, v); len(v.cache.hidden.Backups()) > 0 {
 			return v.index(ctx)
 		}
@@ -58,7 +59,18 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 	return listed, v.checkEmpty(ctx, listed)
 }
 
-// tampering returns the hidden backups of a store that are still locked.
+// doubtChanges makes the next read of the log search for hidden changes, if the log is damaged or has had some. A sound log is
+// not searched, because some stores would list the versions of all merged segments.
+func (v *cache) doubtChanges() {
+	log := v.log.Load()
+	isDamaged := log != nil && log.Damage != ""
+	if n, _ := v.hidden.Changes(); n > 0 || isDamaged {
+		v.hidden.ForgetChanges()
+		v.forgetLog()
+	}
+}
+
+// tampering returns the hidden backups and changes of a store that are still locked.
 func (w *Worker) tampering(s *shelf) (t status.Tampering) {
 	last := s.cache.search.Load()
 	if last == nil {
@@ -66,6 +78,8 @@ func (w *Worker) tampering(s *shelf) (t status.Tampering) {
 	}
 	locked := slices.DeleteFunc(s.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.LockedUntil.Before(w.Now()) })
 	t = status.Tampering{Searched: last.err == nil, Backups: len(locked), What: hidden.Describe(locked)}
+	changes, what := s.cache.hidden.Changes()
+	t.Changes, t.What = changes, cmp.Or(t.What, what)
 	if last.err != nil && s.config.LockFor() > 0 {
 		t.Err, t.Hint = last.err.Error(), fail.Hint(last.err)
 	}

@@ -7,7 +7,7 @@ const credentialsWarning = 14 * day
 func (j *judgement) protection() {
 	for _, s := range j.Stores {
 		switch t := s.Tampering; {
-		case t.Backups > 0:
+		case t.Backups > 0 || t.Changes > 0:
 			j.add(Danger, "they can still be restored; replace the credentials of the store, and follow docs/locks.md", "in the store %s, %s", s.Name, t.What)
 			j.setKind(ReasonTampered)
 		case t.Err != "" && s.Err == "":

@@ -118,6 +118,7 @@ type Store struct {
 type Tampering struct {
 	Searched  bool // the last search has succeeded
 	Backups   int
+	Changes   int    // objects of the change logs
 	What      string // was done to them, and when
 	Err, Hint string // why a store with locks cannot be searched
 }

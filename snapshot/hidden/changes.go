@@ -2,6 +2,7 @@ package hidden
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,25 @@ import (
 type changes struct {
 	lineage
 	searched bool
+
+	hidden      []time.Time // when each object of the last search was hidden
+	lockedUntil time.Time   // of the newest of them; zero if it was not locked then
+}
+
+// Changes returns the number of hidden objects in the change logs that are still locked, and says what was done to them.
+func (v *View) Changes() (n int, what string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	var times []time.Time
+	for _, c := range v.logs {
+		if c.lockedUntil.After(v.Now()) {
+			times = append(times, c.hidden...)
+		}
+	}
+	if len(times) == 0 {
+		return 0, ""
+	}
+	return len(times), "locked changes were deleted or overwritten" + when(times)
 }
 
 // ForgetChanges makes the next listing of each change log search it again.
@@ -41,12 +61,17 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	if found, err = v.withoutPruned(ctx, found, c.newest); err != nil {
 		return err
 	}
+	var until time.Time
+	if len(found) > 0 {
+		until, _ = v.brokenLock(ctx, found[len(found)-1]) // only for the alert: its error must not stop a restore
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	var times []time.Time
 	for _, o := range found {
 		v.objects[o.Key], times = o, append(times, o.Hidden)
 	}
+	c.hidden, c.lockedUntil = slices.Clone(times), until
 	if c.searched = true; len(found) > 0 {
 		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+": using their oldest versions", "store", store.String(), "objects", len(found))
 	}

@@ -8,6 +8,7 @@
 package hidden
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -99,8 +100,12 @@ func (v *View) replace(store storage.Versioner, backups []Backup, logs map[strin
 		}
 	}
 	for prefix, l := range logs {
-		known := v.logs[prefix]
-		v.logs[prefix] = &changes{lineage: l, searched: known != nil && known.searched && len(backups) <= len(v.backups)}
+		c := *cmp.Or(v.logs[prefix], new(changes))
+		if c.lockedUntil.After(v.Now()) && c.since.Before(l.since) { // a newer backup does not undo the tampering
+			l.since = c.since
+		}
+		c.lineage, c.searched = l, c.searched && len(backups) <= len(v.backups)
+		v.logs[prefix] = &c
 	}
 	v.versions, v.backups = store, backups
 }

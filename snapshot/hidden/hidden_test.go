@@ -166,6 +166,9 @@ func TestLockedChangesComeBack(t *testing.T) {
 	v.ForgetChanges()
 	equal(t, "revisions of the damaged log", revisions(t, v.Show(b)), []int64{2, 3, 4})
 	equal(t, "warnings", strings.Count(b.warnings.String(), "changes were deleted or overwritten at 2026-03-01T01:03:00Z"), 1)
+	n, what := v.Changes()
+	equal(t, "hidden objects", n, 2)
+	equal(t, "description", what, "locked changes were deleted or overwritten at 2026-03-01T01:03:00Z")
 
 	b.deleteBelow("")
 	equal(t, "revisions of the emptied bucket", revisions(t, b.find("").Show(b)), []int64{2, 3, 4})
