@@ -36,7 +36,7 @@ func (o *observation) adapt(r *Result) {
 			f.Remedy += "\n" + i.Configure
 		case !slices.Contains(changeMembers, r.ID):
 		case i.RunsEtcd:
-			f.Remedy = "start " + i.Name + " where it is stopped, and read its log\n" + i.Members
+			f.Remedy = i.MemberHint()
 		default:
 			f.Remedy += "\n" + i.Members
 		}

@@ -85,3 +85,9 @@ func (c *cluster) send(e notify.Event) {
 	e.Time, e.Instance, e.Cluster = c.o.Now(), c.o.Instance, c.config.Name
 	c.o.Tell(e)
 }
+
+func (c *cluster) remedies() status.Remedies {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.observed.Remedies
+}

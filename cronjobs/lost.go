@@ -31,10 +31,11 @@ func (c *cluster) tellLost() {
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Data, Since: since,
 			Text: c.config.Name + ": the cluster has the data of its backups again, or a newer backup was accepted"})
 	default:
+		hint := c.remedies().Lost()
 		c.log.Error("the cluster has lost its data", "members", lost.Members, "revision", lost.Revision,
-			"backup", lost.Backup, "store", lost.Store, "had", lost.Had, "hint", status.LostHint)
+			"backup", lost.Backup, "store", lost.Store, "had", lost.Had, "hint", hint)
 		c.trouble("emergency", errors.New(lost.String()))
-		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Data, Text: c.config.Name + ": " + lost.String(), Hint: status.LostHint})
+		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Data, Text: c.config.Name + ": " + lost.String(), Hint: hint})
 	}
 }
 

@@ -24,7 +24,7 @@ func TestLostData(t *testing.T) {
 		w.until("09:11:00")
 		told := w.told()
 		text := "a emergency: c: the cluster has lost its data: m1 has revision 812, and backup b1 in s3 has 48,213"
-		if len(told) != 1 || !strings.Contains(told[0], text) || w.events[0].Hint != status.LostHint {
+		if len(told) != 1 || !strings.Contains(told[0], text) || !strings.Contains(w.events[0].Hint, "etcdha recover") {
 			t.Errorf("after a minute: %q", told)
 		}
 		w.until("09:30:00")

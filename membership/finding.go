@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -100,14 +101,11 @@ func (o *Observation) failedVoters() (words string) {
 	return words
 }
 
-// recoverRemedy is for members that do not run. The command looks at their hosts, and asks before it changes anything.
-const recoverRemedy = "run on a host of the cluster: etcdha recover"
-
 // oneMore returns how the cluster can tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {
 	switch {
 	case o.has(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }):
-		return "to start a member that is down, or to replace it if its data are lost, " + recoverRemedy
+		return "to start a member that is down, or to replace it if its data are lost, " + installer.Recover
 	case count.Able < count.Voters:
 		return "bring the members back that are not healthy, or replace them"
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
@@ -137,7 +135,7 @@ func quorumLost(o *Observation) []Finding {
 	f := Finding{Severity: Critical, Code: "quorum-lost"}
 	if len(left) == 0 {
 		f.Text = "quorum is lost and no member answers"
-		f.Remedy = "to bring the cluster back with its newest data, " + recoverRemedy
+		f.Remedy = installer.QuorumHint(installer.Recover)
 		return []Finding{f}
 	}
 	var words []string
@@ -148,7 +146,7 @@ func quorumLost(o *Observation) []Finding {
 	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. These can be recovered from, newest first: %s. "+
 		"Writes that only the others have received are not visible", voters, strings.Join(words, ", "))
 	f.Remedy = "1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
-		"2. to bring the cluster back with its newest data, " + recoverRemedy + "\n" +
+		"2. " + installer.QuorumHint(installer.Recover) + "\n" +
 		"docs/disasters.md has the steps without ssh"
 	return []Finding{f}
 }

@@ -127,6 +127,9 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 	case v.isLeaderless() || inOutage: // a recovery stops the last members
 		p.Kind, p.Subject = notify.Emergency, notify.Member
 	}
+	if v.QuorumLost(v.now) { // the finding begins with the backup that the daemon takes
+		p.Hint = v.Remedies.Quorum()
+	}
 	return p
 }
 

@@ -8,12 +8,15 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
@@ -115,6 +118,25 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// hostSetup is read once, because the installer of a host does not change.
+var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
+
+// findings returns the findings with the remedies of the installer.
+func findings(o *membership.Observation) []membership.Finding {
+	all, manager := membership.Findings(o), hostSetup().ManagerOf(o.ClusterID)
+	for i, f := range all {
+		all[i].Remedy = manager.Remedy(f.Code, f.Remedy)
+	}
+	return all
+}
+
+func (w *Worker) remedies() status.Remedies {
+	if i := hostSetup().ManagerOf(w.id.Load()); i != nil {
+		return status.Remedies{Recover: i.RecoverHint(), Renew: i.Renew}
+	}
+	return status.Remedies{}
+}
+
 var _ = does(jobname.Health, (*Worker).health)
 
 // health fails if the members need attention.
@@ -124,7 +146,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 		return "", err
 	}
 	var bad []membership.Finding
-	for _, f := range membership.Findings(o) {
+	for _, f := range findings(o) {
 		if f.Severity != membership.Notice && !f.ByChoice {
 			bad = append(bad, f)
 		}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -101,8 +103,12 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 
 func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	o, err := w.observe(ctx)
+	seen.Remedies = w.remedies()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
+		if etcdclient.Down(err) {
+			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
+		}
 		seen.Certificates = w.certificates(nil)
 		return seen
 	}
@@ -121,7 +127,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	for _, a := range o.Alarms {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
-	for _, f := range membership.Findings(o) {
+	for _, f := range findings(o) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}

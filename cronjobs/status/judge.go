@@ -122,7 +122,7 @@ func (j *judgement) emergency() {
 	if e == nil {
 		return
 	}
-	hint := QuorumHint
+	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
 		hint = "the other members have a quorum: look at its network to them, and at the peer certificates"
 	}
@@ -141,8 +141,7 @@ func (j *judgement) saved() {
 	case e.Backup == "":
 		j.add(Danger, "", "what %s holds is not saved yet", e.Member)
 	default:
-		j.add(Danger, "with a majority back, no restore is needed; without data directories, restore the emergency backup with the highest revision: etcdha snapshot list",
-			"what %s holds was saved as %s", e.Member, e.Backup)
+		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 	}
 }
 
@@ -192,7 +191,7 @@ func (j *judgement) members() {
 func (j *judgement) quorum() {
 	switch {
 	case !j.Quorum && !j.found("quorum-lost"):
-		j.add(Danger, QuorumHint, "quorum is lost: the cluster accepts no writes")
+		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
 		j.add(Warning, "look from a host that reaches every member", "there is quorum, but too few members are seen to be healthy")
@@ -227,7 +226,7 @@ func (j *judgement) certificates() {
 			verb = "has expired"
 		}
 		if level > Safe {
-			j.add(level, "renew it", "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
+			j.add(level, cmp.Or(j.Remedies.Renew, "renew it; this prints the command: etcdha audit"), "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}
 }
@@ -259,9 +258,6 @@ func (j *judgement) jobs() {
 
 // KeyHint says what to do about [Observation.KeyErr].
 const KeyHint = "give the private key of one of the recipients; age-keygen -y FILE prints the recipient of a key"
-
-// QuorumHint says what to do about the loss of quorum.
-const QuorumHint = "to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover"
 
 // quorumFirst is the hint for a problem that follows from the loss of quorum.
 const quorumFirst = "bring quorum back first"

@@ -28,6 +28,8 @@ func (l *Lost) String() string {
 }
 
 // LostHint says what to do about [Lost].
+//
+// Deprecated: use [Remedies.Lost], which names the command that brings the data back.
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in each store; " +
 	"if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
@@ -85,7 +87,7 @@ func (s *Store) SuspiciousHint(b *Backup) string {
 // lost judges whether the cluster lacks data, or else the newest backup in a store.
 func (j *judgement) lost() {
 	if j.Lost != nil && j.InSight(j.now) && !j.torn() {
-		j.add(Danger, LostHint, "%s", j.Lost)
+		j.add(Danger, j.Remedies.Lost(), "%s", j.Lost)
 		return
 	}
 	for i := range j.Stores {

@@ -56,6 +56,7 @@ type Observation struct {
 	Lost     *Lost    // nil: as far as is known, no data were lost
 	Alarms   []string // such as "NOSPACE on m1"
 	Findings []Finding
+	Remedies Remedies
 
 	Stores       []Store // all stores of the configuration, in its order
 	Certificates []Certificate

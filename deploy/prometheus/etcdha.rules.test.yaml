@@ -749,8 +749,8 @@ tests:
         summary: 'production has lost its data.'
         description: >-
           It lacks the data of its newest trusted backup. If it was restored or created again on purpose, accept a new backup:
-          etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk: stop the kube-apiservers
-          and that etcd, then see docs/disasters.md. To see which member it is: etcdha member status
+          etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk.
+          To bring the data back, run on a host of the cluster: etcdha recover
   - {alertname: EtcdhaDataLost, eval_time: 25m}
 
 - name: 'most objects were deleted, and the backup is accepted later'

@@ -227,8 +227,8 @@ groups:
       summary: '{{ $labels.cluster }} has lost its data.'
       description: >-
         It lacks the data of its newest trusted backup. If it was restored or created again on purpose, accept a new backup:
-        etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk: stop the kube-apiservers
-        and that etcd, then see docs/disasters.md. To see which member it is: etcdha member status
+        etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk.
+        To bring the data back, run on a host of the cluster: etcdha recover
 
   - alert: EtcdhaTwoClusters
     expr: max by (cluster) (etcdha_cluster_finding{code=~"two-clusters|other-cluster|histories-differ"}) == 1

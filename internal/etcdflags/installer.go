@@ -92,3 +92,14 @@ func exists(host fs.FS, name string) bool {
 	_, err := fs.Stat(host, strings.TrimPrefix(name, "/"))
 	return err == nil
 }
+
+// ManagerOf returns the installer of this host if it runs the etcd of a cluster, and otherwise nil. The id is 0 if it is not known.
+func (s *Setup) ManagerOf(cluster uint64) *installer.Installer {
+	if !s.IsManaged() || s.UsesSQLite() {
+		return nil
+	}
+	if own := s.Owner().Cluster; own != 0 && cluster != 0 && own != cluster {
+		return nil
+	}
+	return s.Installer
+}

@@ -97,7 +97,7 @@ var Situations = []Situation{
 		c.Findings = []status.Finding{{Severity: "notice", Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
 			Remedy: "etcdha member add NAME --peer-urls=URL --wait 10m"}}
 	}},
-	{"quorum lost", status.Danger, "what m1 holds was saved as", func(c *status.Cluster) {
+	{"quorum lost", status.Danger, "saved an emergency backup from m1", func(c *status.Cluster) {
 		c.Quorum, c.Margin, c.Members[0].Leader = false, -1, false
 		for i := 1; i < 3; i++ {
 			c.Members[i].Healthy, c.Members[i].Err = false, "context deadline exceeded"

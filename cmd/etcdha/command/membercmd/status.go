@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -71,6 +72,10 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	}
 	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, m.Client.Registry(m.Endpoints), seen), differing, findLost(seen, before))
 	membership.SortFindings(findings)
+	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)
+	for i, f := range findings {
+		findings[i].Remedy = manager.Remedy(f.Code, f.Remedy)
+	}
 	next := option.AddTypedFlags(c, option.NextAfter(findings))
 	findings = option.AddToRemedies(c, findings)
 	out := statusOf(seen, findings)

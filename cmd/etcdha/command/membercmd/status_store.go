@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/source"
@@ -59,7 +60,8 @@ func findLost(o *membership.Observation, before []clusterstatus.Store) []members
 		return nil
 	}
 	if lost := clusterstatus.FindLost(&seen, before); lost != nil {
-		return []membership.Finding{{Severity: membership.Critical, Code: "data-lost", Text: lost.String(), Remedy: clusterstatus.LostHint}}
+		remedies := clusterstatus.Remedies{Recover: etcdflags.OfHost("/").ManagerOf(o.ClusterID).RecoverHint()}
+		return []membership.Finding{{Severity: membership.Critical, Code: "data-lost", Text: lost.String(), Remedy: remedies.Lost()}}
 	}
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
@@ -166,7 +167,7 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 }
 
 // orderOfRecovery is the order in which nothing is lost that could be kept.
-const orderOfRecovery = `If no member runs, run on a host of the cluster: etcdha recover
+const orderOfRecovery = `If no member runs, ` + installer.Recover + `
 By hand, the order is (docs/disasters.md):
 1. start every etcd whose data directory is there; with a majority of them, nothing is lost
 2. then replace a member that does not start: etcdha member replace --help
