@@ -86,6 +86,9 @@ func (o *opened) ended(ctx context.Context, j *job, r status.Record) {
 	before, failing := c.noteRun(j, &r)
 	news := !r.Job.Traits().Watch || before == nil || before.Passed != r.Passed || !alike(before.Error, r.Error)
 	c.logRun(r, news)
+	if news && r.Job.Traits().Watch && !r.Passed { // the verdict decides which alert this is
+		signal(c.look)
+	}
 	c.o.Ran(r)
 	c.tell(j, before, failing, r)
 	if r.Passed {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/storage"
@@ -63,7 +64,12 @@ type problemKey struct {
 func keyOf(p problem) problemKey { return problemKey{topicOf(p.Event), p.reason} }
 
 func newAlerter(self witness, to sender) *alerter {
-	return &alerter{self: identity{self, make(map[term]bool)}, sender: to, outbox: outbox{delivered: make(map[eventKey]bool)}}
+	return &alerter{
+		self:   identity{self, make(map[term]bool)},
+		sender: to,
+		outbox: outbox{delivered: make(map[eventKey]bool)},
+		view:   view{instance: self.Instance, excused: make(map[jobname.Name]time.Time)},
+	}
 }
 
 // update takes the state of the cluster, and sends the events that follow from it.
@@ -84,10 +90,7 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 	if t.view.Cluster == nil || t.view.Here != c.Here {
 		t.lastRead = time.Time{}
 	}
-	t.view = view{Cluster: c, instance: t.self.Instance, now: now, steady: cmp.Or(t.view.steady, c.Since)}
-	if !c.Here || t.view.isDown() {
-		t.view.steady = now
-	}
+	t.view.Cluster, t.view.now = c, now
 	t.self.ClusterID, t.self.Active = cmp.Or(c.ID, t.self.ClusterID), cmp.Or(c.Active, t.self.Active)
 	if t.self.ClusterID != "" && t.self.Active != "" {
 		t.self.terms[term{t.self.ClusterID, t.self.Active}] = true
@@ -100,6 +103,14 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 		}
 	}
 	t.since = since
+	for _, job := range c.Jobs {
+		isExplained := slices.ContainsFunc(t.problems, func(p problem) bool {
+			return p.Job == string(job.Name) && (p.isSymptom || p.reason == reasonStore)
+		})
+		if isExplained || !c.Here || t.view.isDown() {
+			t.view.excused[job.Name] = now
+		}
+	}
 }
 
 // agree decides on the newest state of the record, and writes the result before its events are sent.

@@ -275,6 +275,9 @@ func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
 		c.Job(jobname.Snapshot).Last.Passed = false
 	}
 	s.run(10*time.Minute, "cp1 failure snapshot")
+	s.change = in("job failing") // the prune has not run again yet
+	s.run(time.Minute, "cp1 recovery snapshot")
+	s.run(time.Minute, "cp1 failure prune")
 }
 
 func TestASafeClusterWritesNothing(t *testing.T) {

@@ -16,8 +16,8 @@ const (
 	dangerDelay = 30 * time.Second
 	// settleDelay is longer than the time between two observations. It is the delay of a problem that may be over already.
 	settleDelay = 90 * time.Second
-	// firstBackupDelay is how long the first backup of a restored cluster may run before its absence is an alert.
-	firstBackupDelay = 10 * time.Minute
+	// runDelay takes its place during the run that will show it, such as the first backup of a restored cluster.
+	runDelay = 10 * time.Minute
 	// stallLimit is the history that Kubernetes keeps. After a longer stop of a capture, the changes get a hole.
 	stallLimit = 5 * time.Minute
 )
@@ -52,8 +52,8 @@ type view struct {
 	*status.Cluster
 	instance string
 	now      time.Time
-	// steady is since when this instance has been active for a cluster that serves. Earlier runs may have failed for a past reason.
-	steady time.Time
+	// excused has the time when each job could last fail for a reason that is not its own, such as an outage, or on another instance.
+	excused map[jobname.Name]time.Time
 }
 
 // problems returns the dangers of the verdict, the failed jobs and a stopped capture, the worst first. inOutage means that an alert
@@ -143,12 +143,22 @@ func (v view) dangerProblem(r status.Reason) problem {
 	case v.hasNoStore() && !v.hasCriticalFinding():
 		p.reason = reasonStore
 	case v.Unsaved():
-		p.delay = settleDelay
-		if job := v.Job(jobname.Snapshot); job != nil && job.Attempt == 1 {
-			p.delay = firstBackupDelay
-		}
+		p.delay = v.delayUntilRun(v.Job(jobname.Snapshot))
 	}
 	return p
+}
+
+// delayUntilRun returns the delay of a problem that the next run of a job probably ends. The job may be nil.
+func (v view) delayUntilRun(job *status.Job) time.Duration {
+	if job != nil && (job.Attempt == 1 || v.hasJustPassed(job)) {
+		return runDelay
+	}
+	return settleDelay
+}
+
+// hasJustPassed reports whether the result of a successful run may not be observed yet.
+func (v view) hasJustPassed(job *status.Job) bool {
+	return job.Last != nil && job.Last.Passed && v.now.Sub(job.Last.Finished) < dangerDelay
 }
 
 func (v view) hasCriticalFinding() bool {
@@ -161,14 +171,14 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: cmp.Or(r.Hint, status.ByHand(job.Name)), Since: r.Started,
 		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, job.Name, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
+	mayBeOver := r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
 	switch {
-	case r.Started.Before(v.steady):
-		p.delay = settleDelay
+	case v.failedStores() > 0 && job.Name != jobname.Health:
+		p.reason = reasonStore
+	case mayBeOver:
+		p.delay = v.delayUntilRun(job)
 	case job.Name == jobname.Health: // the next observation may show a danger
 		p.delay = judgePeriod
-	}
-	if v.failedStores() > 0 && job.Name != jobname.Health {
-		p.reason = reasonStore
 	}
 	return p
 }
@@ -221,7 +231,9 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
 		return v.Name + ": the cluster has the data of its backups again, or a newer backup was accepted", hasData && wasRead
 	}
-	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Read.IsZero() })
+	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
+		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)
+	})
 	return v.Name + " is no longer in danger", seesMembers && !isUnread && !v.isDown()
 }
 

@@ -104,6 +104,14 @@ func TestAudit(t *testing.T) {
 		t.Errorf("the log has no findings:\n%s", &w.log)
 	}
 
+	if w.worker().MayPass(t.Context(), status.Record{Audit: seen}) {
+		t.Error("nothing was fixed, and the audit may pass")
+	}
+	disarmed := &status.Audit{Results: []status.AuditResult{{ID: "etcd-alarms", Verdict: "fail"}}}
+	if !w.worker().MayPass(t.Context(), status.Record{Audit: disarmed}) {
+		t.Error("the alarm is gone, and the audit is not worth another run")
+	}
+
 	summary, err := run()
 	if err != nil || !strings.Contains(summary, " checks passed, ") || !strings.HasSuffix(summary, " skipped") {
 		t.Errorf("with accepted findings: %q, %v", summary, err)

@@ -17,6 +17,6 @@ func (r Remedies) Quorum() string { return installer.QuorumHint(cmp.Or(r.Recover
 
 // Lost says what to do about [Lost].
 func (r Remedies) Lost() string {
-	return "to bring the data back, " + cmp.Or(r.Recover, installer.Recover) + "\n" +
+	return "to bring the data back before anything is written, " + cmp.Or(r.Recover, installer.Recover) + "\n" +
 		"if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
 }

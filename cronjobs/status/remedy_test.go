@@ -9,7 +9,7 @@ import (
 )
 
 func TestLostDataLeadToTheRecoveryOfTheInstaller(t *testing.T) {
-	for own, want := range map[string]string{"": "etcdha recover\n", "use talosctl": "back, use talosctl\n"} {
+	for own, want := range map[string]string{"": "etcdha recover\n", "use talosctl": ", use talosctl\n"} {
 		c := statustest.In("data lost", "production")
 		c.Remedies.Recover = own
 		if got := status.Judge(c, statustest.Now).Reasons[0].Hint; !strings.Contains(got, want) {

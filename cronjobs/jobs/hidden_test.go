@@ -1,0 +1,38 @@
+package jobs
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+func TestHiddenChangesAreADanger(t *testing.T) {
+	w := newBucketWorld(t, "lock-mode=GOVERNANCE", "lock-for=30d")
+	w.server.MakeLockBucket(t, "backups")
+	store := w.config.Stores[0].Name
+	w.config.Capture = []string{store}
+	w.save(1)
+	captures := w.capture(w.worker())
+	for len(w.keys("/log/")) < 3 {
+		captures.write(store)
+	}
+	captures.stop()
+	worker := w.worker()
+	headline := func() string {
+		w.ahead += searchPeriod
+		return status.Judge(status.Cluster{Observation: worker.Observe(t.Context())}, w.now()).Headline
+	}
+	const want = "locked changes were deleted or overwritten"
+	if got := headline(); strings.Contains(got, want) {
+		t.Fatalf("before the deletion: %s", got)
+	}
+	w.remove(w.keys("/log/")[1])
+	headline() // finds the damage
+	headline() // finds its cause
+	for range 2 {
+		if got := headline(); !strings.Contains(got, want) {
+			t.Errorf("after the deletion: %s", got)
+		}
+	}
+}
