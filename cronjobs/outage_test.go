@@ -84,7 +84,7 @@ func TestOutage(t *testing.T) {
 			"09:01:00 a emergency: c: quorum is lost",
 			"09:01:00 a notice: c: saved an emergency backup from m1: e1",
 			"11:31:00 a recovery: c: the outage of member m1 is over"})
-		if since := w.events[5].Since.UTC().Format(time.TimeOnly); since != "09:00:00" {
+		if since := w.events[len(w.events)-1].Since.UTC().Format(time.TimeOnly); since != "09:00:00" {
 			t.Errorf("recovered from %s on", since)
 		}
 	})

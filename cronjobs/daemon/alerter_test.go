@@ -95,6 +95,7 @@ func (h *host) judge() {
 	for i := range c.Stores {
 		c.Stores[i].Read = h.now
 	}
+	c.Revision = 1
 	h.change(&c)
 	h.local(&c)
 	h.alerter.update(h.Context(), &c, h.now, h)
@@ -135,12 +136,13 @@ func TestEachDangerIsOneAlertAndOneEnd(t *testing.T) {
 				if !topicOf(e).isOfActive() {
 					dangers++
 				}
-				if e.Hint == "" || !strings.Contains(e.Text, "cp") {
+				if e.Hint == "" || !strings.Contains(e.Text, " (seen on ") && e.Subject != notify.Capture {
 					t.Errorf("no remedy or no host: %+v", e)
 				}
 			}
 			opened := len(s.events)
-			if opened > 1 || (dangers == 1) != (situation.Level == status.Danger) {
+			hasGrown := opened == 2 && s.events[0].Job == string(jobname.Snapshot) // into a danger
+			if opened > 1 && !hasGrown || (dangers == 1) != (situation.Level == status.Danger) {
 				t.Errorf("the level is %s, and the events are %+v", situation.Level, s.events)
 			}
 			s.change = healthy

@@ -136,7 +136,7 @@ func (d *decision) checkDelivery(a *alert) {
 	case isDelivered || isReopened:
 		a.Delivered, a.Version = true, a.Version+1
 	case wasSent, age < deliveryWait, age > remindAfter:
-	case d.view.speaks():
+	case d.view.speaks() || !a.isOpen():
 		d.events = append(d.events, a.Event)
 	}
 }

@@ -135,7 +135,8 @@ func (s *Service) stillTrue(e notify.Event) bool {
 }
 
 // errUnheard is the warning for a configuration in which a failure shows only in the log.
-var errUnheard = fail.WithHint(errors.New("nobody would be told of a failure"), "add a webhook, a ping of a job, or a server that Prometheus can reach")
+var errUnheard = fail.WithHint(errors.New("nobody would be told of a failure"),
+	"add a webhook, a ping of a job, or a server that Prometheus can reach")
 
 // isHeard reports whether a failure of a cluster can reach a person.
 func isHeard(f *config.File, c config.Cluster) bool {
@@ -146,6 +147,6 @@ func isHeard(f *config.File, c config.Cluster) bool {
 // TestWebhooks sends a notice to each webhook, once.
 func (s *Service) TestWebhooks(ctx context.Context) error {
 	name := s.first.Clusters[0].Name
-	return s.notify.Try(ctx, notify.Event{Kind: notify.Notice, Subject: notify.Test, Time: s.Jobs.Now(), Instance: s.Jobs.Instance, Cluster: name,
-		Text: name + ": this is a test of etcdha; failures will arrive here"})
+	return s.notify.Try(ctx, notify.Event{Kind: notify.Notice, Subject: notify.Test, Time: s.Jobs.Now(), Instance: s.Jobs.Instance,
+		Cluster: name, Text: name + ": this is a test of etcdha; failures will arrive here"})
 }

@@ -226,7 +226,8 @@ func (j *judgement) certificates() {
 			verb = "has expired"
 		}
 		if level > Safe {
-			j.add(level, cmp.Or(j.Remedies.Renew, "renew it; this prints the command: etcdha audit"), "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
+			hint := cmp.Or(j.Remedies.Renew, "renew it; for a certificate of the control plane, this says how: etcdha audit")
+			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}
 }
