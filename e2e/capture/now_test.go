@@ -143,10 +143,10 @@ func TestLargeChanges_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	e2etest.ExpectAll(t, c.Start().Log(), "would slow the member down")
-	deleted, err := c.Client.Delete(t.Context(), "/registry/", clientv3.WithPrefix())
-	if err != nil {
-		t.Fatal(err)
-	}
+	// On a busy host, etcd takes longer to apply this than it waits. A repetition deletes nothing, and has the same revision.
+	deleted := wait.Etcd(t, func(ctx context.Context) (*clientv3.DeleteResponse, error) {
+		return c.Client.Delete(ctx, "/registry/", clientv3.WithPrefix())
+	})
 	c.UntilCaughtUp()
 	if p := c.Periods(); len(p) != 1 || p[0].Backups != 2 || p[0].Last != deleted.Header.Revision {
 		t.Errorf("periods: %+v", p)
