@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -22,6 +23,9 @@ type Cluster struct {
 	NodesErr error
 }
 
+// loginTimeout is for a member that has just answered. The timeout of a connection includes the login, which is slow on a busy host.
+const loginTimeout = 30 * time.Second
+
 // ReadCluster reads the revision, the keys, the leases and the nodes of a cluster from a member that has caught up.
 func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership.Observation) (*Cluster, error) {
 	is := &Cluster{Members: seen}
@@ -30,6 +34,7 @@ func ReadCluster(ctx context.Context, config etcdclient.Config, seen *membership
 		return is, nil // the check of the voters says so
 	}
 	endpoint := seen.Members[i].Endpoint
+	config.DialTimeout = max(config.DialTimeout, loginTimeout)
 	client, err := config.Dial(endpoint)
 	if err != nil {
 		return nil, err

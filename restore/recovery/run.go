@@ -176,8 +176,12 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	case errors.Is(err, remote.ErrDisconnected):
 		return true
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
+		isOptional := r.plan.view.StoresAreImplied && r.plan.view.source().way != restores
+		if k == Compare && !isOptional { // it only reads, and members that have just joined can be slow
+			return r.attempts[attempt{k, h.Destination}] < maxStarts
+		}
 		r.skipped = append(r.skipped, k)
-		return r.plan.view.StoresAreImplied && r.plan.view.source().way != restores
+		return isOptional
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
 		r.failed[h.Destination] = fail.WithHint(err, "its data are sound, so a restore would not help; on its host: etcdha host log etcd")
 		return true

@@ -179,6 +179,26 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 	}
 }
 
+func TestAFailedComparisonIsRepeated(t *testing.T) {
+	slow := errors.New("no answer in time")
+	for failures, want := range map[int]error{maxStarts - 1: nil, maxStarts: slow} {
+		attempts := 0
+		m := &model{view: world("empty off, empty off"), during: func(s *Step, _ *Host) error {
+			if s.Kind != Compare {
+				return nil
+			}
+			attempts++
+			if attempts > failures {
+				return nil
+			}
+			return slow
+		}}
+		if _, err := m.recover(t.Context()); !errors.Is(err, want) || attempts != maxStarts {
+			t.Errorf("%d failures: %v after %q", failures, err, m.taken)
+		}
+	}
+}
+
 // A join fails, and leaves a learner. That is removed, so that the next host can join.
 func TestAFailedJoinDoesNotKeepOthersOut(t *testing.T) {
 	m := &model{view: world("empty, empty, empty")}
