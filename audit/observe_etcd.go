@@ -42,13 +42,8 @@ func (o *observation) findV2Keys() {
 	if !slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return m.Status != nil && strings.HasPrefix(m.Status.Version, "3.5.") }) {
 		return
 	}
-	for _, files := range datadir.Running() {
-		if owner, err := files.Owner(); err != nil || owner.Cluster != o.etcd.ClusterID {
-			continue
-		}
-		if found, err := files.HasV2Keys(); err == nil {
-			o.v2Keys = &found
-		}
+	if found, known := datadir.RunningHasV2Keys(o.etcd.ClusterID); known {
+		o.v2Keys = &found
 	}
 }
 

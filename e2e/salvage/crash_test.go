@@ -29,6 +29,7 @@ import (
 type crash struct {
 	*load
 	version string
+	purged  bool // the WAL lacks its beginning
 	hash    *pb.HashKVResponse
 	disks   []disk   // of each member
 	earlier [][]disk // the same at earlier moments, the oldest first
@@ -63,6 +64,7 @@ func newCrash(t *testing.T, version string, members int, purged bool, random *ra
 	c.compact()
 	c.backUp()
 	c.run(80)
+	c.purged = purged
 	if purged {
 		c.purgeWAL()
 	}

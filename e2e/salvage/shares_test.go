@@ -25,6 +25,7 @@ type shares struct {
 // Other rows and columns.
 const (
 	all       = "all"
+	hardCase  = "db: any; one member, no backup, purged WAL"
 	bySurgery = "bbolt surgery"
 	byRestore = "restore of the db"
 )
@@ -39,12 +40,17 @@ func (s *shares) add(c *trial, outcome string) {
 	case c.damages[0].file == "snap":
 		row = "snap: any"
 	}
+	rows := []string{all, row}
+	hasSingleCopies := len(c.disks) == 1 && c.purged && c.backup == nil
+	if hasSingleCopies && slices.ContainsFunc(c.damages, func(d damage) bool { return d.file == "db" }) {
+		rows = append(rows, hardCase)
+	}
 	if *compare {
 		columns = append(columns, c.stockTools()...)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, row := range []string{all, row} {
+	for _, row := range rows {
 		if s.counts[row] == nil {
 			s.counts[row] = make(map[string]int)
 		}

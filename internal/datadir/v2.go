@@ -21,12 +21,31 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
+// RunningHasV2Keys is [Files.HasV2Keys] for the members of a cluster that run on this host. known is false if none could be read.
+func RunningHasV2Keys(cluster uint64) (found, known bool) {
+	for _, files := range Running() {
+		if owner, err := files.Owner(); err != nil || owner.Cluster != cluster {
+			continue
+		}
+		if has, err := files.HasV2Keys(); err == nil {
+			found, known = has, true
+		}
+	}
+	return found, known
+}
+
 // HasV2Keys reports whether a member of etcd 3.5 has keys of the v2 API, or writes of them that it would repeat: in its newest
 // raft snapshot, or in its log since then. It looks where etcdutl check v2store does, which needs a member that is stopped.
 func (f Files) HasV2Keys() (bool, error) {
 	since := uint64(0)
 	names, _ := filepath.Glob(filepath.Join(filepath.Dir(f.DB), "*.snap")) // the pattern is valid
-	if len(names) > 0 {                                                    // a young member has none
+	logs, logsErr := f.logs()
+	for _, name := range slices.Concat(names, logs) {
+		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() { // a pipe would block
+			return false, fmt.Errorf("%s is not a regular file", name)
+		}
+	}
+	if len(names) > 0 { // a young member has none
 		newest, err := snap.Read(zap.NewNop(), slices.Max(names)) // they begin with the term and the index
 		if err != nil {
 			return false, fmt.Errorf("read a raft snapshot: %w", err)
@@ -40,9 +59,8 @@ func (f Files) HasV2Keys() (bool, error) {
 		}
 		since = newest.GetMetadata().GetIndex()
 	}
-	logs, err := f.logs()
-	if err != nil {
-		return false, err
+	if logsErr != nil {
+		return false, logsErr
 	}
 	for _, name := range logs {
 		if found, err := writesV2Keys(name, since); err != nil || found {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // Next returns the next step, or nil if no step is left. It does not ask for consent: see [Plan].
@@ -41,10 +42,16 @@ var ErrNoData = errors.New("no backup is known")
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
 		return fail.WithHint(fail.Verificationf("the data of %s give no exact state, and %w", names(s.hosts), ErrNoData),
-			"give the store of the backups: --store URL; or take what is left, as in docs/power-cut.md: etcdha restore salvage %s --accept-missing", s.hosts[0].Etcd.DataDir)
+			"give the store of the backups: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no host that was reached has data of the cluster, and %w", ErrNoData),
 		"give the store of the backups: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
+}
+
+// takeWhatIsLeft is the hint for data that give no exact state.
+func takeWhatIsLeft(h *Host) string {
+	return fmt.Sprintf("take what is left on %s, as in docs/power-cut.md: etcdha restore salvage %s --accept-missing --out salvaged.db",
+		h.Name, text.Quote(h.Etcd.DataDir))
 }
 
 // checkAllSeen returns an error if an etcd may have the data, or serve, and cannot be observed. --gone does not change that.

@@ -185,6 +185,16 @@ func TestSlowVoterIsAwaited(t *testing.T) {
 	}
 }
 
+func TestPartialSalvageIsOfferedBesideTheBackup(t *testing.T) {
+	v := world("whole damaged off, whole off, empty")
+	v.Salvage = v.SalvageDue()
+	v.Salvage.Err = fail.ErrVerification
+	faults := v.Faults()
+	if hint := fail.Hint(faults[len(faults)-1]); !regexp.MustCompile(`etcdha restore salvage \S+ --accept-missing --out`).MatchString(hint) {
+		t.Errorf("%v: hint %q", faults, hint)
+	}
+}
+
 func TestDamagedDataAreSalvaged(t *testing.T) {
 	for want, result := range map[string]Salvage{
 		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$":        {Verdict: salvage.Complete, Revision: 600},

@@ -53,6 +53,10 @@ func (v *View) Faults() (all []error) {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
 		}
 	}
+	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
+		all = append(all, fail.WithHint(fmt.Errorf("%s: writes that the store lacks may be left here", names(s.hosts)),
+			"in place of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
+	}
 	for _, u := range v.shownUnreachable() {
 		if !v.isDeclaredGone(u) {
 			all = append(all, fmt.Errorf("%s: no login: %w", u.Label(), u.Err))

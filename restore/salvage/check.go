@@ -6,8 +6,6 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
-	"maps"
-	"slices"
 
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -30,9 +28,9 @@ type check struct {
 	wrongIndex bool             // the records are not those of the consistent index
 	mayLackEnd bool             // it lacks a write, which may have been refused
 
-	donors     map[*tree]int // number of records that were taken from each other tree
-	unverified int           // number of values with a single copy
-	doubtful   []string      // keys whose newest value is one of these, and looks damaged
+	donors     map[*tree]int   // number of records that were taken from each other tree
+	unverified int             // number of values with a single copy
+	suspects   map[string]bool // the raw keys of the records among them that look damaged
 }
 
 // checker has what is needed only during a check.
@@ -43,16 +41,17 @@ type checker struct {
 	newest     newestRecords
 	versions   *dbfile.KeyMap   // versionDigest of the newest record of each key
 	orphans    map[string]int64 // keys whose lease does not exist
-	doubts     map[string]bool
-	unlogged   ranges // the revisions of puts that the log does not have, and others between them
+	unlogged   ranges           // the revisions of puts that the log does not have, and others between them
 	kubernetes bool
 }
 
 func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	c := &checker{
-		check:   &check{merge: m, missing: m.missing(), patches: make(map[string]patch), donors: make(map[*tree]int)},
+		check: &check{
+			merge: m, missing: m.missing(), patches: make(map[string]patch), donors: make(map[*tree]int), suspects: make(map[string]bool),
+		},
 		history: h, newest: newestRecords{dbfile.NewKeyMap()}, versions: dbfile.NewKeyMap(),
-		orphans: make(map[string]int64), doubts: make(map[string]bool),
+		orphans: make(map[string]int64),
 	}
 	if m.lacksBeginning() {
 		c.contradiction(1, noEnd, "its oldest records are missing")
@@ -66,7 +65,6 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 		c.contradiction(1, noEnd, "its records end at revision %d, before its compaction", c.previous.Main)
 	}
 	err := c.compareWithLog(ctx)
-	c.doubtful = slices.Sorted(maps.Keys(c.doubts))
 	return c.check, cmp.Or(err, context.Cause(ctx))
 }
 
@@ -147,7 +145,6 @@ func versionDigest(created, version int64) uint64 {
 
 func (c *checker) addValue(r mergedRecord) {
 	delete(c.orphans, string(r.Key))
-	delete(c.doubts, string(r.Key))
 	if r.Tombstone {
 		return
 	}
@@ -158,8 +155,8 @@ func (c *checker) addValue(r mergedRecord) {
 	}
 	if !r.confirmed {
 		c.unverified++
-		if len(c.doubts) < maxNamed && looksDamaged(r.Record) {
-			c.doubts[string(r.Key)] = true
+		if looksDamaged(r.Record) {
+			c.suspects[string(r.RawKey)] = true
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (c *checker) checkValues(ctx context.Context) error {
 			continue
 		}
 		isAtRestart := len(among) > 0 && among[0].Term != among[len(among)-1].Term
-		if isAtRestart && !c.file.isSnapshot && !looksDamaged(r.Record) {
+		if isAtRestart && !c.file.isSnapshot && !mayBeDamaged(r.Record) {
 			c.diverged = among.lastIndex()
 			continue
 		}
@@ -138,7 +138,7 @@ func (c *checker) checkValues(ctx context.Context) error {
 			continue
 		}
 		c.patches[string(r.RawKey)] = similar[0]
-		delete(c.doubts, string(r.Key))
+		delete(c.suspects, string(r.RawKey))
 	}
 	return nil
 }

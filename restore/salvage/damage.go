@@ -1,9 +1,7 @@
 package salvage
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,10 +9,8 @@ import (
 	"path/filepath"
 
 	"go.etcd.io/etcd/server/v3/etcdserver/api/snap"
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // Damage is a fault of one file of a member.
@@ -72,30 +68,4 @@ func checkSnapFile(name string) error {
 		_, err = snap.Read(etcdLog, name)
 	}
 	return err
-}
-
-// looksDamaged reports whether a value of Kubernetes is malformed, or has as many zeros as a lost sector.
-func looksDamaged(r dbfile.Record) bool {
-	if !bytes.HasPrefix(r.Key, []byte("/")) {
-		return false
-	}
-	if bytes.HasPrefix(r.Value, []byte(`{"apiVersion":`)) || bytes.HasPrefix(r.Value, []byte(`{"kind":`)) {
-		return !json.Valid(r.Value)
-	}
-	if !bytes.HasPrefix(r.Value, []byte("k8s")) {
-		return false
-	}
-	envelope, isProtobuf := bytes.CutPrefix(r.Value, []byte("k8s\x00"))
-	return bytes.Contains(r.Value, zeroSector) || isProtobuf && !isMessage(envelope)
-}
-
-func isMessage(data []byte) bool {
-	for len(data) > 0 {
-		_, _, n := protowire.ConsumeField(data)
-		if n < 0 {
-			return false
-		}
-		data = data[n:]
-	}
-	return true
 }

@@ -36,6 +36,7 @@ type Member struct {
 
 	Damage []Damage // of all its files
 
+	files  datadir.Files
 	lock   *os.File
 	log    *log
 	dbs    []*dbFile // snap/db first, then the *.snap.db files
@@ -53,7 +54,7 @@ func openMember(dir, walDir string) (*Member, error) {
 		return nil, fail.WithHint(fail.Usagef("%s is a file, not the data directory of a member", dir),
 			"name the directory that has member/ in it, and unpack an archive first; a db without its directory goes to DIR/member/snap/db")
 	}
-	m := &Member{Dir: dir, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
+	m := &Member{Dir: dir, files: files, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
 	if m.dbs[0].err == nil {
 		// etcd takes this lock when it starts. Other errors are of file systems without locks.
 		var err error

@@ -135,7 +135,8 @@ func atLowest(lowest, all []*cursor) []*cursor {
 	return lowest
 }
 
-// vote chooses among the copies of a record. Each file has one vote, and a checksum outweighs all of them.
+// vote chooses among the copies of a record. Each file has one vote, and a checksum outweighs all of them. In a tie, a copy that
+// looks damaged loses.
 func vote(copies []*cursor, h *history) (best mergedRecord) {
 	checksum, most := len(copies), 0
 	for _, c := range copies {
@@ -158,13 +159,32 @@ func vote(copies []*cursor, h *history) (best mergedRecord) {
 				votes += checksum
 			}
 		}
-		if votes > most {
+		rank := cmp.Compare(votes, most)
+		if rank == 0 {
+			rank = compareLooks(c.Record, best.Record)
+		}
+		if rank > 0 {
 			most, best = votes, mergedRecord{RawRecord: c.RawRecord, from: c.tree, confirmed: votes > 1}
-		} else if votes == most {
+		} else if rank == 0 {
 			best.disputed = true
 		}
 	}
 	return best
+}
+
+// compareLooks returns 1 if only b looks damaged, -1 if only a does, and otherwise 0. Damage can also hide that a value is of Kubernetes,
+// so the other copy has to begin alike.
+func compareLooks(a, b dbfile.Record) int {
+	beginsAlike := func(sound, damaged dbfile.Record) bool {
+		return bytes.HasPrefix(sound.Value, damaged.Value[:len(protobufMagic)])
+	}
+	switch isA, isB := looksDamaged(a), looksDamaged(b); {
+	case isB && !isA && beginsAlike(a, b):
+		return 1
+	case isA && !isB && beginsAlike(b, a):
+		return -1
+	}
+	return 0
 }
 
 // A cursor is at one of the readable records of a tree, or at their end.

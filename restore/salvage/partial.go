@@ -29,6 +29,7 @@ type partial struct {
 	edits    map[string]edit
 	deleted  []write         // ranges that were deleted after index
 	guessed  map[string]bool // keys
+	doubts   doubts          // these keys are left out
 }
 
 // An edit is the last write to a key in the log, if that is newer than its records.
@@ -66,6 +67,12 @@ func newPartial(ctx context.Context, c *check, h *history, files []*dbFile) (*pa
 			p.name(key)
 		}
 	}
+	p.doubts = c.doubtsAt(ctx, h, noEnd)
+	maps.DeleteFunc(p.doubts, func(key string, d doubt) bool {
+		revision, _ := p.newest.get([]byte(key))
+		_, edited := p.edits[key]
+		return edited || revision != d.revision || p.isDeleted(key, d.lease)
+	})
 	return p, cmp.Or(err, context.Cause(ctx))
 }
 
@@ -85,6 +92,10 @@ func (p *partial) loose(ctx context.Context) iter.Seq[dbfile.RawRecord] {
 func (p *partial) addLoose(r dbfile.Record) {
 	known, existed := p.newest.get(r.Key)
 	if r.Main <= known {
+		return
+	}
+	if p.missing.has(r.Main) && looksDamaged(r) { // another page can have a sound copy
+		p.name(string(r.Key))
 		return
 	}
 	if !p.missing.has(r.Main) { // the tree would have it, so the key was deleted or written again
@@ -145,6 +156,11 @@ func (p *partial) hasExpired(lease int64) bool {
 	return lease != 0 && p.history.leases[lease].revoked != 0
 }
 
+// isDeleted reports whether the log deletes a key with its lease, or in a range.
+func (p *partial) isDeleted(key string, lease int64) bool {
+	return p.hasExpired(lease) || slices.ContainsFunc(p.deleted, func(w write) bool { return w.deletes(key) })
+}
+
 // isEmpty reports whether nothing was found.
 func (p *partial) isEmpty() bool { return p.revision == 0 && len(p.edits) == 0 }
 
@@ -156,8 +172,9 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 		_, edited := p.edits[string(r.Key)]
 		_, again := written.Get(r.Key)
 		isNewest := exists && revision == r.Main && r.Version > 0 && !edited
-		isDeleted := p.hasExpired(r.Lease) || slices.ContainsFunc(p.deleted, func(w write) bool { return w.deletes(string(r.Key)) })
-		if isNewest && !isDeleted && !again {
+		_, isDoubtful := p.doubts[string(r.Key)]
+		isLeftOut := isDoubtful || p.isDeleted(string(r.Key), r.Lease)
+		if isNewest && !isLeftOut && !again {
 			written.Set(r.Key, 0)
 			b.add(r)
 		}
@@ -166,7 +183,7 @@ func (p *partial) write(ctx context.Context, b *builder) error {
 	if p.check != nil {
 		p.check.patched(ctx, p.history)(keep)
 	}
-	p.loose(ctx)(keep)
+	p.loose(ctx)(func(r dbfile.RawRecord) bool { return looksDamaged(r.Record) || keep(r) })
 	revision := max(p.revision, 1)
 	err := p.history.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
 		for _, w := range writesOf(r) {

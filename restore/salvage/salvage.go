@@ -63,9 +63,11 @@ type Plan struct {
 	LaterData bool
 
 	// Unverified is the number of values of which only one db has a copy. A db has no checksums, so changed bytes in them can go unnoticed.
-	// Doubtful are the keys among them whose value is of Kubernetes, and is malformed or has a sector of zeros; at most 10,000.
+	// Doubtful are the keys among them whose newest value is of Kubernetes, and is malformed or has lost a sector; at most 10,000.
+	// They make the verdict [Partial], and the snapshot does not have them. OtherKeys is the verdict apart from them.
 	Unverified int
 	Doubtful   []string
+	OtherKeys  Verdict
 
 	// These describe a [Partial] result, which can also lack writes after Revision.
 	Missing      []Revisions
@@ -78,6 +80,7 @@ type Plan struct {
 	base           *base  // nil without an exact state
 	fullest        *check // see [Plan.choose]
 	partial        *partial
+	doubts         doubts
 }
 
 // Open is [OpenWith] for some directories. It returns [Plan.Err] if they have no exact state.
@@ -102,6 +105,9 @@ func OpenWith(ctx context.Context, o Options) (*Plan, error) {
 	}
 	if err == nil {
 		err = p.judge(ctx)
+	}
+	if err == nil {
+		err = p.judgeDoubts(ctx)
 	}
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
@@ -172,7 +178,13 @@ func (p *Plan) readDBs(ctx context.Context, o Options) error {
 		return nil
 	}
 	for s := range o.Snapshots(p.Members[0].Cluster) {
-		if err := p.addSnapshot(ctx, s); err != nil || isWhole() {
+		if err := p.addSnapshot(ctx, s); err != nil {
+			return err
+		}
+		if !isWhole() {
+			continue
+		}
+		if left, err := p.base.doubts(ctx, p.history); err != nil || len(left) == 0 {
 			return err
 		}
 	}

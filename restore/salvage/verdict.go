@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // A Verdict says what a salvage recovers.
@@ -22,6 +23,7 @@ const (
 	// Prefix means that everything up to [Result.Certain] is there. Later writes can be missing.
 	Prefix Verdict = "prefix"
 	// Partial means that the revisions in [Plan.Missing] are lost, so that keys can be old, missing, or back from deletion.
+	// The revisions of [Plan.Doubtful] count as lost.
 	Partial Verdict = "partial"
 	// Lost means that no data were found.
 	Lost Verdict = "lost"
@@ -115,7 +117,7 @@ func (p *Plan) describeSources() {
 	if c == nil {
 		return
 	}
-	p.Unverified, p.Doubtful = max(c.unverified-len(c.patches), 0), c.doubtful
+	p.Unverified = max(c.unverified-len(c.patches), 0)
 	p.Sources = append(p.Sources, fmt.Sprintf("%s: up to revision %d", c.tree, min(p.Revision, c.revision)))
 	for _, t := range c.others {
 		if n := c.donors[t]; n > 0 {
@@ -159,11 +161,31 @@ func (p *Plan) countVoters() (hasMajority bool, err error) {
 	return hasMajority && len(p.Strangers) == 0, err
 }
 
+// HasV2Keys reports whether a member has keys of etcd's v2 API, or recent requests to it. No snapshot has such keys. Each call reads
+// the logs again. It does not find keys behind damage.
+func (p *Plan) HasV2Keys() bool {
+	if c := p.source(); c != nil && c.StorageVersion != "" { // etcd 3.6 does not start with them
+		return false
+	}
+	return slices.ContainsFunc(p.Members, func(m *Member) bool {
+		found, _ := m.files.HasV2Keys() // the member has the damage
+		return found
+	})
+}
+
 // Err returns nil if [Plan.Write] makes a snapshot, and otherwise an error of verification that says why not.
 func (p *Plan) Err() error {
 	switch {
 	case p.Verdict == Lost:
 		return fail.WithHint(fail.Verificationf("no data are left in %s", p.Members[0].Dir), "name the data directories of more members, or restore a backup")
+	case p.Verdict == Partial && p.OtherKeys.IsExact() && !p.acceptsPartial:
+		var dirs string
+		for _, m := range p.Members {
+			dirs += " " + text.Quote(m.Dir)
+		}
+		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s: %w", p.Members[0].Dir, p.doubtErr()),
+			"another member or a backup may have a sound copy; to make a snapshot without what looks damaged:\n"+
+				"etcdha restore salvage%s --accept-missing --out salvaged.db", dirs)
 	case p.Verdict == Partial && !p.acceptsPartial:
 		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s", p.Members[0].Dir),
 			"give etcdha restore salvage the directories of more members, a snapshot file or a store; or take what is left with its flag --accept-missing")

@@ -143,6 +143,9 @@ func (p *Plan) replay(ctx context.Context, db string, w io.Writer) (r *Result, e
 func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Result, error) {
 	small := db + ".subset"
 	keys, err := subsetOf(ctx, p.base.entries)
+	for key := range p.doubts {
+		keys.add([]byte(key), nil)
+	}
 	if err == nil {
 		err = dbfile.View(db, func(all *dbfile.File) error { return keys.extract(ctx, all, small) })
 	}
@@ -155,6 +158,9 @@ func (p *Plan) update(ctx context.Context, db string, be backend.Backend) (*Resu
 	}
 	before := m.kv.Rev()
 	r, err := p.applyLog(ctx, m)
+	if err == nil && len(p.doubts) > 0 {
+		r.Certain, err = 0, p.deleteDoubtful(ctx, m)
+	}
 	if err := errors.Join(err, m.close()); err != nil {
 		return nil, err
 	}

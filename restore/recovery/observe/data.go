@@ -87,7 +87,8 @@ func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recov
 		return nil // etcd has ended before it found a cluster
 	}
 	d.Cluster, d.Member = m.Cluster, m.Member
-	if plan.Verdict.IsExact() && len(plan.Cluster) > len(d.Members) { // the log has added members; without a base, it has only a part of the list
+	// The log has added members. Without a base, it has only a part of the list.
+	if plan.OtherKeys.IsExact() && len(plan.Cluster) > len(d.Members) {
 		d.Members = plan.Cluster
 	}
 	if m.Err() != nil { // the log can be all that is left

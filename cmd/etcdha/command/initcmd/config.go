@@ -23,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -169,7 +170,19 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	set.Files = strings.Join(keptFiles(ctx, own, cluster), ", ")
 	set.Audit = set.Files != "" && members >= 3
 	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))
+	s.warnOfV2Keys(cluster)
 	return nil
+}
+
+// warnOfV2Keys needs the files of a member on this host. etcd 3.6 does not start with such keys.
+func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
+	if !slices.ContainsFunc(cluster.Members, func(m *snapshot.Member) bool { return strings.HasPrefix(m.Status.Version, "3.5.") }) {
+		return
+	}
+	if found, _ := datadir.RunningHasV2Keys(cluster.ID); found {
+		console.PrintCheck(s.out, snapshot.Check{Name: "v2 keys", Verdict: snapshot.NotComparable,
+			Detail: "etcd has keys of its v2 API, and no backup will contain them; move their programs to the v3 API"})
+	}
 }
 
 // keptFiles returns the installers whose files this host has for the cluster.

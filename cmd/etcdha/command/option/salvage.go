@@ -186,10 +186,13 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 		return nil, err
 	}
 	hint := "etcdha restore salvage --accept-missing " + text.Quote(dir)
-	if s.Verdict == salvage.Partial {
+	if len(s.Doubtful) > 0 {
+		c.Log.Warn("values that look damaged are left out", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
+	}
+	if s.OtherKeys == salvage.Partial {
 		c.Log.Warn("revisions are missing: objects can be old, missing, or back from deletion, and have no history", "hint", hint)
 	}
-	if s.Verdict == salvage.Prefix {
+	if s.OtherKeys == salvage.Prefix {
 		c.Log.Warn("the directory can lack the newest writes", "hint", hint)
 	}
 	var in *OpenDB

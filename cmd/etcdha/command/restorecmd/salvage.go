@@ -69,6 +69,10 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 			return err
 		}
 	}
+	if plan.Err() != nil && len(plan.Doubtful) > 0 {
+		err = fail.ReplaceHint(err, "another member or a backup may have a sound copy; to make a snapshot without what looks damaged:\n"+
+			"%s --accept-missing --out %s", o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
+	}
 	out := s.output()
 	out.NewestBackup = compareWithBackup(s, plan.Newest)
 	if done, printErr := o.format.Print(c.Stdout, out); done {
@@ -87,13 +91,18 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 	return err
 }
 
+// repeat returns the command with its sources, and with some more of the typed flags.
+func (o *salvageOptions) repeat(c *cmdline.Call, newest *snapshot.Backup, more ...string) string {
+	flags := c.Repeat(more...) + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
+	if c.IsTyped("store") && o.wouldBePlain(newest) {
+		flags += " --encrypt-to RECIPIENT"
+	}
+	return "etcdha restore salvage" + quoteAll(c.Args) + flags
+}
+
 func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot.Backup) {
 	if s.result == nil || o.dryRun {
-		flags := c.Repeat("accept-missing") + o.store.Repeat(c) + c.Repeat("encrypt-to", "recipients-file", "sign-key")
-		if c.IsTyped("store") && o.wouldBePlain(newest) {
-			flags += " --encrypt-to RECIPIENT"
-		}
-		line := "etcdha restore salvage" + quoteAll(c.Args) + flags + " --out FILE"
+		line := o.repeat(c, newest, "accept-missing") + " --out FILE"
 		if c.IsTyped("store") {
 			console.PrintThen(c.Stdout, "To write the file, and to add it to the store as a backup:", line)
 		} else {

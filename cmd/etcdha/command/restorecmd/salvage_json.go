@@ -20,9 +20,10 @@ type salvageOutput struct {
 	Verdict    salvage.Verdict `json:"verdict"`
 	Sources    []string        `json:"sources,omitempty"`
 	Unverified int             `json:"unverified"`         // values without a second copy
-	Doubtful   []string        `json:"doubtful,omitempty"` // keys whose value looks damaged
+	Doubtful   []string        `json:"doubtful,omitempty"` // keys whose value looks damaged; the snapshot does not have them
 	Missing    [][2]int64      `json:"missing,omitempty"`  // first and last revisions
 	Affected   []string        `json:"affected,omitempty"` // keys
+	V2Keys     bool            `json:"v2Keys,omitempty"`   // etcd has keys of its v2 API, which no snapshot contains
 
 	NewestBackup *comparedBackup `json:"newestBackup,omitempty"` // in the store
 }
@@ -52,6 +53,7 @@ func (s salvaged) output() salvageOutput {
 	out := salvageOutput{
 		Complete: s.Complete, Voters: s.Voters, Survivors: s.Survivors,
 		Verdict: s.Verdict, Sources: s.Sources, Unverified: s.Unverified, Doubtful: s.Doubtful, Affected: s.Guessed,
+		V2Keys: s.HasV2Keys(),
 	}
 	for _, r := range s.Missing {
 		out.Missing = append(out.Missing, [2]int64{r.First, r.Last})

@@ -55,6 +55,10 @@ func (s salvaged) print(w io.Writer) {
 	printList(w, "Used", s.Sources)
 	printList(w, "Not used, because nothing shows that it has the same history", s.Ignored)
 	s.printVerdict(w)
+	if s.HasV2Keys() {
+		fmt.Fprintf(w, "%s: this etcd has some, and no snapshot contains them. Keep the data directories\n",
+			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
+	}
 	for _, m := range s.Strangers {
 		console.Printf(w, "%s does not fit the raft log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
 	}
@@ -62,9 +66,10 @@ func (s salvaged) print(w io.Writer) {
 		printSalvageResult(w, s.result)
 	}
 	if s.Unverified > 0 {
-		fmt.Fprintf(w, "  %s could not be compared with a second copy; changed bytes there can go unnoticed\n", english.Plural(s.Unverified, "value", ""))
+		fmt.Fprintf(w, "  changed bytes can go unnoticed in %s without a second copy; another member or a backup of any age can have one\n",
+			english.Plural(s.Unverified, "value", ""))
 	}
-	printList(w, "These values are included, and look damaged", s.Doubtful)
+	printList(w, "These values look damaged, and are left out", s.Doubtful)
 	printList(w, "Known to be affected; compare these keys with a backup or with your manifests", s.Guessed)
 }
 
@@ -90,23 +95,52 @@ func (s salvaged) printVerdict(w io.Writer) {
 	voters := fmt.Sprintf("%d of %d voters are here with the end of their raft log", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
-		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", console.Paint(w, console.Green, "Every acknowledged write can be recovered"), voters)
+		colour := console.Green
+		if s.Unverified > 0 {
+			colour = console.Yellow
+		}
+		headline := console.Paint(w, colour, "Every acknowledged write can be recovered"+s.reservation("but"))
+		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", headline, voters)
 	case salvage.Prefix:
 		if s.Survivors > s.Voters/2 {
 			voters = "the raft logs have a gap, or do not fit the db"
 		}
-		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"), voters)
+		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
+		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
 		if s.LaterData {
 			fmt.Fprintln(w, "Later writes are left behind a gap. restore salvage --accept-missing takes them too, and is not exact")
 		}
 	case salvage.Partial:
-		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion\n", console.Paint(w, console.Red, "Revisions are missing"))
+		if s.OtherKeys.IsExact() {
+			s.printDoubt(w)
+			return
+		}
+		headline := console.Paint(w, console.Red, "Revisions are missing")
+		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion%s\n", headline, s.reservation("and"))
 		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
 		if s.SettingsLost {
 			fmt.Fprintln(w, "  users, roles and alarms of etcd are lost, and its authentication is off")
 		}
 	case salvage.Lost: // the error says so
 	}
+}
+
+// printDoubt prints the verdict if only doubtful values keep the result from being exact.
+func (s salvaged) printDoubt(w io.Writer) {
+	others := "The other keys have every acknowledged write"
+	if s.OtherKeys != salvage.Complete {
+		others = "The other keys can lack the newest writes"
+	}
+	lost := console.Paint(w, console.Red, english.Plural(len(s.Doubtful), "object", "")+" cannot be recovered")
+	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s%s\n", lost, others, s.reservation("but"))
+}
+
+// reservation ends a headline if some values have no second copy.
+func (s salvaged) reservation(conjunction string) string {
+	if s.Unverified == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %s %s could not be compared with a second copy", conjunction, english.Plural(s.Unverified, "value", ""))
 }
 
 // end returns up to where an exact result has everything.
@@ -138,7 +172,10 @@ func missingRevisions(plan *salvage.Plan) string {
 		}
 		parts = append(parts, fmt.Sprintf("%d to %d", r.First, r.Last))
 	}
-	return strings.Join(append(parts, fmt.Sprintf("possibly some after %d", plan.Revision)), ", ")
+	if plan.OtherKeys != salvage.Complete {
+		parts = append(parts, fmt.Sprintf("possibly some after %d", plan.Revision))
+	}
+	return strings.Join(parts, ", ")
 }
 
 func printList(w io.Writer, title string, items []string) {

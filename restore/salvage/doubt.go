@@ -1,0 +1,136 @@
+package salvage
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// A doubt is the newest record of a key, whose value looks damaged and has no second copy.
+type doubt struct {
+	revision, lease int64
+	touched         bool // an entry may have given the key another revision or lease
+}
+
+// doubts are by key.
+type doubts map[string]doubt
+
+// doubtsAt returns the doubts about the state at a revision.
+func (c *check) doubtsAt(ctx context.Context, h *history, revision int64) doubts {
+	found := make(doubts)
+	if c == nil || len(c.suspects) == 0 {
+		return found
+	}
+	for r := range c.records(ctx, h) {
+		if r.Main > revision {
+			break
+		}
+		delete(found, string(r.Key))
+		if c.suspects[string(r.RawKey)] {
+			found[string(r.Key)] = doubt{revision: r.Main, lease: r.Lease}
+		}
+	}
+	return found
+}
+
+// doubts returns the doubts that are left after the entries. An entry that etcd may have refused ends no doubt.
+func (b *base) doubts(ctx context.Context, h *history) (doubts, error) {
+	c := b.check
+	found := c.doubtsAt(ctx, h, b.revision)
+	if len(found) == 0 {
+		return nil, nil
+	}
+	if mayRefuse := c.AuthEnabled || len(c.Alarms) > 0; mayRefuse || h.ruleChanges.lastIndex() > b.index {
+		return found, nil
+	}
+	err := b.entries.forEachRequest(ctx, func(e entry, r *etcdserverpb.InternalRaftRequest) {
+		if id := r.LeaseRevoke.GetID(); id != 0 {
+			maps.DeleteFunc(found, func(_ string, d doubt) bool { return d.lease == id && !d.touched })
+		}
+		for _, w := range writesOf(r) {
+			found.apply(w, c.hasLease(h, w.put.GetLease(), e.Index))
+		}
+	})
+	return found, err
+}
+
+// hasLease reports whether the entry at an index can put a key with a lease, which may be 0.
+func (c *check) hasLease(h *history, id int64, index uint64) bool {
+	_, inDB := c.leases[id]
+	life := h.leases[id]
+	exists := inDB || life.granted != 0 && life.granted < index
+	return id == 0 || exists && !life.endedBefore(index)
+}
+
+// apply ends the doubts about the values that a write certainly replaces or deletes.
+func (all doubts) apply(w write, hasLease bool) {
+	if len(w.end) > 0 && w.expects == unconditional {
+		maps.DeleteFunc(all, func(key string, _ doubt) bool { return w.deletes(key) })
+	}
+	d, exists := all[string(w.key)]
+	if !exists || len(w.end) > 0 {
+		return
+	}
+	holds := w.expects == unconditional || w.expects == d.revision && !d.touched
+	switch {
+	case w.expects == otherCondition, isPartial(w.put):
+		d.touched = true
+		all[string(w.key)] = d
+	case holds && hasLease:
+		delete(all, string(w.key))
+	}
+}
+
+// judgeDoubts lowers the verdict if the result would have values that look damaged, and notes the damage of the member that has them.
+func (p *Plan) judgeDoubts(ctx context.Context) (err error) {
+	if p.partial != nil {
+		p.doubts = p.partial.doubts
+	} else if p.doubts, err = p.base.doubts(ctx, p.history); err != nil {
+		return err
+	}
+	if p.OtherKeys = p.Verdict; len(p.doubts) == 0 {
+		return context.Cause(ctx)
+	}
+	p.Verdict, p.Complete = Partial, false
+	p.Doubtful = slices.Sorted(maps.Keys(p.doubts))
+	p.Doubtful = p.Doubtful[:min(len(p.Doubtful), maxNamed)]
+	missing := ranges(p.Missing)
+	for _, d := range p.doubts {
+		missing.add(d.revision, d.revision)
+	}
+	p.Missing = missing
+	file := p.source().file
+	for _, m := range p.Members {
+		if slices.Contains(m.dbs, file) {
+			m.Damage = append(m.Damage, Damage{File: file.name, Err: p.doubtErr(), Fatal: true})
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (p *Plan) doubtErr() error {
+	if len(p.doubts) == 1 {
+		return fmt.Errorf("the value of %q looks damaged", p.Doubtful[0])
+	}
+	return fmt.Errorf("the values of %q and %d more look damaged", p.Doubtful[0], len(p.doubts)-1)
+}
+
+// deleteDoubtful deletes the keys whose values still look damaged after the entries. The values stay in the history.
+func (p *Plan) deleteDoubtful(ctx context.Context, m *machine) error {
+	for _, key := range slices.Sorted(maps.Keys(p.doubts)) {
+		now, err := m.kv.Range(ctx, []byte(key), nil, mvcc.RangeOptions{})
+		if err != nil {
+			return fmt.Errorf("read %q: %w", key, err)
+		}
+		if len(now.KVs) > 0 && looksDamaged(dbfile.Record{Key: []byte(key), Value: now.KVs[0].Value}) {
+			m.kv.DeleteRange([]byte(key), nil)
+		}
+	}
+	return nil
+}
