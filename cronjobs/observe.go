@@ -85,6 +85,7 @@ func (c *cluster) saw(seen status.Observation) (before status.Cluster) {
 	}
 	if seen.Stores == nil { // see memberObserver
 		seen.Stores, seen.Restore = c.observed.Stores, c.observed.Restore
+		seen.ForeignStore = c.observed.ForeignStore
 	}
 	seen.Stores = c.stores(seen.Stores)
 	for i, s := range seen.Stores {

@@ -10,10 +10,12 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/atomicfile"
@@ -49,11 +51,25 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 	if errors.Is(err, fail.ErrVerification) && w.hasChanged(ctx, newest) {
 		err = errors.New("it is still being written") // the next attempt gets all of it
 	}
+	if errors.Is(err, fail.ErrVerification) && fail.Hint(err) == "" {
+		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not one of them, set foreign.match")
+	}
+	if err == nil {
+		err = w.trustForeign(ctx, newest, report)
+	}
 	if err != nil {
 		return "", fmt.Errorf("snapshot %s: %w", newest.Key, err)
 	}
 	return fmt.Sprintf("%s of %s UTC, with %s at revision %d, restored and compared", newest.Key, status.Date(newest.Modified),
 		text.Count(report.TotalKeys, "key"), report.CurrentRevision()), nil
+}
+
+// usedStores returns the stores of the cluster, and that of the other tool.
+func (w *Worker) usedStores() []config.Store {
+	if !w.cluster.Has(jobname.VerifyForeign) {
+		return w.cluster.Stores
+	}
+	return append(slices.Clone(w.cluster.Stores), w.cluster.Foreign.Store)
 }
 
 // pruneRecords removes old records of runs, for a cluster that cannot have the job prune.
@@ -78,12 +94,16 @@ func (w *Worker) hasChanged(ctx context.Context, f storage.File) bool {
 
 // NewestForeign returns the snapshot of another tool that was modified last. It ignores files that are dated in the future. If
 // the store has no snapshot younger than the maximum age, the error is a [fail.ErrVerification].
-func (w *Worker) NewestForeign(ctx context.Context) (newest storage.File, _ error) {
-	c := w.cluster.Foreign
-	store, err := OpenStore(ctx, c.Store, w.Now, w.Random)
+func (w *Worker) NewestForeign(ctx context.Context) (storage.File, error) {
+	store, err := w.Stores.open(ctx, w.cluster.Foreign.Store, w.Options)
 	if err != nil {
-		return newest, err
+		return storage.File{}, err
 	}
+	return during(ctx, store, func(ctx context.Context, _ *call) (storage.File, error) { return w.newestForeignIn(ctx, store.Store) })
+}
+
+func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newest storage.File, _ error) {
+	c := w.cluster.Foreign
 	browser, ok := store.(storage.Browser)
 	if !ok {
 		return newest, fail.Usagef("%s cannot list the files of other tools", store)
@@ -109,6 +129,20 @@ func (w *Worker) NewestForeign(ctx context.Context) (newest storage.File, _ erro
 // besideSnapshots matches unfinished files, checksums, notes, and the manifests that OpenShift saves.
 var besideSnapshots = regexp.MustCompile(`(?i)\.(part|partial|tmp|lock|md5|sha\d*(sum)?|sig|asc|json|ya?ml|log|txt|md|sh)$|^static_kuberesources_|^\w+sums$`)
 
+// Scripts save the certificates and manifests of a node beside its snapshots, as files or in an archive.
+var (
+	nodeFile      = regexp.MustCompile(`(?i)\.(crt|csr|key|pem|pub|conf)$`)
+	archiveFile   = regexp.MustCompile(`(?i)\.(tar|tgz|zip)(\.|$)`)
+	nodeWords     = regexp.MustCompile(`(?i)(^|[^a-z])(pki|certs?|certificates|ssl|tls|manifests|etc.kubernetes)([^a-z]|$)`)
+	snapshotWords = regexp.MustCompile(`(?i)snap|(^|[^a-z])(db|data|and|with)[^a-z]`)
+)
+
+// hasOnlyNodeFiles reports whether a name says so, and the pattern does not ask for such archives.
+func hasOnlyNodeFiles(base, pattern string) bool {
+	isTheirArchive := archiveFile.MatchString(base) && nodeWords.MatchString(base) && !snapshotWords.MatchString(base)
+	return nodeFile.MatchString(base) || isTheirArchive && !nodeWords.MatchString(pattern)
+}
+
 // isSnapshot judges a file by its name, because a damaged snapshot can have any content. Hidden directories have the metadata of k3s.
 func isSnapshot(name, pattern string) bool {
 	_, base := path.Split(name)
@@ -116,7 +150,7 @@ func isSnapshot(name, pattern string) bool {
 		return false
 	}
 	matches, _ := path.Match(cmp.Or(pattern, "*"), base) // the configuration has checked it
-	return matches && !clutter.Is(name)
+	return matches && !clutter.Is(name) && !hasOnlyNodeFiles(base, pattern)
 }
 
 func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.Report, error) {

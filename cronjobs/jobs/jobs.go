@@ -39,6 +39,7 @@ type Options struct {
 	GuardCommand  []string  // calls [snapshot.GuardConnection]; without it, db files are not copied from this host
 	Version       string    // of etcdha, for records and reports
 	Random        io.Reader // for ids; has to allow concurrent reads
+	AcceptForeign string    // a snapshot of another tool that passes even if it is suspicious
 	// Now has to be monotonic, as time.Now is.
 	Now func() time.Time
 	Log *slog.Logger
@@ -85,7 +86,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}
-	w.Stores.use(c.Stores, 1)
+	w.Stores.use(w.usedStores(), 1)
 	for _, s := range c.Stores {
 		cache := newCache(s.Name)
 		cache.hidden.Now, cache.hidden.Log = o.Now, o.Log
@@ -118,7 +119,7 @@ func (w *Worker) CheckFiles() error {
 
 // Close closes the connection to the member on this host, and releases the stores. It is called once.
 func (w *Worker) Close() {
-	w.Stores.use(w.cluster.Stores, -1)
+	w.Stores.use(w.usedStores(), -1)
 	if w.local != nil {
 		w.local.close()
 	}

@@ -26,11 +26,14 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	}
 	var members status.Observation
 	wg.Go(func() { members = w.ObserveMembers(ctx) })
+	var foreign status.ForeignStore
+	wg.Go(func() { foreign = w.seeForeign(ctx) })
 	wg.Wait()
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
 		members = w.ObserveMembers(ctx) // the backup may be newer than what the members have said
 	}
 	members.Stores, members.Restore = seen, w.seeRestore(ctx, seen)
+	members.ForeignStore = foreign
 	return members
 }
 

@@ -109,7 +109,11 @@ func (p *pruning) extendLocks(ctx context.Context) (err error) {
 
 // records removes all but the newest records of each job.
 func (p *pruning) records(ctx context.Context) error {
-	for _, job := range jobname.All {
+	names := jobname.All
+	if p.cluster.Has(jobname.VerifyForeign) {
+		names = append([]jobname.Name{trustedForeign}, names...)
+	}
+	for _, job := range names {
 		all, err := p.vault.JobRecords(ctx, string(job))
 		if err != nil {
 			return err

@@ -37,7 +37,7 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	s.Lose, s.Counted = lose(c, now)
 	if job := c.Foreign(); job != nil {
 		s.None, s.Never = "by another tool", "no"
-		if job.Last != nil && job.Last.Passed {
+		if job.Last != nil && job.Last.Passed && c.ForeignStore.Err == "" {
 			s.WhyNone, s.Never = job.Last.Summary, status.Relative(job.Last.Finished, now)
 		}
 		return s

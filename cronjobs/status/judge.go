@@ -61,6 +61,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j.backups()
 	j.restore()
 	j.stores()
+	j.foreignStore()
 	j.captures()
 	j.sizes()
 	j.certificates()

@@ -59,6 +59,7 @@ type Observation struct {
 	Remedies Remedies
 
 	Stores       []Store // all stores of the configuration, in its order
+	ForeignStore ForeignStore
 	Certificates []Certificate
 	KeyErr       string // why the identities of this instance do not open its backups; "" if they do, or if it has none
 	Keys         Keys

@@ -35,6 +35,7 @@ const Name = "daemon"
 type daemonOptions struct {
 	once        string          // a job
 	clusters    cli.StringSlice // for once
+	accept      string          // for once
 	grace       time.Duration
 	leaderElect bool
 	service     serviceOptions
@@ -63,6 +64,11 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 			configFlag(&o.service.config),
 			&cli.StringFlag{Name: cmdline.OnceFlag, Destination: &o.once, Usage: "run this `JOB` now, with its retries, and exit; for CronJobs"},
 			&cli.StringSliceFlag{Name: "cluster", Destination: &o.clusters, Usage: "with --once: `NAME` of the cluster, may be repeated (default: all that have the job)"},
+			&cli.StringFlag{
+				Name:        "accept",
+				Destination: &o.accept,
+				Usage:       "with --once verify-foreign: `NAME` of a snapshot that has lost data on purpose",
+			},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
 			o.service.instanceFlag(), cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true, Usage: "run the jobs of a cluster only while this instance is its leader"},
@@ -156,7 +162,10 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	if err != nil {
 		return err
 	}
-	options.Grace, options.Elect = o.grace, o.leaderElect
+	if o.accept != "" && o.once != string(jobname.VerifyForeign) {
+		return fail.WithHint(fail.Usagef("--accept is for --once verify-foreign"), "for a backup of etcdha: etcdha snapshot accept ID")
+	}
+	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
 	if once {
 		options.Single = &config.Run{Job: jobname.Name(o.once), Clusters: o.clusters.Value()}
 	}

@@ -1,0 +1,113 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// trustedForeign is the name under which each [trustedFile] is recorded. Failed runs add nothing there, so they never displace one.
+const trustedForeign = "foreign-trusted"
+
+// A trustedFile is a snapshot of another tool that has passed.
+type trustedFile struct {
+	Format    int       `json:"format"`
+	Time      time.Time `json:"time"` // of the record
+	Name      string    `json:"name"`
+	Modified  time.Time `json:"modified"`
+	Revision  int64     `json:"revision"`
+	TotalKeys int64     `json:"totalKeys"`
+	Events    *int64    `json:"events,omitempty"` // nil: not known
+}
+
+func (f *trustedFile) manifest() snapshot.Manifest {
+	return snapshot.Manifest{ID: f.Name, Revision: f.Revision, TotalKeys: f.TotalKeys, Events: f.Events}
+}
+
+// trustForeign compares a rehearsed snapshot with the last trusted one, and records it unless it is suspicious.
+func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Report) error {
+	before, err := w.lastTrustedFile(ctx)
+	if err != nil {
+		return err
+	}
+	now := &trustedFile{
+		Format: snapshot.Format, Time: w.Now().UTC(), Name: f.Key, Modified: f.Modified.UTC(),
+		Revision: r.CurrentRevision(), TotalKeys: r.TotalKeys,
+	}
+	if r.Events >= 0 {
+		now.Events = &r.Events
+	}
+	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
+		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
+			"copy %s before its tool removes it; if nothing was lost by mistake, run with the --config of the daemon: "+
+				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
+	}
+	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+		v, err := w.vault(ctx, s)
+		if err == nil {
+			err = v.AddJobRecord(ctx, snapshot.JobRecord{Job: trustedForeign, Slot: now.Time}, now)
+		}
+		return struct{}{}, err
+	}))
+	if len(kept) == 0 {
+		return inStore(errors.Join(failed...))
+	}
+	return nil
+}
+
+// lastTrustedFile returns the newest record of all stores, or the zero value. It returns an error only if no store can be read.
+func (w *Worker) lastTrustedFile(ctx context.Context) (trustedFile, error) {
+	all, failed := split(ask(ctx, w, storeWait, w.lastTrustedFileIn))
+	if len(all) == 0 {
+		return trustedFile{}, inStore(errors.Join(failed...))
+	}
+	return slices.MaxFunc(all, func(a, b trustedFile) int { return a.Time.Compare(b.Time) }), nil
+}
+
+// lastTrustedFileIn skips records that are damaged, or dated in the future.
+func (w *Worker) lastTrustedFileIn(ctx context.Context, s *shelf) (trustedFile, error) {
+	v, err := w.vault(ctx, s)
+	if err != nil {
+		return trustedFile{}, err
+	}
+	all, err := v.JobRecords(ctx, trustedForeign)
+	for _, r := range slices.Backward(all) {
+		if w.future(r.Slot) {
+			continue
+		}
+		var f trustedFile
+		if err := v.ReadJobRecord(ctx, r, &f); !unreadable(err) {
+			return f, err
+		}
+	}
+	return trustedFile{}, err
+}
+
+// seeForeign lists the snapshots of another tool, and reads none of them.
+func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
+	if !w.cluster.Has(jobname.VerifyForeign) {
+		return status.ForeignStore{}
+	}
+	trusted, _ := w.lastTrustedFile(ctx) // the observation of the stores has the error
+	ctx, cancel := context.WithTimeout(ctx, lookWait)
+	defer cancel()
+	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
+	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
+		err = fail.WithHint(fmt.Errorf("%s is gone, and %s is older", trusted.Name, newest.Key),
+			"check what removes them; to verify the older one: etcdha daemon --once verify-foreign")
+	}
+	if err == nil {
+		return status.ForeignStore{}
+	}
+	return status.ForeignStore{Err: err.Error(), Hint: fail.Hint(err), Missing: errors.Is(err, fail.ErrVerification)}
+}

@@ -1,0 +1,27 @@
+package status
+
+import (
+	"cmp"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+)
+
+// ForeignStore is the observed state of the store of another tool. The zero value means that no problem is known.
+type ForeignStore struct {
+	Err, Hint string // why the last run of verify-foreign no longer proves that a restore would work
+	Missing   bool   // the store was read, and has no snapshot that is young enough
+}
+
+// foreignStore judges what has happened to the snapshots of another tool since their last verification.
+func (j *judgement) foreignStore() {
+	job, s := j.Job(jobname.VerifyForeign), j.ForeignStore
+	switch {
+	case job == nil || s.Err == "":
+	case j.Disproves(job): // jobs reports it
+	case s.Missing:
+		j.addCaused(Danger, s.Hint, s.Err, "the other tool has no recent snapshot")
+	default:
+		hint := cmp.Or(s.Hint, "check whether its store can be reached from this host")
+		j.addCaused(Warning, hint, s.Err, "no verified snapshot of the other tool can be found")
+	}
+}
