@@ -118,6 +118,9 @@ func (v *View) Diagnosis() string {
 	case v.Revision != 0:
 		store = " The store is not needed, so --rev has no effect."
 	}
+	if s.way == salvages && v.Salvage.Unverified > 0 {
+		store = " " + text.Count(v.Salvage.Unverified, "value") + " could not be compared with a second copy." + store
+	}
 	switch {
 	case s.way == serves:
 		return v.describeServing(&s)

@@ -20,6 +20,8 @@ type Salvage struct {
 	Time     time.Time // of that revision; zero: not known
 	Content  Content   // of the snapshot
 	Err      error     // why there is no snapshot
+
+	Unverified int // as in [salvage.Plan]
 }
 
 // SalvageDue returns the salvage whose result a plan needs, or nil.

@@ -81,8 +81,9 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 		}
 	}
 	var result struct {
-		Verdict  salvage.Verdict
-		Snapshot struct {
+		Verdict    salvage.Verdict
+		Unverified int
+		Snapshot   struct {
 			CertainRevision int64
 			CertainTime     time.Time
 		}
@@ -90,6 +91,7 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	r := etcdha(recovery.Restore.Limit(size), args...)
 	err := c.decode(ctx, f.withStores(r, c, f.storesOf(s.On)...), &result)
 	s.Verdict, s.Revision, s.Time = result.Verdict, result.Snapshot.CertainRevision, result.Snapshot.CertainTime
+	s.Unverified = result.Unverified
 	if err == nil {
 		err = c.decode(ctx, etcdha(r.Limit, "recover", "inspect", s.File), &s.Content)
 	}

@@ -99,13 +99,13 @@ func afterPowerCut(t *testing.T) (s *site, cp2 *node) {
 func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 	s, cp2 := afterPowerCut(t)
 	cp2.answers = map[string]remote.Result{
-		"etcdha restore salvage": {Stdout: `{"verdict": "complete", "snapshot": {"certainRevision": 104}}`},
+		"etcdha restore salvage": {Stdout: `{"verdict": "complete", "unverified": 7, "snapshot": {"certainRevision": 104}}`},
 		inspectLine:              sound,
 	}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	s.observe()
 	v := s.observe()
-	expect.Contains(t, v.Diagnosis(), "a salvage recovers every acknowledged write from cp2, cp1, cp3")
+	expect.Contains(t, v.Diagnosis(), "a salvage recovers every acknowledged write from cp2, cp1, cp3. 7 values could not be compared")
 	equal(t, "revision", v.Salvage.Revision, 104)
 	equal(t, "keys", v.Salvage.Content.Keys, 42)
 	equal(t, "commands", s.ran(cp2, "/workspace"), []string{
