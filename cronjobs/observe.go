@@ -62,6 +62,7 @@ func (o *opened) observeOnce(look func(context.Context) status.Observation) {
 	before := o.cluster.saw(seen)
 	o.cluster.tellLost()
 	o.cluster.tellLineage(before)
+	o.cluster.tellNamesake()
 	o.cluster.tellSuspicious(before)
 	o.cluster.tellHoles(before)
 }

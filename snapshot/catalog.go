@@ -55,6 +55,10 @@ type Catalog struct {
 	// listed, compared with their manifest, and copied.
 	Identities *seal.Identities
 
+	// Connect connects to the live cluster, for the methods that get only its status. If it is nil, they compare counters alone,
+	// and cannot tell a cluster from its clone.
+	Connect func(context.Context) (*Cluster, error)
+
 	// MayAct is called right before a save into this catalog, or a copy from it, writes
 	// the manifest. If it returns an error, there is no backup. It may be nil.
 	MayAct func() error

@@ -81,6 +81,9 @@ func (c *Catalog) readNewest(ctx context.Context, listed []Listing, enough func(
 // Read reads the manifest of a backup of an index.
 func (c *Catalog) Read(ctx context.Context, l Listing) (*Backup, error) {
 	b := l.backup
+	if b.Manifest != nil { // see [Catalog.lines]
+		return &b, nil
+	}
 	var err error
 	b.Manifest, _, err = c.readManifest(ctx, b.prefix)
 	return &b, err

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -22,72 +21,43 @@ func newLineage(clusterID uint64, random io.Reader) (string, error) {
 	return fmt.Sprintf("%x-%s", clusterID, suffix), err
 }
 
-// chooseLineage returns the lineage of the live cluster if the store has backups of
-// several, and "" if it has only one. A lineage without a readable backup does not count,
-// and neither does one whose ordinary backups are all suspicious: if the live cluster
-// continues that, chooseLineage returns the one before.
+// chooseLineage returns the lineage that a restore means, or "" if the newest trusted backup of the store decides. It is that of the
+// live cluster, or else the only contender. A lineage whose ordinary backups are all suspicious does not count: the one before it does.
 func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func(context.Context) *pb.StatusResponse) (string, error) {
-	byLineage := make(map[string][]Listing)
-	for _, l := range listed {
-		byLineage[l.Lineage] = append(byLineage[l.Lineage], l)
-	}
-	if len(byLineage) <= 1 {
+	if !slices.ContainsFunc(listed, func(l Listing) bool { return l.Lineage != listed[0].Lineage }) {
 		return "", nil
 	}
-	var newest []*Backup // of each lineage
-	for _, own := range byLineage {
-		b, err := c.newestOf(ctx, own)
+	all, err := c.lines(ctx, listed)
+	if err != nil {
+		return "", err
+	}
+	if s := askLive(ctx, live, all); s != nil {
+		w, err := c.whoseStatus(ctx, s, listed)
 		if err != nil {
 			return "", err
 		}
-		if b != nil {
-			newest = append(newest, b)
+		all = withoutUnlessAll(all, func(l *line) bool { return w.IsOther(l.name) })
+		hasPast := slices.ContainsFunc(all, func(l *line) bool { return l.trusted != nil })
+		if w.own != nil && (w.own.trusted != nil || !hasPast) {
+			return w.own.name, nil
 		}
 	}
-	switch len(newest) {
+	contenders, err := c.contenders(ctx, all)
+	switch len(contenders) {
 	case 0:
-		return "", nil
+		return "", err
 	case 1:
-		return newest[0].Cluster.Lineage, nil
+		return contenders[0].name, nil
 	}
-	slices.SortFunc(newest, byStart)
-	if live != nil {
-		if s := live(ctx); s != nil {
-			recent, _, err := c.recent(ctx, listed, s.Header.ClusterId)
-			if lineage := continued(recent, s); lineage != "" || err != nil {
-				return trustedLineage(newest, recent, lineage), err
-			}
-		}
-	}
-	return "", fail.WithHint(fail.As(fail.ErrUsage, &LineagesError{Cluster: c.Cluster, Newest: newest}),
-		"give the id of a backup in place of latest; "+lineageHint)
+	return "", fail.WithHint(c.askWhich(contenders), "give the id of a backup in place of latest; "+lineageHint)
 }
 
-// newestOf returns the newest trusted backup of a lineage, of any kind, or nil if the lineage does not count.
-func (c *Catalog) newestOf(ctx context.Context, own []Listing) (*Backup, error) {
-	found, err := c.newest(ctx, own, wanted{})
-	later := found.Later()
-	if found.Backup == nil && lastSuspicious(later) != nil { // an emergency backup is never marked, and is of the same data
-		return nil, err
+// askLive returns the status of the live cluster, or nil. It asks only if there is a choice.
+func askLive(ctx context.Context, live func(context.Context) *pb.StatusResponse, all []*line) *pb.StatusResponse {
+	if live == nil || len(all) < 2 {
+		return nil
 	}
-	for _, b := range slices.Backward(later) {
-		if b.Trusted() {
-			return b, ctx.Err()
-		}
-	}
-	return found.Backup, err
-}
-
-// trustedLineage returns the lineage that the live cluster continues or, if that has only
-// suspicious backups, the one before. newest has the newest trusted backup of each lineage.
-func trustedLineage(newest, recent []*Backup, lineage string) string {
-	if slices.ContainsFunc(newest, func(b *Backup) bool { return b.Cluster.Lineage == lineage }) {
-		return lineage
-	}
-	if before := cmp.Or(lastTrusted(recent), lastTrusted(newest)); before != nil {
-		return before.Cluster.Lineage
-	}
-	return lineage
+	return live(ctx)
 }
 
 // LineagesError means that a store holds several lineages of a cluster, and that nothing chooses one.
@@ -99,7 +69,7 @@ type LineagesError struct {
 func (e *LineagesError) Error() string {
 	var lines []string
 	for _, b := range e.Newest {
-		lines = append(lines, fmt.Sprintf("%s/%s (newest %s)", e.Cluster, b.Cluster.Lineage, b.ID))
+		lines = append(lines, fmt.Sprintf("%s/%s (newest %s, from %s)", e.Cluster, b.Cluster.Lineage, b.ID, b.Writer()))
 	}
 	return fmt.Sprintf("the store holds several lineages of cluster %s: %s", e.Cluster, strings.Join(lines, ", "))
 }
@@ -158,21 +128,12 @@ func (c *Catalog) SameLife(ctx context.Context, b *Backup, s *pb.StatusResponse)
 // Continued returns the newest ordinary backup of the lineage of the live cluster with status s. It returns nil if the next
 // backup will begin a new lineage.
 func (c *Catalog) Continued(ctx context.Context, s *pb.StatusResponse) (*Backup, error) {
-	everything := *c
-	everything.Lineage = ""
-	listed, err := everything.Index(ctx)
+	w, err := c.whoseStatus(ctx, s, nil)
+	if err == nil {
+		err = unavailable(w.problems) // damaged backups are ignored
+	}
 	if err != nil {
 		return nil, err
 	}
-	recent, problems, err := everything.recent(ctx, listed, s.Header.ClusterId)
-	if err := cmp.Or(err, unavailable(problems)); err != nil { // damaged backups are ignored
-		return nil, err
-	}
-	lineage := continued(recent, s)
-	for _, b := range slices.Backward(recent) {
-		if b.Kind == KindOrdinary && b.Cluster.Lineage == lineage {
-			return b, nil
-		}
-	}
-	return nil, nil
+	return w.Newest, nil
 }

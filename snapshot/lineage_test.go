@@ -45,40 +45,45 @@ func TestLiveClusterSelectsLineage(t *testing.T) {
 		name string
 		ref  string
 		live func(context.Context) *pb.StatusResponse
-		want string // "" if it is ambiguous
+		want string
 	}{
 		{"the younger life goes on", "latest", answers(clusterID, 2, 300), "20260104T000000Z-r8-beef"},
 		{"it has gone on since", "latest", answers(clusterID, 3, 9000), "20260104T000000Z-r8-beef"},
 		{"a time is about one life too", "@2026-01-03T12:00:00Z", answers(clusterID, 2, 300), "20260103T000000Z-r8-beef"},
 		{"an id is about none", "20260102", nobody, "20260102T000000Z-r8-beef"},
-		{"nobody answers", "latest", nobody, ""},
-		{"nobody is asked", "latest", nil, ""},
-		{"another cluster answers", "latest", answers(0xc2, 9, 9000), ""},
-		{"the log has gone back: a third life", "latest", answers(clusterID, 2, 299), ""},
-		{"the term has gone back: a third life", "latest", answers(clusterID, 1, 300), ""},
+		{"nobody answers", "latest", nobody, "20260104T000000Z-r8-beef"},
+		{"nobody is asked", "latest", nil, "20260104T000000Z-r8-beef"},
+		{"another cluster answers", "latest", answers(0xc2, 9, 9000), "20260104T000000Z-r8-beef"},
+		{"the log has gone back: a third life", "latest", answers(clusterID, 2, 299), "20260104T000000Z-r8-beef"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			b, err := twoLineages().Resolve(t.Context(), test.ref, test.live)
-			if test.want != "" {
-				if err != nil || b.ID != test.want {
-					t.Errorf("%v, error %v", b, err)
-				}
-				return
-			}
-			text := "the store holds several lineages of cluster prod: " +
-				"prod/c1-aaaaaaaa (newest " + manifestAt("20260102T000000Z").ID + "), prod/c1-bbbbbbbb (newest " + manifestAt("20260104T000000Z").ID + ")"
-			if !errors.Is(err, fail.ErrUsage) || err.Error() != text || fail.Hint(err) != "give the id of a backup in place of latest; on the command line, --cluster NAME/LINEAGE chooses one" {
-				t.Errorf("%v, error %v, hint %q", b, err, fail.Hint(err))
+			if b, err := twoLineages().Resolve(t.Context(), test.ref, test.live); err != nil || b.ID != test.want {
+				t.Errorf("%v, error %v", b, err)
 			}
 		})
+	}
+}
+
+// Backups of earlier versions have no origin. Those of two clusters are kept apart by their ids.
+func TestNamesakesWithoutOrigin(t *testing.T) {
+	store, other := newMemory(), inLineage("c2-bbbbbbbb", "20260102T000000Z", 2, 200)
+	other.Cluster.ID = "c2"
+	store.commit(inLineage("c1-aaaaaaaa", "20260101T000000Z", 7, 4000), other)
+	c := &snapshot.Catalog{Store: store, Cluster: "prod"}
+	_, err := c.Resolve(t.Context(), "latest", nobody)
+	if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 || !errors.Is(err, fail.ErrUsage) {
+		t.Errorf("without a live cluster: %v", err)
+	}
+	if b, err := c.Resolve(t.Context(), "latest", answers(clusterID, 7, 4000)); err != nil || b.ID != "20260101T000000Z-r8-beef" {
+		t.Errorf("with the first cluster: %v, error %v", b, err)
 	}
 }
 
 // The error for a time before the lineage of the live cluster began says how to reach the backups from then.
 func TestTimeBeforeTheLineage(t *testing.T) {
 	_, err := twoLineages().Resolve(t.Context(), "@2026-01-02T12:00:00Z", answers(clusterID, 2, 300))
-	text := `no backup "@2026-01-02T12:00:00Z" in prod/c1-bbbbbbbb, the lineage of the live cluster`
+	text := `no backup "@2026-01-02T12:00:00Z" in prod/c1-bbbbbbbb, the current lineage`
 	hint := "the store has other lineages: on the command line, --cluster NAME/LINEAGE chooses one"
 	if !errors.Is(err, fail.ErrUsage) || err.Error() != text || fail.Hint(err) != hint {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))

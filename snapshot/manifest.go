@@ -32,6 +32,7 @@ type Manifest struct {
 
 	Cluster ClusterRef `json:"cluster"`
 	Member  MemberRef  `json:"member"`
+	Origin  *Origin    `json:"origin,omitempty"` // nil in backups of earlier versions of etcdha
 
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished"`

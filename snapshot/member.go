@@ -30,6 +30,8 @@ type Member struct {
 	config etcdclient.Config
 	onHost *dbOnHost // set by ChooseOnHost if the db file can be copied
 	file   string    // set by Gone
+
+	clientURLs map[string][]string // of all members of its cluster, by id
 }
 
 // IDString is the member's id as etcdctl prints it.
@@ -206,10 +208,15 @@ func (c *Cluster) list(ctx context.Context) []*pb.Member {
 	return nil
 }
 
-// learnNames sets the names of the members. They are only displayed, so it ignores errors.
+// learnNames sets the names and addresses of the members. A backup must not depend on them, so it ignores errors.
 func (c *Cluster) learnNames(ctx context.Context) {
+	urls := make(map[string][]string)
 	for _, listed := range c.list(ctx) {
+		if len(listed.ClientURLs) > 0 {
+			urls[fmt.Sprintf("%x", listed.ID)] = listed.ClientURLs
+		}
 		for _, m := range c.Members {
+			m.clientURLs = urls
 			if m.ID == listed.ID {
 				m.Name = listed.Name
 			}
@@ -228,7 +235,7 @@ func (c *Cluster) Discover(ctx context.Context) (silent []string) {
 		for _, url := range listed.ClientURLs {
 			m, err := connect(ctx, c.config, url)
 			if err == nil && m.ID == listed.ID && m.Status.Header.ClusterId == c.ID {
-				m.Name = listed.Name
+				m.Name, m.clientURLs = listed.Name, c.Members[0].clientURLs
 				c.Members = append(c.Members, m)
 				known = true
 				break

@@ -25,6 +25,7 @@ type PrunePlan struct {
 	ExpiredChanges []storage.Leftover // the logs of the earlier lineages that are removed
 
 	catalog  *Catalog
+	isShared bool                 // another cluster may still use the name
 	proven   *Backup              // see newestProven
 	retained []*Backup            // would stay without their locks, too
 	reliedOn map[string][]*Backup // by the id of a backup that goes; see reliedOn
@@ -52,7 +53,8 @@ func (p *PrunePlan) Remove() []PruneDecision {
 
 // PlanPrune decides which backups of one lineage to remove: the lineage of the catalog,
 // or the newest one if the catalog has none. Only in the second case, and only with
-// [retention.Policy.Lineages], it also removes earlier lineages.
+// [retention.Policy.Lineages], it also removes earlier lineages. If several clusters use the name, the
+// live cluster has to show which one is meant; see [Catalog.Connect].
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
@@ -65,8 +67,8 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 		return nil, err
 	}
 	p := &PrunePlan{Lineage: c.Lineage, Problems: problems}
-	if p.Lineage == "" {
-		if p.Lineage, err = newestLineage(backups, problems, now); err != nil {
+	if p.Lineage == "" && len(backups) > 0 {
+		if err := c.choosePruned(ctx, p, backups, now); err != nil {
 			return nil, err
 		}
 	}
@@ -79,6 +81,26 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	}
 	p.Leftovers, err = c.leftovers(ctx, all, p.Lineage, now)
 	return p, err
+}
+
+// choosePruned sets the lineage of a plan: the newest one that does not belong to another cluster.
+func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
+	own, err := c.whoseLive(ctx, backups)
+	if err != nil {
+		return err
+	}
+	p.isShared = slices.ContainsFunc(own.Others, func(o OtherCluster) bool { return !o.Ended })
+	ours := slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return own.IsOther(b.Cluster.Lineage) })
+	problems := slices.DeleteFunc(slices.Clone(p.Problems), func(p Problem) bool { return own.IsOther(p.Lineage) })
+	switch {
+	case own.IsNewcomer:
+		return fail.WithHint(fmt.Errorf("the backups of %s come from other addresses than those of this cluster", c.Cluster),
+			"take a backup first: etcdha snapshot save")
+	case p.isShared && own.Newest == nil:
+		return fail.WithHint(fmt.Errorf("several clusters use the name %s, and it is not known which one is meant", c.Cluster), lineageHint)
+	}
+	p.Lineage, err = newestLineage(ours, problems, now)
+	return err
 }
 
 // newestLineage returns the lineage of the newest ordinary backup that is not dated in

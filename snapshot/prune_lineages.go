@@ -37,6 +37,8 @@ func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time
 func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep time.Duration) (*storage.Leftover, error) {
 	isRecent := func(end time.Time) bool { return p.proven.Started.Sub(end) <= keep }
 	switch {
+	case p.isShared:
+		return nil, errors.New("another cluster uses the same name")
 	case p.proven == nil:
 		return nil, errors.New("the newest lineage has no trusted backup that was verified again")
 	case isRecent(other.Newest):

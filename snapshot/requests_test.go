@@ -66,11 +66,11 @@ func TestResolveReadsFewManifests(t *testing.T) {
 		}
 	}
 
-	// With a second lineage: one more manifest of each, and the newest one of the live cluster.
+	// With a second lineage: the newest manifest of each.
 	older := inLineage("c1-bbbbbbbb", "20250101T000000Z", 1, 1)
 	must(store.Put(t.Context(), keyOf(older, "manifest.json"), bytes.NewReader(record(older))))
 	store.requests.Store(0)
-	if _, err := c.Resolve(t.Context(), snapshot.Latest, answers(clusterID, raftTerm, raftIndex)); err != nil || store.requests.Load() != 5 {
+	if _, err := c.Resolve(t.Context(), snapshot.Latest, answers(clusterID, raftTerm, raftIndex)); err != nil || store.requests.Load() != 3 {
 		t.Errorf("several lineages: %d requests, error %v", store.requests.Load(), err)
 	}
 }

@@ -27,7 +27,7 @@ const (
 //
 // The last three never mean a suspicious backup, and refer to one lineage. If the catalog has several and none is
 // chosen, Resolve calls live for the status of the live cluster. live may be nil,
-// and may return nil if the cluster does not answer.
+// and may return nil if the cluster does not answer. The newest lineage is then meant, unless another one may be of another cluster.
 //
 // A backup that is dated in the future is the newest only if it has the highest revision. A newer backup that cannot be
 // read is an error.
@@ -133,7 +133,7 @@ func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 			"give its id to use it all the same; if it is right: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
-		return fail.WithHint(fail.Usagef("no backup %q in %s/%s, the lineage of the live cluster", ref, c.Cluster, lineage),
+		return fail.WithHint(fail.Usagef("no backup %q in %s/%s, the current lineage", ref, c.Cluster, lineage),
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -20,19 +22,19 @@ type past struct {
 	lost    bool     // the cluster continues a suspicious lineage
 	damaged *Problem // newer than all readable backups; nil for none
 	unread  error    // why the store did not return a backup; nil if it returned all
+	whose   *whose
+	origin  Origin // of the new backup
 }
 
 // carriedOn returns the past of the cluster with status s. An emergency backup
 // belongs to the newest lineage of the cluster, even though the survivor may be
 // behind its last backup.
-func (c *Catalog) carriedOn(ctx context.Context, s *pb.StatusResponse, emergency bool) (p past, err error) {
+func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p past, err error) {
 	everything := *c
 	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
-	listed, err := everything.Index(ctx)
-	if err != nil {
-		return p, err
-	}
-	recent, problems, err := everything.recent(ctx, listed, s.Header.ClusterId)
+	p.whose = &whose{Catalog: everything, member: m, status: s}
+	err = p.whose.decide(ctx)
+	listed, recent, problems := p.whose.listed, p.whose.latest, p.whose.problems
 	if err == nil && len(recent) == 0 && len(problems) > 0 { // is it this backup, or the whole store?
 		_, _, err = everything.readAll(ctx, listed)
 	}
@@ -44,13 +46,16 @@ func (c *Catalog) carriedOn(ctx context.Context, s *pb.StatusResponse, emergency
 		newest = recent[len(recent)-1]
 	}
 	if emergency && newest != nil {
-		return past{lineage: newest.Cluster.Lineage}, nil
+		return past{lineage: newest.Cluster.Lineage, whose: p.whose}, nil
 	}
 	if p.before = lastTrusted(recent); p.before == nil {
 		found, _ := everything.newest(ctx, listed, wanted{}) // a failure of the store is among the problems
 		p.before, p.unread = found.Backup, storeFailure(found.problems)
 	}
-	p.lineage, p.unread = continued(recent, s), cmp.Or(storeFailure(problems), p.unread)
+	p.unread = cmp.Or(storeFailure(problems), p.unread)
+	if own := p.whose.own; own != nil {
+		p.lineage = own.name
+	}
 	p.lost = p.before != nil && p.lineage != "" && p.lineage != p.before.Cluster.Lineage
 	problems = slices.DeleteFunc(problems, func(unread Problem) bool { return unread.fits(p.lineage, s) })
 	if p.damaged = newerProblem(problems, newest); p.damaged != nil {
@@ -82,11 +87,11 @@ func storeFailure(problems []Problem) error {
 
 // findPast is carriedOn for the member of a save. A store that fails begins no lineage, unless it is an emergency.
 func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
-	p, err := c.carriedOn(ctx, s.Member.Status, s.Emergency)
+	p, err := c.carriedOn(ctx, s.Member, s.Member.Status, s.Emergency)
 	leavesLineage := err == nil && p.lineage == "" && p.before != nil
 	if leavesLineage && s.Member.client != nil { // the backup of another save can be newer than the status
 		if status, statusErr := s.Member.status(ctx); statusErr == nil {
-			p, err = c.carriedOn(ctx, status, s.Emergency)
+			p, err = c.carriedOn(ctx, s.Member, status, s.Emergency)
 		}
 	}
 	switch {
@@ -112,4 +117,50 @@ func newerProblem(problems []Problem, newest *Backup) *Problem {
 		}
 	}
 	return nil
+}
+
+// originOf returns the origin of a new backup. The caller sets its marks.
+func (s *save) originOf(ctx context.Context, p past) Origin {
+	w, o := p.whose, Origin{Since: s.started.UTC()}
+	if own := lineNamed(w.all, p.lineage); own != nil {
+		o = own.head.origin()
+		o.Since, o.Rivals = own.since, slices.Clone(o.Rivals)
+	} else {
+		w.describePredecessors(ctx, &o)
+	}
+	o.Host, _ = os.Hostname() // it may stay unknown
+	o.ClientURLs = s.Member.clientURLs
+	for _, other := range w.Others {
+		if name := other.Newest.Cluster.Lineage; !other.Ended && !slices.Contains(o.Rivals, name) {
+			o.Rivals = append(o.Rivals, name)
+		}
+	}
+	return o
+}
+
+// describePredecessors records what a new lineage finds in the store. A log that cannot be read does not stop a backup.
+func (w *whose) describePredecessors(ctx context.Context, o *Origin) {
+	contenders, err := w.contenders(ctx, w.all)
+	if err != nil {
+		contenders = w.all
+	}
+	for _, l := range contenders {
+		if w.isApart(l) {
+			_ = w.addLog(ctx, l)
+		}
+		if w.isInPlaceOf(l) {
+			o.Replaces = l.name
+		}
+		if !w.succeeds(ctx, l) {
+			o.Unrelated = append(o.Unrelated, l.name)
+		}
+	}
+	for _, l := range w.all {
+		if l.last.After(o.Since) {
+			if o.Ahead == nil {
+				o.Ahead = make(map[string]time.Time)
+			}
+			o.Ahead[l.name] = l.last
+		}
+	}
 }

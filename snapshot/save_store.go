@@ -48,6 +48,7 @@ func (s *save) openTargets(ctx context.Context) error {
 	if s.id, err = newID(s.started, status.Header.Revision, s.Random); err != nil {
 		return err
 	}
+	marks := s.Member.marks(ctx)
 	var asking sync.WaitGroup
 	for _, c := range s.Catalogs {
 		t := &target{Stored: Stored{Catalog: c}}
@@ -57,6 +58,10 @@ func (s *save) openTargets(ctx context.Context) error {
 			t.past, t.Err = s.findPast(ctx, c)
 			if s.NewLineage {
 				t.lineage = ""
+			}
+			if t.Err == nil {
+				t.origin = s.originOf(ctx, t.past)
+				t.origin.Marks = marks
 			}
 		})
 	}
@@ -305,7 +310,7 @@ func (c *Catalog) putManifest(ctx context.Context, b *Backup, manifest, signatur
 // manifest returns the manifest for one store, without the data object.
 func (s *save) manifest(t *target) *Manifest {
 	m := newManifest(s.verified.Report)
-	m.ID, m.Missing = s.id, s.Missing
+	m.ID, m.Missing, m.Origin = s.id, s.Missing, &t.origin
 	if s.Emergency {
 		m.Kind = KindEmergency
 	}

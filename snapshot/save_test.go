@@ -145,6 +145,9 @@ func TestManifest(t *testing.T) {
 		Format: 1, ID: got.ID, Kind: "ordinary",
 		Cluster: etcdha.ClusterRef{Name: "prod", ID: "c1", Lineage: got.Cluster.Lineage},
 		Member:  etcdha.MemberRef{ID: "1", Name: "m1", Version: "3.6.5"},
+		Origin: &etcdha.Origin{
+			Host: must1(os.Hostname()), ClientURLs: map[string][]string{"1": {s.options.Member.Endpoint}}, Since: start.UTC(),
+		},
 		Started: start.UTC(), Finished: got.Finished,
 		Revision: status.Revision, CompactRevision: 4, RaftTerm: raftTerm, RaftIndex: raftIndex,
 		TotalKeys: int64(status.TotalKey), Events: new(int64(0)), Leases: new(report.Leases), SizeInUse: report.SizeInUse, StorageVersion: "",

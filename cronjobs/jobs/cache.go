@@ -31,6 +31,7 @@ type cache struct {
 	known map[string]*known // by lineage and id; the map and its values are replaced, never changed
 
 	listings *listings
+	owner    atomic.Pointer[ownership] // nil: not read yet
 
 	hidden hidden.View
 	search atomic.Pointer[search] // nil: none yet, or the store has no versions
@@ -48,7 +49,7 @@ func newCache(name string) *cache {
 }
 
 // backups refreshes the cache of a store, and returns its contents. After an error, these are the earlier ones. The backups
-// are sorted by their start.
+// are sorted by their start, and none is of another cluster with the same name.
 func (w *Worker) backups(ctx context.Context, s *shelf) (status.Store, []*known, error) {
 	err := w.refresh(ctx, s)
 	seen, backups := s.cache.last()
@@ -65,12 +66,18 @@ func (v *cache) last() (status.Store, []*known) {
 	all := slices.SortedFunc(maps.Values(v.known), func(a, b *known) int {
 		return cmp.Or(a.Started.Compare(b.Started), strings.Compare(a.lineage, b.lineage), strings.Compare(a.id, b.id))
 	})
-	return v.store, slices.DeleteFunc(all, func(k *known) bool { return k.ID == "" })
+	store, own := v.store, v.ownership()
+	store.Namesakes = namesakes(own)
+	return store, slices.DeleteFunc(all, func(k *known) bool { return k.ID == "" || own.IsOther(k.lineage) })
 }
 
 // refresh reads the changes of a store, and waits no longer than ctx. A refresh that hangs, as on a mount, keeps the
 // token, so that there is at most one.
 func (w *Worker) refresh(ctx context.Context, s *shelf) error {
+	return w.refreshIf(ctx, s, func() bool { return true })
+}
+
+func (w *Worker) refreshIf(ctx context.Context, s *shelf, isNeeded func() bool) error {
 	select {
 	case <-ctx.Done():
 		return silent(ctx)
@@ -78,6 +85,9 @@ func (w *Worker) refresh(ctx context.Context, s *shelf) error {
 	}
 	_, err := within(ctx, w.Log, 0, func() (struct{}, error) {
 		defer func() { s.cache.token <- struct{}{} }()
+		if !isNeeded() {
+			return struct{}{}, nil
+		}
 		return struct{}{}, w.read(ctx, s)
 	})
 	return err
@@ -96,6 +106,9 @@ func (w *Worker) read(ctx context.Context, s *shelf) error {
 		return err
 	}
 	found, err := w.readChanged(ctx, c, b, listed, s.cache.known)
+	if err == nil {
+		err = w.findOwner(ctx, c, found)
+	}
 	seen := status.Store{Name: s.config.Name, URL: c.Store.String(), Read: w.Now()}
 	if e, ok := c.plain.(storage.Expirer); ok {
 		seen.Expires = e.Expires()

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cronjobs"
@@ -120,8 +119,8 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 		return err
 	}
 	defer s.cluster.Close()
-	live := s.cluster.Newest().Status
-	own, err := v.Continued(ctx, live)
+	live := s.cluster.Newest()
+	own, err := v.continued(ctx, live)
 	if err != nil || own != nil && !newLineage && own.Finished.After(asked) && !own.Finished.After(c.Now()) {
 		return err
 	}
@@ -141,13 +140,13 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 
 // begunLineage returns the lineage that the live cluster has begun in another store after a backup, which may be nil. Copies
 // between stores need the same name in all of them. It returns "" if there is none.
-func (c *capturing) begunLineage(ctx context.Context, live *pb.StatusResponse, after *snapshot.Backup) string {
+func (c *capturing) begunLineage(ctx context.Context, live *snapshot.Member, after *snapshot.Backup) string {
 	newest, _ := split(ask(ctx, c.Worker, storeWait, func(ctx context.Context, s *shelf) (*snapshot.Backup, error) {
 		v, err := c.vault(ctx, s)
 		if err != nil {
 			return nil, err
 		}
-		return v.Continued(ctx, live)
+		return v.continued(ctx, live)
 	}))
 	for _, b := range newest { // a store that fails is left out
 		if b != nil && (after == nil || b.Cluster.Lineage != after.Cluster.Lineage && b.Started.After(after.Started)) {

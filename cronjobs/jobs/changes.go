@@ -48,7 +48,8 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 
 // checkNewestOpens fails if no identity opens the newest backup, and so the changes after it. Only older keys may have been given up.
 func checkNewestOpens(ctx context.Context, v *vault) error {
-	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}) // the verification of the backups reports errors
+	isOther := func(l snapshot.Listing) bool { return v.cache.ownership().IsOther(l.Lineage) }
+	found, _ := v.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOther}) // the verification reports errors
 	newest := found.Backup
 	if newest == nil {
 		return nil

@@ -156,6 +156,9 @@ func (w *Worker) examination(ctx context.Context, v *vault) (*examination, []*sn
 		return nil, nil, err
 	}
 	all, problems, err := v.List(ctx)
+	if err == nil {
+		all, problems, err = w.withoutOthers(ctx, v, all, problems)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -17,7 +17,7 @@ type known struct {
 	cluster       string // etcd's id of its cluster, in hex
 	history       snapshot.Period
 	asConfigured  bool
-	manifest      *snapshot.Backup  // kept only if changes are captured
+	manifest      *snapshot.Backup  // nil if it could never be read
 	objects       snapshot.Manifest // only the names and sizes of its objects
 	isWhole       bool              // those were listed
 
@@ -52,9 +52,7 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 		return k
 	}
 	k.member, k.cluster, k.history, k.asConfigured = b.Member.ID, b.Cluster.ID, b.Period(), w.asConfigured(l, b)
-	if len(w.cluster.Capture) > 0 {
-		k.manifest = b
-	}
+	k.manifest = b
 	k.Backup = observed.Backup(b)
 	k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = before.Verified, before.Rehearsed, before.Rehearsal, before.RehearsalTime
 	if before.ID != "" {

@@ -88,6 +88,10 @@ func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
 func (w *Worker) connectTo(ctx context.Context, endpoints []string, id uint64, log *slog.Logger) (*snapshot.Cluster, error) {
 	config := w.etcd
 	config.Endpoints = endpoints
+	return connectCluster(ctx, config, id, log)
+}
+
+func connectCluster(ctx context.Context, config etcdclient.Config, id uint64, log *slog.Logger) (*snapshot.Cluster, error) {
 	c, err := snapshot.Connect(ctx, config, log)
 	if err == nil && id != 0 && c.ID != id {
 		c.Close()

@@ -114,7 +114,7 @@ func (p *pruning) records(ctx context.Context) error {
 		names = append([]jobname.Name{trustedForeign}, names...)
 	}
 	for _, job := range names {
-		all, err := p.vault.JobRecords(ctx, string(job))
+		all, err := p.vault.JobRecords(ctx, p.vault.recordsOf(job))
 		if err != nil {
 			return err
 		}

@@ -77,7 +77,7 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	if err != nil {
 		return nil, err
 	}
-	all, err := v.JobRecords(ctx, string(job))
+	all, err := w.ownRecords(ctx, s, v, job)
 	if err != nil {
 		return nil, err
 	}
@@ -196,5 +196,5 @@ func (w *Worker) addIn(ctx context.Context, s *shelf, r status.Record) error {
 		return err
 	}
 	r.Format, r.Slot, r.Started, r.Finished, r.LastSuccess = snapshot.Format, r.Slot.UTC(), r.Started.UTC(), r.Finished.UTC(), r.LastSuccess.UTC()
-	return v.AddJobRecord(ctx, snapshot.JobRecord{Job: string(r.Job), Slot: r.Slot}, r)
+	return v.AddJobRecord(ctx, snapshot.JobRecord{Job: v.recordsOf(r.Job), Slot: r.Slot}, r)
 }

@@ -139,7 +139,7 @@ func (s *slot) find(ctx context.Context, v *vault) (*snapshot.Backup, error) {
 		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.asConfigured(l, b) || s.files != nil && b.Files == nil:
 			continue
 		}
-		if same, err := v.SameLife(ctx, b, s.cluster.Newest().Status); err != nil || same {
+		if own, err := v.continued(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
 			return b, err
 		}
 	}

@@ -29,6 +29,15 @@ type vault struct {
 // failed adds the name of the store to an error.
 func (v *vault) failed(err error) error { return inNamed(v.name, err) }
 
+// continued returns the newest backup that the cluster of a member continues, or nil.
+func (v *vault) continued(ctx context.Context, m *snapshot.Member) (*snapshot.Backup, error) {
+	own, err := v.Whose(ctx, m, nil)
+	if err != nil {
+		return nil, err
+	}
+	return own.Newest, nil
+}
+
 // index lists the backups, and checks an empty result.
 func (v *vault) index(ctx context.Context) ([]snapshot.Listing, error) {
 	all, err := v.Index(ctx)
@@ -81,7 +90,12 @@ func (w *Worker) vault(ctx context.Context, s *shelf) (*vault, error) {
 
 // catalog returns the catalog of a store, with the keys of the cluster.
 func (w *Worker) catalog(store storage.Store) *snapshot.Catalog {
-	return &snapshot.Catalog{Store: store, Cluster: w.cluster.Name, VerifyKeys: w.verifyKeys, Identities: w.identities, Now: w.horizon, Log: w.Log}
+	return &snapshot.Catalog{
+		Store: store, Cluster: w.cluster.Name, VerifyKeys: w.verifyKeys, Identities: w.identities, Now: w.horizon, Log: w.Log,
+		Connect: func(ctx context.Context) (*snapshot.Cluster, error) {
+			return w.connectWithin(ctx, w.etcd.CommandTimeout)
+		},
+	}
 }
 
 // vaults opens all stores. The errors are those of stores that cannot be opened.

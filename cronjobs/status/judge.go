@@ -62,6 +62,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j.restore()
 	j.stores()
 	j.foreignStore()
+	j.namesakes()
 	j.captures()
 	j.sizes()
 	j.certificates()

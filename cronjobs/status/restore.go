@@ -33,8 +33,10 @@ func (j *judgement) restore() {
 		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
 	case r.Unknown:
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "it is not known what a restore would give")
+	case r.Asks && j.hasNamesake(): // that has its own reason
 	case r.Asks:
-		j.addCaused(Warning, r.Hint, r.Err, "a restore would ask which backups are meant")
+		j.addCaused(Warning, "if no other cluster uses this name any more: etcdha snapshot accept latest",
+			r.Err, "a restore would ask which backups are meant")
 	case r.Err != "":
 		j.addCaused(Danger, cmp.Or(r.Hint, "etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.Unopened:

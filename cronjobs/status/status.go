@@ -112,6 +112,8 @@ type Store struct {
 	Earlier []Lineage // [Store.EarlierLineages], with their changes
 	Unread  int       // number of backups that cannot be read
 
+	Namesakes []Namesake // the newest first; their backups are not in Backups
+
 	Tampering Tampering
 	Expires   time.Time // of its credentials; zero: they do not say
 }

@@ -233,13 +233,13 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 		t.Errorf("the lineages are not listed:\n%s", list)
 	}
 
-	// If the live cluster answers, its lineage is used. Otherwise the user has to choose.
+	// If the live cluster answers, its lineage is used. Otherwise that of the restored cluster is.
 	out := e2etest.MustEtcdha(t, e2etest.With(first.Flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
 	if !strings.Contains(out, "ok    live") {
 		t.Errorf("the newest backup of the current lineage:\n%s", out)
 	}
-	_, stderr, code := e2etest.Etcdha(t, "snapshot", "verify", "latest", "--store", store, "--endpoints=127.0.0.1:1")
-	if code != 2 || !strings.Contains(stderr, "default/"+a.Lineage) || !strings.Contains(stderr, "the newest is first:\n  etcdha snapshot verify ") {
+	out, stderr, code := e2etest.Etcdha(t, "snapshot", "verify", "latest", "--store", store, "--endpoints=127.0.0.1:1")
+	if code != 0 || !strings.Contains(out, backups[2].ID) {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
 	e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store, "--cluster", "default/"+a.Lineage)

@@ -38,6 +38,8 @@ type Host struct {
 
 	Backup    *Backup `json:"backup,omitempty"`    // what a restore would give there
 	BackupErr string  `json:"backupErr,omitempty"` // why it can read none
+	// IsNameShared means that BackupErr lists several clusters with one name, of which the user has to choose.
+	IsNameShared bool `json:"isNameShared,omitempty"`
 
 	MissingFiles []string `json:"missingFiles,omitempty"` // among the kept files of the query
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/restore/replay"
@@ -52,11 +53,16 @@ func (a *answer) read(ctx context.Context, q Query) error {
 }
 
 func (a *answer) findBackup(ctx context.Context, q Query, ref string) (err error) {
-	search := snapshot.Search{Ref: ref, Live: q.Live, AnyLineage: q.Unattended}
+	search := snapshot.Search{Ref: ref, Live: q.Live, AnyLineage: q.AnyLineage}
 	if q.Skip != nil {
 		search.Skip = func(l snapshot.Listing) bool { return q.Skip(a.Store, l) }
 	}
-	if a.found, err = a.Catalog.Find(ctx, search); err == nil {
+	a.found, err = a.Catalog.Find(ctx, search)
+	if q.isSettledByStandby(err) {
+		a.Catalog.Lineage = q.Standby
+		a.found, err = a.Catalog.Find(ctx, search)
+	}
+	if err == nil {
 		a.useBackup(a.found.Backup)
 	}
 	return err
@@ -91,8 +97,7 @@ func (a *answer) findNow(ctx context.Context, q Query) error {
 // loadHistory reads the log, if there is one, and then restricts the catalog to its lineage.
 func (a *answer) loadHistory(ctx context.Context, q Query) (err error) {
 	a.History, err = replay.Load(ctx, a.Catalog, q.Live)
-	several, ok := errors.AsType[*snapshot.LineagesError](err)
-	if ok && q.Standby == several.Newest[len(several.Newest)-1].Cluster.Lineage {
+	if q.isSettledByStandby(err) {
 		a.Catalog.Lineage = q.Standby
 		a.History, err = replay.Load(ctx, a.Catalog, nil)
 	}
@@ -100,6 +105,12 @@ func (a *answer) loadHistory(ctx context.Context, q Query) (err error) {
 		a.Catalog.Lineage = a.History.Lineage()
 	}
 	return err
+}
+
+// isSettledByStandby reports whether err asks for a choice among lineages, of which the standby follows one.
+func (q Query) isSettledByStandby(err error) bool {
+	several, ok := errors.AsType[*snapshot.LineagesError](err)
+	return ok && slices.ContainsFunc(several.Newest, func(b *snapshot.Backup) bool { return b.Cluster.Lineage == q.Standby })
 }
 
 func (a *answer) useBackup(b *snapshot.Backup) {

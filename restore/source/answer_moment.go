@@ -98,8 +98,8 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 	}
 	trusted := slices.DeleteFunc(slices.Clone(having), func(h *replay.History) bool { return !h.Trusted() })
 	if len(trusted) > 1 {
-		line, _, _ := a.Catalog.Line(ctx, q.Live) // without an answer, the user chooses
-		trusted = slices.DeleteFunc(trusted, func(h *replay.History) bool { return len(line) == 0 || h.Lineage() != line[0].Cluster.Lineage })
+		live := a.liveLineage(ctx, q)
+		trusted = slices.DeleteFunc(trusted, func(h *replay.History) bool { return h.Lineage() != live })
 	}
 	for _, h := range slices.Backward(having) {
 		a.Lineages = append(a.Lineages, h.Lineage())
@@ -113,6 +113,19 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 	}
 	err = fail.As(errUndecided, fail.Usagef("several lineages have that moment"))
 	return fail.WithHint(err, "choose one, the newest first: %s", a.LineageFlags())
+}
+
+// liveLineage returns the lineage that the live cluster selects. Without an answer it returns "", and the user chooses.
+func (a *answer) liveLineage(ctx context.Context, q Query) string {
+	if q.Live == nil || q.Live(ctx) == nil {
+		return ""
+	}
+	own, _ := a.Catalog.Continued(ctx, q.Live(ctx))
+	line, _, _ := a.Catalog.Line(ctx, q.Live)
+	if own == nil || len(line) == 0 {
+		return ""
+	}
+	return line[0].Cluster.Lineage
 }
 
 // LineageFlags returns the flag that chooses each of Lineages.

@@ -27,13 +27,15 @@ type Query struct {
 
 	// Live returns the status of the running cluster, or nil. It is called at most once, to choose a lineage. It may be nil.
 	Live func(context.Context) *pb.StatusResponse
-	// Standby is the lineage of a standby. Without a live cluster, it is chosen if it is the newest.
+	// Standby is the lineage of a standby. Without a live cluster, it chooses among the clusters that use one name.
 	Standby string
 
 	// Tolerant is for a caller that judges Choice.Unreadable, Choice.Damage and Choice.Unread itself. Otherwise they are errors.
 	Tolerant bool
-	// Unattended is for a caller that cannot ask the user. It gets the newest trusted backup, whatever its lineage, and is tolerant.
+	// Unattended is for a caller that cannot ask the user. It is tolerant. Of stores with different lineages, it gets the newest.
 	Unattended bool
+	// AnyLineage gives an unattended caller the newest trusted backup even if several clusters use the name.
+	AnyLineage bool
 	// Skip reports whether an unattended caller has no use for a backup, for example because it is damaged. It may be nil.
 	Skip func(Store, snapshot.Listing) bool
 

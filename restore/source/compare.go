@@ -101,11 +101,9 @@ func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*a
 	if undecided < 0 && !slices.ContainsFunc(found, isOther) {
 		return found, nil
 	}
-	if !q.Unattended {
-		hasStandby := undecided < 0 && chosen.Backup.Cluster.Lineage == q.Standby
-		if live := s.continued(ctx, q, found); live != nil || !hasStandby {
-			chosen = live
-		}
+	isSettled := undecided < 0 && q.mayTakeNewest(chosen, found)
+	if live := s.continued(ctx, q, found); live != nil || !isSettled {
+		chosen = live
 	}
 	switch {
 	case chosen != nil:
@@ -114,6 +112,18 @@ func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*a
 		return nil, all[undecided].err
 	}
 	return nil, severalLineages(all)
+}
+
+// mayTakeNewest reports whether the newest answer is meant although others have other lineages. A store that has those too has
+// already preferred its own.
+func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
+	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
+		return true
+	}
+	return !q.HasMoment() && !slices.ContainsFunc(found, func(a *answer) bool {
+		isKnown := slices.ContainsFunc(newest.listed, func(l snapshot.Listing) bool { return l.Lineage == a.Backup.Cluster.Lineage })
+		return !isKnown && !sameLineage(newest, a)
+	})
 }
 
 // newestOf returns the answer with the latest date, or nil.

@@ -26,14 +26,12 @@ func (c *capture) catalogOf(lineage string) *snapshot.Catalog {
 func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 	// The status can be older than a backup that ends meanwhile, which then looks like one of another lineage.
 	for range 2 {
-		status, err := s.member.status(ctx)
+		own, err := s.whose(ctx)
 		if err != nil {
 			return nil, err
 		}
-		base, err := s.Catalog.Continued(ctx, status)
-		if err != nil {
-			return nil, err
-		}
+		s.ownership = own
+		base := own.Newest
 		if base == nil {
 			continue
 		}
@@ -47,6 +45,34 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 		return base, err
 	}
 	return nil, &backupNeeded{reason: "the store has no backup that the cluster continues", loss: s.log != nil}
+}
+
+// whose compares the store with the member, after that has applied all that was committed.
+func (s *session) whose(ctx context.Context) (*snapshot.Ownership, error) {
+	status, err := s.member.status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	config := s.Etcd
+	config.Endpoints = []string{s.member.endpoint}
+	cluster, err := snapshot.Connect(ctx, config, s.Log)
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.Close()
+	m := cluster.Newest()
+	m.Status = status
+	return s.Catalog.Whose(ctx, m, nil)
+}
+
+// checkShown returns a *backupNeeded if the store does not show yet that the cluster runs beside another one. It asks once
+// for each base, so that failing backups do not stop the capture.
+func (s *session) checkShown() error {
+	if !s.ownership.NeedsBackup || s.shownAfter == s.ownership.Newest.ID {
+		return nil
+	}
+	s.shownAfter = s.ownership.Newest.ID
+	return &backupNeeded{reason: "another cluster saves backups under the same name"}
 }
 
 // furthest returns the backup of a lineage that has the highest revision. After a clock went back, it is not the one with the
@@ -78,14 +104,15 @@ const maxOvertakes = 4
 
 // checkNewest returns a *backupNeeded if another lineage has a backup with a later date, as when a restore is undone or this
 // clock is behind. Without the cluster, only the newest backup says which lineage is meant.
-func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup) error {
+func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *snapshot.Ownership) error {
 	listed, err := c.Catalog.Index(ctx)
 	if err != nil {
 		return err
 	}
 	var notBefore time.Time // all backups of other lineages began earlier; an id has whole seconds
 	for _, l := range listed {
-		if began, ok := l.Began(); ok && l.Lineage != base.Cluster.Lineage && !began.Before(notBefore) {
+		isEarlier := l.Lineage != base.Cluster.Lineage && !own.IsOther(l.Lineage)
+		if began, ok := l.Began(); ok && isEarlier && !began.Before(notBefore) {
 			notBefore = began.Add(time.Second)
 		}
 	}
@@ -152,7 +179,7 @@ func (s *session) merge(ctx context.Context) *changelog.Index {
 	return index
 }
 
-// backupNames returns the backups that have the id of the cluster, with their newest reports. Only those can be of its lineage.
+// backupNames returns the lineages, and the backups with the id of the cluster and their newest reports. Only those can be its own.
 func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 	for dir, err := range storage.ListDir(ctx, s.Catalog.Store, s.Catalog.Cluster+"/") {
 		var listed []snapshot.Listing
@@ -161,6 +188,9 @@ func (s *session) backupNames(ctx context.Context) (names []string, _ error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if strings.Contains(path.Base(dir), "-") {
+			names = append(names, dir)
 		}
 		for _, l := range listed {
 			names = append(names, l.ID+l.Newest)
@@ -178,7 +208,7 @@ func (s *session) updateBase(ctx context.Context) error {
 		return errOtherLineage
 	}
 	s.base.Store(base)
-	return nil
+	return s.checkShown()
 }
 
 // authEvery is how often a member is asked for the revision of its users and roles. Each request is an entry of the raft log.

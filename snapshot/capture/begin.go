@@ -73,7 +73,7 @@ func (s *session) findStart(ctx context.Context) error {
 	if s.start, err = plan(index, base.Period().Last, s.head, s.compacted); err != nil {
 		return err
 	}
-	if err := s.checkNewest(ctx, base); err != nil {
+	if err := s.checkNewest(ctx, base, s.ownership); err != nil {
 		return err
 	}
 	if err := s.checkKeys(ctx, base, index); err != nil {

@@ -80,6 +80,8 @@ type capture struct {
 	saved     time.Time             // when the last backup for the log ended
 	renewed   time.Time             // when one last succeeded between two sessions
 	savePause time.Duration         // between that and the next one
+
+	shownAfter string // id of the last base after which a backup was asked for because of another cluster
 }
 
 // Run captures until ctx is done, then stores what it has received, and returns nil. It logs failures and tries again. It

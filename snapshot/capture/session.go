@@ -36,6 +36,7 @@ type session struct {
 	base      atomic.Pointer[snapshot.Backup] // the newest one of the lineage
 	head      int64                           // of the cluster when the session began
 	compacted int64                           // likewise
+	ownership *snapshot.Ownership             // from which base comes; only maintain changes it
 	buffer    *buffer
 	written   atomic.Int64 // number of the last segment of this session
 

@@ -134,7 +134,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
 	switch {
 	case c.hasReadStores:
-		h.Backup, h.BackupErr = old.Backup, old.BackupErr
+		h.Backup, h.BackupErr, h.IsNameShared = old.Backup, old.BackupErr, old.IsNameShared
 	case f.mayGetStores(c):
 		r = f.withStores(r, c, f.allStores()...)
 	default:

@@ -38,6 +38,8 @@ var configTemplate string
 
 // settings are what the template gets. Files are relative to the configuration.
 type settings struct {
+	live snapshot.EtcdConfig // the connection of this run
+
 	Name, Local string
 	Etcd        etcdclient.Config
 	Plain       bool // without TLS
@@ -163,6 +165,7 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	defer cluster.Close()
 	silent := cluster.Discover(ctx)
 	members := len(cluster.Members) + len(silent)
+	set.live = etcd
 	set.connect(etcd)
 	s.chooseLocal(ctx, set, cluster)
 	own := etcdflags.OfHost("/")

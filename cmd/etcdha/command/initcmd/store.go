@@ -54,6 +54,9 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.checkName(ctx, set, store); err != nil {
+		return err
+	}
 	var missing error
 	stop := s.Waiting(func() string { return "check " + store.String() })
 	err = probe.Run(ctx, store, probe.Options{Now: cmdline.Now, Random: cmdline.Random, Found: func(f storage.Finding) {
@@ -66,8 +69,30 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 		return fail.WithHint(err, "etcdha storage check shows each test, and etcdha init --print policy the rights that S3 has to grant")
 	}
 	s.ok("store", "%s", store)
-	s.warnOfStore(ctx, set, store)
+	s.warnOfStore(set)
 	return nil
+}
+
+// checkName refuses a name that another cluster has in the store. It leaves a store that fails to the probe, which explains more.
+func (s *setup) checkName(ctx context.Context, set *settings, store storage.Store) error {
+	catalog := &snapshot.Catalog{Store: store, Cluster: set.Name, Now: cmdline.Now}
+	if listed, _ := catalog.Index(ctx); len(listed) == 0 {
+		return nil
+	}
+	cluster, err := snapshot.Connect(ctx, set.live, s.Log)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	err = catalog.CheckName(ctx, cluster.Newest())
+	if errors.Is(err, fail.ErrUsage) {
+		return fail.WithHint(err, "give this cluster its own name: add --cluster NAME")
+	}
+	if err == nil {
+		s.Log.Warn("the store has backups of this name, which new keys do not open, and which the job prune will thin out", "cluster", set.Name,
+			"hint", "keep the old key for them; another node of that cluster needs a copy of its /etc/etcdha")
+	}
+	return err
 }
 
 func (set *settings) addCredentials(c storage.Credentials) {
@@ -82,15 +107,11 @@ func (set *settings) addCredentials(c storage.Credentials) {
 	}
 }
 
-func (s *setup) warnOfStore(ctx context.Context, set *settings, store storage.Store) {
+func (s *setup) warnOfStore(set *settings) {
 	if !set.Remote {
 		s.Log.Warn("backups in a directory are lost with its disk, and all nodes need the same directory: prefer a bucket")
 	}
 	if set.Secrets["sessionTokenFile"] != "" {
 		s.Log.Warn("these credentials expire, and the backups then stop: give the service lasting ones")
-	}
-	if listed, _ := (&snapshot.Catalog{Store: store, Cluster: set.Name}).Index(ctx); len(listed) > 0 {
-		s.Log.Warn("the store has backups of this name, which new keys do not open, and which the job prune will thin out", "cluster", set.Name,
-			"hint", "keep the old key for them; another node of that cluster needs a copy of its /etc/etcdha, and another cluster needs its own --cluster NAME")
 	}
 }

@@ -57,13 +57,16 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	}
 	defer m.Client.Close()
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.store.Settings, verdictWait)
-	before := o.readStore(ctx, c)
+	before := o.readStore(ctx, c, nil)
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	if err != nil {
 		return option.WithRecoveryOrder(err)
 	}
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
+	}
+	if findLost(seen, before) != nil {
+		before = o.withoutOthers(ctx, c, m.Config, before)
 	}
 	var differing []membership.Finding
 	var hashErr error

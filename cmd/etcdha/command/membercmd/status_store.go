@@ -19,7 +19,8 @@ import (
 
 // readStore returns the newest trusted backup of each store and those since, or nil. They are read before the members are
 // observed, so that they cannot be newer than what those say. A store that does not answer costs only [option.LiveTimeout].
-func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []clusterstatus.Store {
+// With a member, it omits the backups of other clusters.
+func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of *snapshot.Member) []clusterstatus.Store {
 	if len(o.store.URLs.Value()) == 0 {
 		return nil
 	}
@@ -31,7 +32,15 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []
 		return nil
 	}
 	found, _ := source.Read(ctx, stores, func(ctx context.Context, s source.Store) (clusterstatus.Store, error) {
-		newest, err := s.Catalog.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})
+		search := snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}
+		if of != nil {
+			own, err := s.Catalog.Whose(ctx, of, nil)
+			if err != nil {
+				return clusterstatus.Store{}, err
+			}
+			search.Skip = func(l snapshot.Listing) bool { return own.IsOther(l.Lineage) }
+		}
+		newest, err := s.Catalog.Find(ctx, search)
 		if newest.Doubt != nil {
 			c.Log.Warn("the members are compared with an older backup", "error", newest.Doubt)
 		}
@@ -51,6 +60,21 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call) []
 		c.Log.Warn("the members are not compared with the store", "error", failed.Reason)
 	}
 	return found
+}
+
+// withoutOthers reads the stores again, without the backups of other clusters with the same name. If that fails, it returns before.
+func (o *memberStatusOptions) withoutOthers(
+	ctx context.Context, c *cmdline.Call, config snapshot.EtcdConfig, before []clusterstatus.Store,
+) []clusterstatus.Store {
+	cluster, err := snapshot.Connect(ctx, config, c.Log)
+	if err != nil {
+		return before
+	}
+	defer cluster.Close()
+	if own := o.readStore(ctx, c, cluster.Newest()); len(own) >= len(before) {
+		return own
+	}
+	return before
 }
 
 // findLost returns a finding if the cluster lacks data that a backup has.

@@ -18,6 +18,12 @@ import (
 func (o *Source) OpenStores(ctx context.Context, c *cmdline.Call) (_ *source.Stores, err error) {
 	if o.Stores == nil {
 		o.Stores, err = o.Store.OpenAll(ctx, c, 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range o.Stores.Open {
+			s.Catalog.Connect = o.Connector(c)
+		}
 	}
 	return o.Stores, err
 }

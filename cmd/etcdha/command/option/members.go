@@ -66,7 +66,7 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 		here := slices.DeleteFunc(slices.Clone(config.Endpoints), func(url string) bool { return !host.IsLocal(url) })
 		config.Endpoints = append(slices.DeleteFunc(config.Endpoints, host.IsLocal), here...)
 	}
-	return &Cluster{Client: ConnectMembers(config), Endpoints: config.Endpoints, Zones: zones, configured: o.Etcd.zones}, nil
+	return &Cluster{Client: ConnectMembers(config), Config: config, Endpoints: config.Endpoints, Zones: zones, configured: o.Etcd.zones}, nil
 }
 
 // Observe looks at the cluster once. It refuses zones of unknown members, except for the names of new ones.
@@ -85,6 +85,7 @@ func (o *Members) Observe(ctx context.Context, c *cmdline.Call, new ...string) (
 
 // Cluster is the connection of a command to a cluster.
 type Cluster struct {
+	Config    etcdclient.Config // of Client
 	Client    MemberClient
 	Endpoints []string
 	Zones     map[string]string // given by the user

@@ -149,7 +149,7 @@ func (s *Salvage) openStores(ctx context.Context, o *Store) error {
 	if err != nil {
 		return err
 	}
-	choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true})
+	choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true, AnyLineage: true})
 	if err == nil {
 		s.stores, s.Newest = stores, choice.Backup
 		WarnOfPassed(s.call, choice.Passed)

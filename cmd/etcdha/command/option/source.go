@@ -35,6 +35,8 @@ type Source struct {
 	Standby *replay.Standby // in the data directory of a restore; nil if there is none
 	Lenient bool            // changes are applied although a HashKV differs
 	Stores  *source.Stores  // nil until they are opened
+
+	live *snapshot.EtcdConfig // nil until the live cluster is asked
 }
 
 // FileOrID names the argument of a command with a [Source].
@@ -128,13 +130,7 @@ const LiveTimeout = 2 * time.Second
 // Live returns a function that asks the live cluster for its status. It returns nil if the cluster does not answer.
 func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse {
 	return func(ctx context.Context) *pb.StatusResponse {
-		config, err := o.Etcd.Config(ctx, c)
-		if err != nil {
-			c.Log.Info("the live cluster is not asked", "error", err)
-			return nil
-		}
-		config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)
-		cluster, err := snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
+		cluster, err := o.Connector(c)(ctx)
 		if err != nil {
 			c.Log.Info("the live cluster does not answer", "error", err)
 			return nil
@@ -142,6 +138,30 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 		defer cluster.Close()
 		return cluster.Newest().Status
 	}
+}
+
+// Connector returns the function for [snapshot.Catalog.Connect].
+func (o *Source) Connector(c *cmdline.Call) func(context.Context) (*snapshot.Cluster, error) {
+	return func(ctx context.Context) (*snapshot.Cluster, error) {
+		config, err := o.liveConfig(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)
+		return snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
+	}
+}
+
+// liveConfig reads the options of the connection once: that may ask for a password.
+func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.EtcdConfig, error) {
+	if o.live == nil {
+		config, err := o.Etcd.Config(ctx, c)
+		if err != nil {
+			return config, err
+		}
+		o.live = &config
+	}
+	return *o.live, nil
 }
 
 // KubernetesBump returns a bump that leads above every revision in the backups of the cluster. A backup can be restored a

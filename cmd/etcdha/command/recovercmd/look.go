@@ -75,6 +75,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	}
 	if h.Backup = backup; backupErr != nil {
 		h.Backup, h.BackupErr = nil, backupErr.Error()
+		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
 	}
 	_, err = option.JSON.Print(c.Stdout, h)
 	return err
@@ -108,7 +109,7 @@ func copyNewest(ctx context.Context, c *cmdline.Call, o *option.Store) error {
 	if err != nil {
 		return err
 	}
-	newest, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true})
+	newest, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true, AnyLineage: true})
 	if err != nil {
 		return err
 	}

@@ -114,6 +114,11 @@ func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan
 		c.Log.Warn(v.Backup.Hidden + ": using the oldest versions")
 	}
 	printStores(c, v, len(o.store.URLs.Value()))
+	for _, h := range v.Hosts {
+		if h.IsNameShared {
+			return nil, fail.WithHint(fail.Usagef("%s", h.BackupErr), "add --cluster NAME/LINEAGE for the cluster of these hosts")
+		}
+	}
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
 	switch why := cmp.Or(o.unusable, errors.New(v.Hosts[0].BackupErr)); {

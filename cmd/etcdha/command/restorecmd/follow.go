@@ -61,9 +61,13 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	}
 	defer stop()
 	host, _ := os.Hostname() // a report without a name is still shown
+	stores := &followedStores{call: c, options: &o.store}
+	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil { // the follower replaces one that it cannot read
+		stores.lineage = standby.Lineage
+	}
 	err = replay.Follow(ctx, replay.FollowOptions{
 		DataDir: o.dataDir, Name: host, Report: monitor.report, Now: cmdline.Now, Log: c.Log,
-		Choose: (&followedStores{call: c, options: &o.store}).choose,
+		Choose: stores.choose,
 	})
 	state, _ := monitor.current()
 	switch {

@@ -21,13 +21,14 @@ type followedStores struct {
 	options     *option.Store
 	stores      *source.Stores // nil until they are opened, and after a failure of all
 	reopenAfter time.Time      // when the failed ones are tried again
+	lineage     string         // that the standby follows; "" before its first backup
 	warned      []source.Passed
 }
 
 // reopenShare limits the wait for a store that hangs to a tenth of the time, because the standby does not advance meanwhile.
 const reopenShare = 10
 
-// choose is [replay.FollowOptions.Choose]. It takes any lineage: the first site may have been restored.
+// choose is [replay.FollowOptions.Choose]. It follows a restore of the first site, but not another cluster with its name.
 func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog, string) bool) (n replay.Newest, err error) {
 	if began := cmdline.Now(); f.stores == nil || len(f.stores.Failed) > 0 && began.After(f.reopenAfter) {
 		defer func() { f.reopenAfter = began.Add(reopenShare * cmdline.Now().Sub(began)) }()
@@ -37,7 +38,7 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 	}
 	first := f.stores.Open[0].Catalog
 	choice, err := f.stores.Choose(ctx, source.Query{
-		Ref: source.Now, Unattended: true,
+		Ref: source.Now, Unattended: true, Standby: f.lineage,
 		Skip: func(s source.Store, l snapshot.Listing) bool { return skip(s.Catalog, l.ID) },
 	})
 	if errors.Is(err, fail.ErrUsage) { // that kind would end the follower
@@ -47,6 +48,7 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 		f.stores = nil // opening them again shows backups that were hidden since
 		return replay.Newest{Catalog: first}, err
 	}
+	f.lineage = choice.Backup.Cluster.Lineage
 	if !slices.EqualFunc(choice.Passed, f.warned, func(a, b source.Passed) bool { return a.URL == b.URL && a.ID == b.ID }) {
 		option.WarnOfPassed(f.call, choice.Passed)
 		f.warned = choice.Passed

@@ -24,7 +24,8 @@ func acceptCommand() *cli.Command {
 		ArgsUsage: "ID",
 		Description: `A backup is suspicious if its cluster seems to have lost data since the backups before:
 a new cluster with an older revision, or one with less than half of the keys. Later backups
-of the same cluster are accepted as well, unless they have lost more.`,
+of the same cluster are accepted as well, unless they have lost more.
+For a backup that is trusted already, it says that other clusters no longer use its name.`,
 		Flags:  o.flags("`TEXT` that is stored with the record"),
 		Action: cmdline.Action(accept, o),
 	}
@@ -52,8 +53,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	}
 	switch n := len(accepted); n {
 	case 0:
-		fmt.Fprintf(c.Stdout, "%s is trusted already: there is nothing to do\n", b.ID)
-		return nil
+		return o.retireOthers(ctx, c, copies)
 	case 1:
 		fmt.Fprintf(c.Stdout, "%s is accepted, and so will be the next backups: \"latest\" selects them\n", accepted[0])
 	default:
@@ -61,6 +61,23 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	}
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
 	return nil
+}
+
+// retireOthers gives the name to the cluster of a trusted backup.
+func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies []storedBackup) (err error) {
+	isChanged := false
+	for _, stored := range copies {
+		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
+		err, isChanged = errors.Join(err, storeErr), isChanged || len(retired) > 0
+		for _, lineage := range retired {
+			console.Printf(c.Stdout, "%s/%s is retired in %s: its backups stay, and \"latest\" means the cluster of %s\n",
+				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
+		}
+	}
+	if err == nil && !isChanged {
+		fmt.Fprintf(c.Stdout, "%s is trusted already: there is nothing to do\n", copies[0].ID)
+	}
+	return err
 }
 
 // printIfSuspicious warns if the newest ordinary backup is suspicious. backups is sorted by time.

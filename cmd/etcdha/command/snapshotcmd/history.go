@@ -42,7 +42,7 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 	}
 	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
 	if len(trusted) > 1 {
-		choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true})
+		choice, err := stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true, AnyLineage: true})
 		if err != nil {
 			return err
 		}

@@ -150,6 +150,7 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name), "etcdha snapshot copy --deleted keeps one in another store")
 	}
 	option.ShowHidden(c, catalog)(ctx)
+	catalog.Connect = o.source.Connector(c)
 	b, err := catalog.Resolve(ctx, id, o.source.Live(c))
 	if err != nil {
 		return nil, nil, err

@@ -1,0 +1,35 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Namesake is another cluster that saves its backups under the same name: a clone, a restored copy, or an unrelated one.
+type Namesake struct {
+	Lineage string
+	Backup  string // id of its newest one
+	Writer  string // of that backup, for people
+}
+
+// NamesakeText says that another cluster uses the name in a store.
+func (s *Store) NamesakeText(n Namesake) string {
+	return fmt.Sprintf("another cluster saves backups under this name in %s: %s, from %s", s.Name, n.Backup, n.Writer)
+}
+
+// NamesakeHint says what to do about a [Namesake].
+const NamesakeHint = "change the name in the configuration of one of the two; then run on the cluster that keeps the name: " +
+	"etcdha snapshot accept latest"
+
+func (c *Cluster) hasNamesake() bool {
+	return slices.ContainsFunc(c.Stores, func(s Store) bool { return len(s.Namesakes) > 0 })
+}
+
+// namesakes warns that a restore without the cluster would have to ask which one is meant.
+func (j *judgement) namesakes() {
+	for i := range j.Stores {
+		if s := &j.Stores[i]; len(s.Namesakes) > 0 {
+			j.add(Warning, NamesakeHint, "%s", s.NamesakeText(s.Namesakes[0]))
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+// Marks describe the keys that a cluster had created last. A key keeps the revision of its creation, so marks can be compared
+// after a compaction, unlike a HashKV: a cluster that has another key from those revisions has another history.
+type Marks struct {
+	Of      string `json:"of"`      // the range of keys: "leases" or "all"
+	First   int64  `json:"first"`   // Created has each key from revision First
+	Last    int64  `json:"last"`    // to revision Last that existed at Last
+	Created string `json:"created"` // for each, its revision and 4 bits of a hash: too few to confirm a guess of its name
+}
+
+const (
+	// marksOfLeases are few and small, and each kube-apiserver creates one when it starts.
+	marksOfLeases = "leases"
+	marksOfAll    = "all"
+	// maxMarkedSize limits the db for marksOfAll, in bytes: a member reads the whole range into memory.
+	maxMarkedSize = 16 << 20
+	maxMarks      = 16
+)
+
+func markOf(kv *mvccpb.KeyValue) string {
+	return fmt.Sprintf("%d:%x", kv.CreateRevision, sha256.Sum256(kv.Key)[0]>>4)
+}
+
+// created returns the newest keys that were created in the revisions of some marks. It returns nil if that costs too much or fails:
+// a backup must not depend on it.
+func (m *Member) created(ctx context.Context, in Marks) *pb.RangeResponse {
+	r := &pb.RangeRequest{
+		KeysOnly: true, Serializable: true, MinCreateRevision: in.First, MaxCreateRevision: in.Last,
+		SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: maxMarks,
+	}
+	switch {
+	case m == nil || m.client == nil:
+		return nil
+	case in.Of == marksOfLeases:
+		r.Key, r.RangeEnd = []byte("/registry/leases/"), []byte("/registry/masterleases0")
+	case in.Of == marksOfAll && m.Status.DbSizeInUse <= maxMarkedSize:
+		r.Key, r.RangeEnd = []byte{0}, []byte{0}
+	default:
+		return nil
+	}
+	ctx, cancel := m.short(ctx)
+	defer cancel()
+	found, err := pb.NewKVClient(m.client.ActiveConnection()).Range(ctx, r)
+	if err != nil || found.GetHeader().GetMemberId() != m.ID {
+		return nil
+	}
+	return found
+}
+
+// marks returns the marks of the member's current revision.
+func (m *Member) marks(ctx context.Context) (all []Marks) {
+	for _, of := range []string{marksOfLeases, marksOfAll} {
+		found := m.created(ctx, Marks{Of: of})
+		if found == nil { // a member that hangs is not asked twice
+			break
+		}
+		if len(found.Kvs) == 0 {
+			continue
+		}
+		var created []string
+		for _, kv := range found.Kvs {
+			created = append(created, markOf(kv))
+		}
+		marks := Marks{Of: of, Last: found.Header.Revision, Created: strings.Join(created, " ")}
+		if found.More { // the oldest revision may have created more keys
+			marks.First = found.Kvs[len(found.Kvs)-1].CreateRevision + 1
+		}
+		all = append(all, marks)
+	}
+	return all
+}
+
+// likeness counts the keys of a cluster that a backup has, and those that it would have to have.
+type likeness struct{ shared, foreign int }
+
+func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
+	for _, marks := range b.origin().Marks {
+		found := m.created(ctx, marks)
+		for _, kv := range found.GetKvs() {
+			if slices.Contains(strings.Fields(marks.Created), markOf(kv)) {
+				l.shared++
+			} else if found.Header.Revision >= marks.Last { // a member that is behind has keys that were deleted since
+				l.foreign++
+			}
+		}
+	}
+	return l
+}

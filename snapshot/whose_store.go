@@ -1,0 +1,226 @@
+package snapshot
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/changelog"
+)
+
+// This file has what a store shows of its lineages without a live cluster. whose.go adds the cluster.
+
+// abandonedAfter is the silence after which another cluster is taken to be gone. A weekly backup keeps it alive.
+const abandonedAfter = 8 * 24 * time.Hour
+
+// retireSuffix ends the name of the record that a lineage has ended with this backup. It is stored like [acceptSuffix].
+const retireSuffix = "-retire.json"
+
+// A line sums up one lineage.
+type line struct {
+	name        string
+	head        *Backup // the newest ordinary backup
+	trusted     *Backup // the newest trusted one, or nil
+	since, last time.Time
+	isMisdated  bool
+}
+
+// lines returns the lineages that have a readable ordinary backup, by the date of the newest one. It keeps the manifests that it
+// reads in listed.
+func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, _ error) {
+	byName := make(map[string][]Listing)
+	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
+		byName[l.Lineage] = append(byName[l.Lineage], l)
+	}
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		l := &line{name: name, since: byName[name][0].began()}
+		_, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
+			for _, b := range slices.Backward(group) {
+				listed[slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })].backup.Manifest = b.Manifest
+				l.add(b)
+			}
+			return l.trusted != nil, nil
+		})
+		if err != nil {
+			return nil, err
+		}
+		if l.head != nil {
+			l.isMisdated = c.IsFuture(l.last)
+			all = append(all, l)
+		}
+	}
+	slices.SortFunc(all, func(a, b *line) int { return byStart(a.head, b.head) })
+	return all, nil
+}
+
+// add is called with the newest backup first.
+func (l *line) add(b *Backup) {
+	if l.trusted == nil && b.counts() {
+		l.trusted = b
+	}
+	if l.head != nil || b.Kind != KindOrdinary {
+		return
+	}
+	l.head, l.last = b, b.Started
+	if b.Origin != nil {
+		l.since = b.Origin.Since
+	}
+}
+
+// addLog extends a line to the end of its change log.
+func (c *Catalog) addLog(ctx context.Context, l *line) error {
+	index, err := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: l.name}).Index(ctx)
+	if err == nil && index.End.Until.After(l.last) {
+		l.last = index.End.Until
+	}
+	return err
+}
+
+// wroteDuring reports whether l was written after the other lineage had begun.
+func (l *line) wroteDuring(other *line) bool {
+	return !l.isMisdated && l.last.After(other.since) && l.last.After(other.head.origin().Ahead[l.name])
+}
+
+func (l *line) isApart(other *line) bool { return l.head.place().isApart(other.head.place()) }
+
+// isRival reports whether the clusters of two lineages have run at the same time. At one place, dates do not show that, because a
+// restore can be undone.
+func (l *line) isRival(other *line) bool {
+	if l.isEmptied(other) || other.isEmptied(l) {
+		return false
+	}
+	isRecorded := slices.Contains(l.head.origin().Rivals, other.name) || slices.Contains(other.head.origin().Rivals, l.name)
+	overlaps := l.wroteDuring(other) && other.wroteDuring(l)
+	return isRecorded || overlaps && l.isApart(other)
+}
+
+// isUnrelated reports whether one lineage began beside the other, and not with a restore of it.
+func (l *line) isUnrelated(other *line) bool {
+	if l.head.Origin == nil && other.head.Origin == nil {
+		distance := l.head.Revision - other.head.Revision
+		return l.isApart(other) && max(distance, -distance) < raised
+	}
+	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
+}
+
+// mayHaveLost reports whether l can be the cluster of the other lineage after a loss of its data.
+func (l *line) mayHaveLost(other *line) bool {
+	return l.trusted == nil && !l.isApart(other)
+}
+
+// isEmptied reports whether l comes from a member of the other cluster that has started on an empty disk. That is a loss of data,
+// and no second cluster, even while the other members go on.
+func (l *line) isEmptied(other *line) bool {
+	isNew := l.head.Revision < other.head.Revision/2 || l.head.Cluster.ID != other.head.Cluster.ID
+	return l.trusted == nil && l.head.origin().Replaces == other.name && isNew
+}
+
+func (l *line) isRetired() bool {
+	return slices.ContainsFunc(l.head.holds, func(key string) bool { return strings.HasSuffix(key, retireSuffix) })
+}
+
+// hasEnded reports whether l no longer competes with another lineage. Silence does not end the elder of two rivals: it may be
+// production, which is down while its copy goes on.
+func (l *line) hasEnded(beside *line) bool {
+	isElder := l.since.Before(beside.since) && l.isRival(beside)
+	return l.isRetired() || !isElder && beside.last.Sub(l.last) > abandonedAfter
+}
+
+// contenders returns the lineages that a restore without a live cluster can mean, oldest first: that of the newest trusted backup,
+// and those that it has not replaced.
+func (c *Catalog) contenders(ctx context.Context, all []*line) ([]*line, error) {
+	all = slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return l.trusted == nil })
+	all = withoutUnlessAll(all, (*line).isRetired)
+	all = withoutUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
+	if len(all) < 2 {
+		return all, nil
+	}
+	slices.SortFunc(all, func(a, b *line) int { return byStart(a.trusted, b.trusted) })
+	newest := all[len(all)-1]
+	var found []*line
+	for _, l := range all[:len(all)-1] {
+		if l.isApart(newest) && !l.isRival(newest) {
+			if err := c.addLog(ctx, l); err != nil {
+				return nil, err
+			}
+		}
+		if (l.isRival(newest) || l.isUnrelated(newest)) && !l.hasEnded(newest) {
+			found = append(found, l)
+		}
+	}
+	return append(found, newest), nil
+}
+
+func withoutUnlessAll(all []*line, drop func(*line) bool) []*line {
+	if rest := slices.DeleteFunc(slices.Clone(all), drop); len(rest) > 0 {
+		return rest
+	}
+	return all
+}
+
+// askWhich returns the error that leaves the choice among contenders to the user.
+func (c *Catalog) askWhich(contenders []*line) error {
+	several := &LineagesError{Cluster: c.Cluster}
+	for _, l := range contenders {
+		several.Newest = append(several.Newest, l.trusted)
+	}
+	return fail.As(fail.ErrUsage, several)
+}
+
+// RetireOthers records that the other clusters with this name are gone or renamed, so that the name means the cluster of b. It returns
+// their lineages. Their backups stay, and a new backup brings its lineage back.
+func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io.Reader) (retired []string, _ error) {
+	others, err := c.competitors(ctx, b.Cluster.Lineage)
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range others {
+		suffix, err := randomHex(random, 2)
+		if err != nil {
+			return retired, err
+		}
+		h.Name = path.Join(holdsDir, fmt.Sprint(h.Time.UTC().Format(timeFormat), "-", suffix, retireSuffix))
+		if err := c.putHold(ctx, l.head, h); err != nil {
+			return retired, err
+		}
+		retired = append(retired, l.name)
+	}
+	return retired, nil
+}
+
+// competitors returns the lineages that the store or the live cluster shows to be of other clusters, unless they are retired.
+func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, error) {
+	w := &whose{Catalog: *c}
+	err := w.decide(ctx)
+	own := lineNamed(w.all, lineage)
+	if own == nil || len(w.all) == 1 {
+		return nil, err
+	}
+	for _, l := range w.all {
+		if err := c.addLog(ctx, l); err != nil {
+			return nil, err
+		}
+	}
+	live, err := c.whoseLive(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(w.all, func(l *line) bool {
+		isSeenLive := live.Lineage == lineage && live.IsOther(l.name)
+		competes := isSeenLive || l.isRival(own) || l.isUnrelated(own)
+		return !competes || l.isRetired()
+	}), nil
+}
+
+func lineNamed(all []*line, name string) *line {
+	if i := slices.IndexFunc(all, func(l *line) bool { return l.name == name }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
