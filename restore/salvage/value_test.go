@@ -37,7 +37,7 @@ func TestOnlyImpossibleValuesLookDamaged(t *testing.T) {
 		{"zeros in the message of a Pod", key, encode("Pod", &corev1.Pod{Status: corev1.PodStatus{Message: block}}), false},
 		{"zeros in the output of a probe", key, encode("Event", &corev1.Event{Message: text + block[:700] + text}), false},
 		{"zeros in an unknown type", key, object("Thing", block), false},
-		{"a master lease", "/registry/masterleases/192.0.2.1", encode("Endpoints", new(corev1.Endpoints)), false},
+		{"a master lease", "/registry/masterleases/192.0.2.1", object("Endpoints", "192.0.2.1"), false},
 		{"zeros in CBOR", key, "\xd9\xd9\xf7\x59\x10\x00" + block, false},
 		{"a load generator", key, "k8s\x00" + text, false},
 		{"a load generator with a type", key, "k8s\x00\n\x0b\n\x02v1\x12\x05Lease" + key, false},
