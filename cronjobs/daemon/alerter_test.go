@@ -159,8 +159,13 @@ func TestARecoveryFromLostQuorumIsOneIncident(t *testing.T) {
 	s.active, s.change = "", func(c *status.Cluster) {
 		in("quorum lost")(c)
 		in("nobody active")(c)
+		c.Members[1].Version, c.Members[2].Version = "", ""
 	}
 	s.run(10*time.Minute, "cp1 emergency member")
+	const want = "prod is in danger: quorum is lost: no answer from m2, m3 (seen on cp1)"
+	if e := s.events[0]; e.Text != want || !strings.HasSuffix(e.Hint, "etcdha recover") {
+		t.Errorf("%+v", e)
+	}
 	cp1.isDead, s.change = true, in("unreachable")
 	s.run(10 * time.Minute)
 	s.active, s.change = "cp3", in("created again")

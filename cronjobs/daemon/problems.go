@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
@@ -120,6 +121,12 @@ func (v view) dangerEvent(r status.Reason) notify.Event {
 }
 
 func (v view) downProblem(r status.Reason, inOutage bool) problem {
+	isQuorumTheCause := v.Lost == nil && !slices.ContainsFunc(v.Findings, func(f status.Finding) bool {
+		return f.Code == r.Kind && f.Code != "quorum-lost"
+	})
+	if v.QuorumLost(v.now) && isQuorumTheCause { // its finding is for a recovery by hand
+		r.Summary, r.Hint = "quorum is lost"+v.silentMembers(), v.Remedies.Quorum()
+	}
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
 	case v.Lost != nil && v.Emergency == nil:
@@ -127,10 +134,21 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 	case v.isLeaderless() || inOutage: // a recovery stops the last members
 		p.Kind, p.Subject = notify.Emergency, notify.Member
 	}
-	if v.QuorumLost(v.now) { // the finding begins with the backup that the daemon takes
-		p.Hint = v.Remedies.Quorum()
-	}
 	return p
+}
+
+// silentMembers names the members that have not reported their status, as the end of a sentence.
+func (v view) silentMembers() string {
+	var names []string
+	for _, m := range v.Members {
+		if !m.Healthy && m.Version == "" {
+			names = append(names, cmp.Or(m.Name, m.ID))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return ": no answer from " + strings.Join(names, ", ")
 }
 
 func (v view) dangerProblem(r status.Reason) problem {
