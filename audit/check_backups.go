@@ -116,7 +116,7 @@ func judgeRecent(o *observation, r *Result) {
 	case b == nil:
 		r.fail(remedy, "there is no backup")
 	case lost != nil:
-		r.down(status.LostHint, "%s", lost.String())
+		r.down(o.lostRemedy(), "%s", lost.String())
 	case b.Lineage != "" && o.cluster(o.stores).Unsaved():
 		r.fail(remedy, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
 	case o.overdue(b.Started):

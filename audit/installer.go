@@ -3,6 +3,7 @@ package audit
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 )
 
@@ -49,6 +50,15 @@ func (o *observation) renewal(check, usual string) string {
 		return o.installer.Renew
 	}
 	return usual
+}
+
+// lostRemedy returns what to do for a cluster that has lost its data.
+func (o *observation) lostRemedy() string {
+	var remedies status.Remedies
+	if o.isManaged() {
+		remedies.Recover = o.installer.RecoverHint()
+	}
+	return remedies.Lost()
 }
 
 // adminConfig returns the kubeconfig that the installer of this host writes for administrators.
