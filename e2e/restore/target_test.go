@@ -63,7 +63,7 @@ func TestRestoreToOtherHosts(t *testing.T) {
 		}
 	}
 
-	// The store has backups of two lives now. If neither cluster answers, "latest" is not decided, and the lines to run are printed.
+	// The store has backups of two lives now. If neither cluster answers, "latest" means the restored one.
 	e2etest.MustEtcdha(t, "snapshot", "save", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ","))
 	restored := regexp.MustCompile(`compared with (\S+)`).FindStringSubmatch(stdout)[1]
 	_, stderr, code := e2etest.Etcdha(t, check...)
@@ -72,9 +72,13 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	}
 	check[2] = restored
 	e2etest.MustEtcdha(t, check...)
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "snapshot", "verify", "latest", "--store", store, "--endpoints=127.0.0.1:1"), "-r1000000")
+
+	// Both clusters go on. Then "latest" is not decided, and the lines to run are printed.
+	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", "--store", store)...)
 	_, stderr, code = e2etest.Etcdha(t, "restore", "latest", "--store", store, "--data-dir", filepath.Join(dir, "again"), "--kubernetes", "--apiserver-stopped", "--endpoints=http://127.0.0.1:1")
 	lines := regexp.MustCompile(`(?m)^  (etcdha restore \S+-r(\d+)-.* --data-dir .* --kubernetes .*)$`).FindAllStringSubmatch(stderr, -1)
-	if code != 2 || len(lines) != 2 || len(lines[0][2]) < len("1000000000") {
+	if code != 2 || len(lines) != 2 || len(lines[1][2]) < len("1000000000") {
 		t.Fatalf("exit %d, and these lines to run: %q\n%s", code, lines, stderr)
 	}
 	e2etest.MustRun(t, "sh", "-c", "PATH="+e2etest.Bin+":$PATH\n"+lines[0][1])
