@@ -27,6 +27,14 @@ type ownership struct {
 	backups string // identifies what the store had
 }
 
+// covers reports whether the answer holds without a request, which a member that hangs would delay. Another cluster would have
+// brought another lineage, or a later term.
+func (o *ownership) covers(backups []*snapshot.Backup) bool {
+	return o.Newest != nil && len(o.Others) == 0 && !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
+		return b.Cluster.Lineage != o.Lineage || b.RaftTerm > o.Newest.RaftTerm
+	})
+}
+
 // connectWithin is [Worker.connect] with another limit for each request. It logs nothing.
 func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snapshot.Cluster, error) {
 	return anywhere(ctx, w, func(endpoints []string, id uint64) (*snapshot.Cluster, error) {
@@ -48,6 +56,9 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 	}
 	before, now := v.cache.owner.Load(), &ownership{asked: w.Now(), backups: fmt.Sprintln(len(backups), newest, records)}
 	if before != nil && before.backups == now.backups && now.asked.Sub(before.asked) < ownerPeriod {
+		return nil
+	}
+	if before != nil && before.covers(backups) {
 		return nil
 	}
 	if len(backups) > 0 {
