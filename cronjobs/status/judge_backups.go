@@ -245,6 +245,8 @@ func (j *judgement) stores() {
 		case s.Err != "" && s.Read.IsZero():
 			j.addCaused(j.unread(), cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
 			continue // which of its backups are missing is not known
+		case s.Err != "" && !s.InSight(j.now):
+			j.addCaused(Danger, cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
 		case s.Err != "":
 			j.addCaused(Warning, cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
 		case s.Read.IsZero() && j.read():
