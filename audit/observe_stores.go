@@ -90,7 +90,7 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	if err != nil {
 		return seen, err
 	}
-	backups, _, err := c.List(ctx) // unreadable backups do not count
+	backups, err := ownBackups(ctx, c)
 	if err != nil {
 		return seen, err
 	}
@@ -109,6 +109,19 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	seen.pruner = pruner(seen.saved, lastRun(ctx, c, jobname.Prune))
 	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
+}
+
+// ownBackups returns the readable backups, without those of other clusters with the same name.
+func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, error) {
+	all, _, err := c.List(ctx)
+	if !slices.ContainsFunc(all, func(b *snapshot.Backup) bool { return b.Cluster != all[0].Cluster }) {
+		return all, err
+	}
+	own, err := c.WhoseLive(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }), nil
 }
 
 // proveNewest reads reports only as far back as the newest backup of each rung. It returns the newest trusted ordinary backup that

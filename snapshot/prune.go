@@ -85,7 +85,7 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 
 // choosePruned sets the lineage of a plan: the newest one that does not belong to another cluster.
 func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
-	own, err := c.whoseLive(ctx, backups)
+	own, err := c.WhoseLive(ctx, backups)
 	if err != nil {
 		return err
 	}

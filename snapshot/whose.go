@@ -72,8 +72,8 @@ type whose struct {
 	compared map[string]likeness
 }
 
-// whoseLive is [Catalog.Whose] for the cluster of [Catalog.Connect], which need not answer.
-func (c *Catalog) whoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
+// WhoseLive is [Catalog.Whose] for the cluster of [Catalog.Connect], which need not answer.
+func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
 	if c.Connect != nil {
 		if cluster, err := c.Connect(ctx); err == nil {
 			defer cluster.Close()

@@ -207,7 +207,7 @@ func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, err
 			return nil, err
 		}
 	}
-	live, err := c.whoseLive(ctx, nil)
+	live, err := c.WhoseLive(ctx, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -23,9 +23,16 @@ type knownRestore struct {
 // storeState has the facts of a store that change what a restore begins with.
 type storeState struct {
 	shelf           *shelf
-	latest          string // id
+	latest, other   string // ids; other is the newest backup of another cluster with the name
 	backups, unread int
 	isBroken        bool
+}
+
+func (s *shelf) newestOfOthers() (id string) {
+	for _, other := range s.cache.ownership().Others {
+		id = max(id, other.Newest.ID)
+	}
+	return id
 }
 
 // seeRestore asks what a restore would give. That takes a listing and a read of the change log, so a good answer is kept until
@@ -34,7 +41,7 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 	var states []storeState
 	for i, s := range stores {
 		if latest := s.Latest(status.Listed); latest != nil && s.Err == "" {
-			states = append(states, storeState{w.shelves[i], latest.ID, len(s.Backups), s.Unread, s.Log.Broken})
+			states = append(states, storeState{w.shelves[i], latest.ID, w.shelves[i].newestOfOthers(), len(s.Backups), s.Unread, s.Log.Broken})
 		}
 	}
 	if len(states) == 0 {
@@ -49,7 +56,9 @@ func (w *Worker) seeRestore(ctx context.Context, stores []status.Store) status.R
 		isUnknown := errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil
 		return status.Restore{Err: err.Error(), Hint: fail.Hint(err), Asks: asks, Unknown: isUnknown}
 	}
-	w.restore.Store(&knownRestore{r, states})
+	if !r.OfOther {
+		w.restore.Store(&knownRestore{r, states})
+	}
 	return r
 }
 
@@ -71,6 +80,7 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 		return status.Restore{}, fail.As(storage.ErrUnavailable, stores.Failed[0].Reason)
 	}
 	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup)}
+	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
 	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })
 	if r.Backup.Encrypted && w.identities != nil && !isOwn {
 		var opens bool

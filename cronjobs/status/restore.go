@@ -12,6 +12,7 @@ import (
 type Restore struct {
 	Store     string // name in the configuration
 	Backup    Backup // as its manifest describes it
+	OfOther   bool   // Backup is of another cluster with the same name
 	Unopened  bool   // this host has identities, and none of them opens Backup
 	Err, Hint string // why the restore would stop; the other fields are then zero
 	Asks      bool   // it would go on after the user has chosen a lineage
@@ -39,6 +40,9 @@ func (j *judgement) restore() {
 			r.Err, "a restore would ask which backups are meant")
 	case r.Err != "":
 		j.addCaused(Danger, cmp.Or(r.Hint, "etcdha snapshot verify now"), r.Err, "a restore would fail")
+	case r.OfOther:
+		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would give backup %s, which is of another cluster", r.Backup.ID)
+		return
 	case r.Unopened:
 		j.add(Danger, "give all hosts the same keys; "+j.byHand(jobname.Snapshot),
 			"the keys of this host do not open the newest backup, %s in the store %s", r.Backup.ID, r.Store)

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 )
@@ -25,7 +24,7 @@ const (
 	// noticeLimit is how long a daemon may show a verdict from before a change: it observes once a minute, and that takes time.
 	noticeLimit = 90 * time.Second
 	// agreeLimit adds the time for which a danger lasts before it is an event.
-	agreeLimit = noticeLimit + 2*daemon.DangerDelay
+	agreeLimit = noticeLimit + time.Minute
 )
 
 // alerts are the failures that a webhook has got, and whose end it has not.

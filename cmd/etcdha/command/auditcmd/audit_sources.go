@@ -20,6 +20,8 @@ type auditSources struct {
 	timeout    time.Duration
 	etcd       option.Connection
 	store      option.Store
+
+	live snapshot.EtcdConfig // set by open
 }
 
 func (o *auditSources) flags() []cli.Flag {
@@ -48,6 +50,7 @@ func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit
 	if err != nil {
 		return options, nil, err
 	}
+	o.live = config
 	members := option.ConnectMembers(config)
 	options.Etcd, options.Endpoints = members, config.Endpoints
 	return options, func() { members.Close() }, nil
@@ -59,6 +62,7 @@ func (o *auditSources) openStore(ctx context.Context, c *cmdline.Call, rawURL st
 	if err != nil {
 		return audit.Store{}, err
 	}
+	catalog.Connect = func(ctx context.Context) (*snapshot.Cluster, error) { return option.ConnectBriefly(ctx, o.live) }
 	open := func(ctx context.Context) (_ *snapshot.Catalog, err error) {
 		if catalog.Store, err = o.store.Open(ctx, c, rawURL, false); err != nil {
 			return nil, err

@@ -147,9 +147,14 @@ func (o *Source) Connector(c *cmdline.Call) func(context.Context) (*snapshot.Clu
 		if err != nil {
 			return nil, err
 		}
-		config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)
-		return snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
+		return ConnectBriefly(ctx, config)
 	}
+}
+
+// ConnectBriefly connects to a cluster that may be down. It logs nothing, and each request has [LiveTimeout].
+func ConnectBriefly(ctx context.Context, config snapshot.EtcdConfig) (*snapshot.Cluster, error) {
+	config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)
+	return snapshot.Connect(ctx, config, slog.New(slog.DiscardHandler))
 }
 
 // liveConfig reads the options of the connection once: that may ask for a password.
