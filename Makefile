@@ -252,6 +252,8 @@ test-chaos: lab-programs tools bin/bbolt ## play random stories: a hundred disas
 	$(say) test './e2e/capture, random changes and mishaps'
 	$(Q)$(call gotest,capture) -timeout 60m ./e2e/capture -run '^Test(CaptureOfRandomChanges|NothingPromisesMoreThanNowHas)_long$$' -v \
 	  -stories=10 -capture-rounds=30 -capture-seed=$$(date +%s)
+	$(say) test './e2e/capture, TestVerdictAgreesWithARestore_long'
+	$(Q)$(call gotest,verdicts) -timeout 60m ./e2e/capture -run '^TestVerdictAgrees' -v -verdict-mishaps=5 -first-verdict=$$(date +%s)
 	$(say) test './e2e/members, TestMembership_long with each version of etcd'
 	$(Q)$(call gotest,membership) -timeout 60m ./e2e/members -run '^TestMembership_long$$' -v -every-version
 	$(say) test './e2e/members, TestChaos_long'

@@ -1,11 +1,15 @@
 package capture
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -210,29 +214,28 @@ func (s *verdictStory) loseStore() func() {
 // loseObjects leaves the manifests, as a lifecycle rule by size does.
 func (s *verdictStory) loseObjects() func() {
 	s.T.Log("the data of all backups are gone")
-	kept, client := s.T.TempDir(), s.server.Client()
-	var keys []string
-	for _, o := range s.server.Objects(s.T, "changes") {
-		if strings.HasSuffix(*o.Key, "/db.zst.age") {
-			keys = append(keys, *o.Key)
+	const data = "default/*/snapshots/*/db.zst.age"
+	kept, client, bucket := s.T.TempDir(), s.server.Client(), new("changes")
+	objects := make(map[string][]byte)
+	must := func(_ any, err error) {
+		if err != nil {
+			s.T.Fatal(err)
 		}
 	}
-	move := func(from, to string) {
-		for _, key := range keys {
-			bucket, source := new("changes"), new("changes/"+from+key)
-			_, err := client.CopyObject(s.T.Context(), &s3.CopyObjectInput{Bucket: bucket, CopySource: source, Key: new(to + key)})
-			if err == nil {
-				_, err = client.DeleteObject(s.T.Context(), &s3.DeleteObjectInput{Bucket: bucket, Key: new(from + key)})
-			}
-			if err != nil {
-				s.T.Fatal(err)
-			}
+	for _, o := range s.server.Objects(s.T, *bucket) {
+		if isData, _ := path.Match("etcd/"+data, *o.Key); isData {
+			got, err := client.GetObject(s.T.Context(), &s3.GetObjectInput{Bucket: bucket, Key: o.Key})
+			must(got, err)
+			objects[*o.Key], err = io.ReadAll(got.Body)
+			must(got, errors.Join(err, got.Body.Close()))
+			must(client.DeleteObject(s.T.Context(), &s3.DeleteObjectInput{Bucket: bucket, Key: o.Key}))
 		}
 	}
-	move("", "away/")
-	e2etest.MustRun(s.T, "sh", "-ec", `cd "$1"; tar -cf "$2/data" --remove-files default/*/snapshots/*/db.zst.age`, "sh", s.disk, kept)
+	e2etest.MustRun(s.T, "sh", "-ec", `cd "$1"; tar -cf "$2/data" --remove-files `+data, "sh", s.disk, kept)
 	return func() {
-		move("away/", "")
+		for key, content := range objects {
+			must(client.PutObject(s.T.Context(), &s3.PutObjectInput{Bucket: bucket, Key: &key, Body: bytes.NewReader(content)}))
+		}
 		e2etest.MustRun(s.T, "tar", "-C", s.disk, "-xf", kept+"/data")
 	}
 }

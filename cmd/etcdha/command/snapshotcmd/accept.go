@@ -63,8 +63,17 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	return nil
 }
 
-// retireOthers gives the name to the cluster of a trusted backup.
+// retireOthers gives the name to the cluster of a trusted backup, in each store that has its lineage.
 func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies []storedBackup) (err error) {
+	if stores := o.source.Stores; stores != nil { // a capture takes its backups into one store only
+		for _, s := range stores.Open {
+			hasCopy := slices.ContainsFunc(copies, func(b storedBackup) bool { return b.catalog.Store.String() == s.Catalog.Store.String() })
+			if !hasCopy {
+				s.Catalog.Connect = o.source.Connector(c)
+				copies = append(copies, storedBackup{copies[0].Backup, s.Catalog})
+			}
+		}
+	}
 	isChanged := false
 	for _, stored := range copies {
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
