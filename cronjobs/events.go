@@ -58,7 +58,7 @@ func (c *cluster) logRun(r status.Record, news bool) {
 
 // tell sends an event when a job begins to fail, and when it passes again. While the job keeps failing, it sends
 // one each day, and one from each instance that becomes active. before is the record of the previous run, or
-// nil if none is known.
+// nil if none is known. The service of package daemon replaces these events by alerts that its instances share.
 func (c *cluster) tell(j *job, before *status.Record, failing time.Time, r status.Record) {
 	failed := before != nil && !before.Passed
 	e := notify.Event{Cluster: c.config.Name, Job: string(r.Job)}

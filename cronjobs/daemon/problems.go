@@ -225,7 +225,7 @@ func (v view) captureProblem(c status.Coverage) problem {
 		p.Text += " for " + status.Age(stopped)
 		p.delay = settleDelay
 	}
-	if v.failedStores() > 0 {
+	if slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.Name == c.Store && s.Err != "" }) {
 		p.reason = reasonStore
 	}
 	return p
