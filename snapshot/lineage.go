@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -27,14 +28,17 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 	if !slices.ContainsFunc(listed, func(l Listing) bool { return l.Lineage != listed[0].Lineage }) {
 		return "", nil
 	}
-	all, err := c.lines(ctx, listed)
-	if err != nil {
+	all, omitted, err := c.lines(ctx, listed)
+	if err := cmp.Or(err, unavailable(omitted)); err != nil { // the lineage that is meant may be among them
 		return "", err
 	}
 	if s := askLive(ctx, live, all); s != nil {
 		w, err := c.whoseStatus(ctx, s, listed)
 		if err != nil {
 			return "", err
+		}
+		if c.Connect != nil && w.member == nil { // counters alone could choose a clone
+			return c.chooseLineage(ctx, listed, nil)
 		}
 		all = withoutUnlessAll(all, func(l *line) bool { return w.IsOther(l.name) })
 		hasPast := slices.ContainsFunc(all, func(l *line) bool { return l.trusted != nil })

@@ -14,16 +14,18 @@ import (
 // Marks describe the keys that a cluster had created last. A key keeps the revision of its creation, so marks can be compared
 // after a compaction, unlike a HashKV: a cluster that has another key from those revisions has another history.
 type Marks struct {
-	Of      string `json:"of"`      // the range of keys: "leases" or "all"
+	Of      string `json:"of"`      // the range of keys: "leases", "masterleases" or "all"
 	First   int64  `json:"first"`   // Created has each key from revision First
 	Last    int64  `json:"last"`    // to revision Last that existed at Last
 	Created string `json:"created"` // for each, its revision and 4 bits of a hash: too few to confirm a guess of its name
 }
 
 const (
-	// marksOfLeases are few and small, and each kube-apiserver creates one when it starts.
+	// marksOfLeases are small, and there is about one for each node.
 	marksOfLeases = "leases"
-	marksOfAll    = "all"
+	// marksOfAPIServers are created whenever a kube-apiserver starts.
+	marksOfAPIServers = "masterleases"
+	marksOfAll        = "all"
 	// maxMarkedSize limits the db for marksOfAll, in bytes: a member reads the whole range into memory.
 	maxMarkedSize = 16 << 20
 	maxMarks      = 16
@@ -43,8 +45,8 @@ func (m *Member) created(ctx context.Context, in Marks) *pb.RangeResponse {
 	switch {
 	case m == nil || m.client == nil:
 		return nil
-	case in.Of == marksOfLeases:
-		r.Key, r.RangeEnd = []byte("/registry/leases/"), []byte("/registry/masterleases0")
+	case in.Of == marksOfLeases, in.Of == marksOfAPIServers:
+		r.Key, r.RangeEnd = []byte("/registry/"+in.Of+"/"), []byte("/registry/"+in.Of+"0")
 	case in.Of == marksOfAll && m.Status.DbSizeInUse <= maxMarkedSize:
 		r.Key, r.RangeEnd = []byte{0}, []byte{0}
 	default:
@@ -61,7 +63,7 @@ func (m *Member) created(ctx context.Context, in Marks) *pb.RangeResponse {
 
 // marks returns the marks of the member's current revision.
 func (m *Member) marks(ctx context.Context) (all []Marks) {
-	for _, of := range []string{marksOfLeases, marksOfAll} {
+	for _, of := range []string{marksOfLeases, marksOfAPIServers, marksOfAll} {
 		found := m.created(ctx, Marks{Of: of})
 		if found == nil { // a member that hangs is not asked twice
 			break

@@ -87,12 +87,10 @@ func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, e
 func (c *Catalog) whoseStatus(ctx context.Context, s *pb.StatusResponse, listed []Listing) (*whose, error) {
 	w := &whose{Catalog: *c, status: s, listed: slices.Clone(listed)}
 	if c.Connect != nil {
-		cluster, err := c.Connect(ctx)
-		if err != nil {
-			return nil, err
+		if cluster, err := c.Connect(ctx); err == nil { // a slow member is not a failure of the store
+			defer cluster.Close()
+			w.member = cluster.Newest()
 		}
-		defer cluster.Close()
-		w.member = cluster.Newest()
 	}
 	return w, w.decide(ctx)
 }
@@ -105,7 +103,7 @@ func (w *whose) decide(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if w.all, err = w.lines(ctx, w.listed); err != nil || len(w.listed) == 0 {
+	if w.all, _, err = w.lines(ctx, w.listed); err != nil || len(w.listed) == 0 {
 		return err
 	}
 	if w.status == nil {

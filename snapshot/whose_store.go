@@ -32,15 +32,15 @@ type line struct {
 }
 
 // lines returns the lineages that have a readable ordinary backup, by the date of the newest one. It keeps the manifests that it
-// reads in listed.
-func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, _ error) {
+// reads in listed. omitted has the problems of the other lineages.
+func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omitted []Problem, _ error) {
 	byName := make(map[string][]Listing)
 	for _, l := range slices.DeleteFunc(slices.Clone(listed), c.overtaken(listed)) {
 		byName[l.Lineage] = append(byName[l.Lineage], l)
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		l := &line{name: name, since: byName[name][0].began()}
-		_, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
+		problems, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
 			for _, b := range slices.Backward(group) {
 				listed[slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })].backup.Manifest = b.Manifest
 				l.add(b)
@@ -48,15 +48,17 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, _ e
 			return l.trusted != nil, nil
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		if l.head != nil {
-			l.isMisdated = c.IsFuture(l.last)
-			all = append(all, l)
+		if l.head == nil {
+			omitted = append(omitted, problems...)
+			continue
 		}
+		l.isMisdated = c.IsFuture(l.last)
+		all = append(all, l)
 	}
 	slices.SortFunc(all, func(a, b *line) int { return byStart(a.head, b.head) })
-	return all, nil
+	return all, omitted, nil
 }
 
 // add is called with the newest backup first.

@@ -5,7 +5,9 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
 )
 
 // twins are two copies of the disk of one member. They run in turns, at the same address and on the same host.
@@ -71,4 +74,22 @@ func TestContentKeepsClonesApart(t *testing.T) {
 	if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 {
 		t.Errorf("latest does not ask: %v", err)
 	}
+	silent := *both.catalog
+	silent.Store = silentBelow{silent.Store, "prod/" + theirs.Cluster.Lineage}
+	if b, err := silent.Resolve(t.Context(), snapshot.Latest, nil); !errors.Is(err, storage.ErrUnavailable) {
+		t.Errorf("a failure of the store hides a lineage: %v, %v", b, err)
+	}
+}
+
+// silentBelow lists the objects below a prefix, and fails to return them.
+type silentBelow struct {
+	storage.Store
+	prefix string
+}
+
+func (s silentBelow) Open(ctx context.Context, key string) (io.ReadCloser, error) {
+	if strings.HasPrefix(key, s.prefix) {
+		return nil, storage.ErrUnavailable
+	}
+	return s.Store.Open(ctx, key)
 }

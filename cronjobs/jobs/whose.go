@@ -24,14 +24,18 @@ const (
 type ownership struct {
 	snapshot.Ownership
 	asked   time.Time
-	backups string // identifies what the store had
+	backups string          // identifies what the store had
+	judged  map[string]bool // ids of its backups
 }
 
 // covers reports whether the answer holds without a request, which a member that hangs would delay. Another cluster would have
-// brought another lineage, or a later term.
+// brought a backup of another lineage, or a later term.
 func (o *ownership) covers(backups []*snapshot.Backup) bool {
 	return o.Newest != nil && len(o.Others) == 0 && !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
-		return b.Cluster.Lineage != o.Lineage || b.RaftTerm > o.Newest.RaftTerm
+		if b.Cluster.Lineage != o.Lineage {
+			return !o.judged[b.ID]
+		}
+		return b.RaftTerm > o.Newest.RaftTerm
 	})
 }
 
@@ -66,7 +70,10 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 		if err != nil {
 			return err
 		}
-		now.Ownership = *own
+		now.Ownership, now.judged = *own, make(map[string]bool)
+		for _, b := range backups {
+			now.judged[b.ID] = true
+		}
 	}
 	v.cache.owner.Store(now)
 	return nil

@@ -171,6 +171,9 @@ func (s *Salvage) backups(ctx context.Context, cluster uint64) iter.Seq[*source.
 			failed := len(s.stores.Failed)
 			choice, err := s.stores.Choose(ctx, source.Query{Ref: snapshot.Latest, Unattended: true, Skip: skip})
 			WarnOfPassed(s.call, s.stores.Failed[failed:])
+			if _, isShared := errors.AsType[*snapshot.LineagesError](err); isShared { // a clone has other values at the same revisions
+				s.call.Log.Warn("no backup is used", "error", err, "hint", "add --cluster NAME/LINEAGE")
+			}
 			if err != nil || !yield(choice.Source(cmdline.Now)) {
 				return
 			}
