@@ -2,6 +2,7 @@ package cronjobs
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
@@ -116,7 +117,10 @@ func (c *cluster) decide(j *job, now time.Time) (p plan, ready bool) {
 	defer c.mu.Unlock()
 	j.tick(now)
 	past := j.past()
-	past.anew = j.known && past.last != nil && (c.failedElsewhere(past.last) || j.life != c.observed.ID && c.seen().Unsaved())
+	if j.known && past.last != nil {
+		isUnsaved := j.life != c.observed.ID && c.seen().Unsaved()
+		past.anew = c.failedElsewhere(past.last) || isUnsaved || c.lacksLineage(past.last)
+	}
 	j.plan = due(j.Job, j.jitter, past, now)
 	if j.isExtraDue(j.plan, now) {
 		j.plan = ownSlot(j.last, now)
@@ -183,4 +187,17 @@ func (c *cluster) knows(j *job) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return j.known
+}
+
+// lacksLineage reports whether a backup was taken since a run, and a store has only those of an earlier lineage. After a restore, a
+// capture takes a backup only into its own store. c.mu is held.
+func (c *cluster) lacksLineage(last *status.Record) bool {
+	latest := c.seen().Latest(status.Listed)
+	if latest == nil || !latest.Started.After(last.Finished) || latest.Started.After(c.o.Now()) {
+		return false
+	}
+	return slices.ContainsFunc(c.observed.Stores, func(s status.Store) bool {
+		b := s.Latest(status.Listed)
+		return b != nil && b.Lineage != latest.Lineage && b.Started.Before(latest.Started)
+	})
 }

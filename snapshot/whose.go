@@ -266,7 +266,7 @@ func (w *whose) findOthers(ctx context.Context) {
 		isTheirPast := w.isApart(l) && slices.ContainsFunc(rivals, func(r *line) bool { return !r.isApart(l) })
 		switch {
 		case l == w.own:
-		case isTheirPast, w.IsNewcomer && w.isNoAncestor(ctx, l):
+		case isTheirPast, l.isRetired() && w.isApart(l), w.IsNewcomer && w.isNoAncestor(ctx, l):
 			w.addOther(l, true)
 		case home != nil && w.isRivalOf(ctx, home, l):
 			rivals = append(rivals, l)

@@ -249,6 +249,11 @@ func (s *verdictStory) loseDisk() func() {
 		e2etest.MustEtcdha(s.T, s.restoreArgs(dir, e2etest.With(s.member.flags(), "--bump-revision=1000000000", "--mark-compacted")...)...)
 		restored := s.counterIn(dir)
 		s.writes = slices.DeleteFunc(s.writes, func(w write) bool { return w.number > restored })
+		known := e2etest.BackupIDs(s.T, s.Store)
 		s.whileStopped(`rm -r "$1"; mv "$2" "$1"`, dir)
+		wait.Until(s.T, "the store without a capture has the restored cluster", func(context.Context) error {
+			ids := e2etest.BackupIDs(s.T, s.Store)
+			return wait.That(len(ids) > len(known), "it has %q", ids)
+		})
 	}
 }
