@@ -205,7 +205,7 @@ func (t *alerter) endUnrecorded(recoveries []notify.Event) {
 	for _, e := range recoveries {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {
 			isCurrent := a.isOpen() || a.Event.Time.After(e.Since)
-			return isCurrent && a.topic() == topicOf(e) && t.self.owns(&a)
+			return isCurrent && a.topic() == topicOf(e) // also of a namesake, whose failed run a new copy takes for its own
 		})
 		if e.Cluster == t.view.Name && !isRecorded {
 			t.sender.Tell(e)
