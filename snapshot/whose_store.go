@@ -102,6 +102,17 @@ func (l *line) isRival(other *line) bool {
 	return isRecorded || overlaps && l.isApart(other)
 }
 
+// IsRivalOf reports whether a backup is known to be of another cluster with the name of own. Each is the newest of its lineage.
+func (b *Backup) IsRivalOf(own *Backup) bool {
+	theirs, ours := &line{name: b.Cluster.Lineage}, &line{name: own.Cluster.Lineage}
+	theirs.add(b)
+	ours.add(own)
+	if theirs.head == nil || ours.head == nil { // an emergency backup
+		return false
+	}
+	return theirs.isRetired() || b.Origin != nil && theirs.isRival(ours)
+}
+
 // isUnrelated reports whether one lineage began beside the other, and not with a restore of it.
 func (l *line) isUnrelated(other *line) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {

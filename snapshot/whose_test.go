@@ -71,8 +71,12 @@ func TestContentKeepsClonesApart(t *testing.T) {
 		t.Errorf("the original goes on in %s: %s", next.Cluster.Lineage, next.Suspicious)
 	}
 	_, err := both.catalog.Resolve(t.Context(), snapshot.Latest, nil)
-	if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 {
-		t.Errorf("latest does not ask: %v", err)
+	several, ok := errors.AsType[*snapshot.LineagesError](err)
+	if !ok || len(several.Newest) != 2 {
+		t.Fatalf("latest does not ask: %v", err)
+	}
+	if !several.Newest[1].IsRivalOf(several.Newest[0]) {
+		t.Error("a restore of one twin would offer the other as its newer state")
 	}
 	silent := *both.catalog
 	silent.Store = silentBelow{silent.Store, "prod/" + theirs.Cluster.Lineage}

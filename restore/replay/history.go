@@ -46,7 +46,7 @@ func Load(ctx context.Context, catalog *snapshot.Catalog, live func(context.Cont
 		switch b, err := catalog.Read(ctx, newest); {
 		case err != nil:
 			unread = append(unread, snapshot.Problem{ID: newest.ID, Lineage: newest.Lineage, Err: err})
-		case newest.Lineage != lineage:
+		case newest.Lineage != lineage && !b.IsRivalOf(h.backups[len(h.backups)-1]):
 			h.fork = b
 		}
 	}

@@ -73,12 +73,12 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	if fork == nil {
 		return
 	}
-	attributes := []any{"until", InUTC(choice.History.Complete()), "newer", fork.ID}
+	attributes := []any{"until", InUTC(choice.History.Complete()), "newer", fork.ID, "from", fork.Writer()}
 	if !fork.Trusted() {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
 	c.Log.Warn("now is NOT the newest state: the cluster was restored or created again, and went on in another lineage",
-		append(attributes, "hint", "for that state, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
+		append(attributes, "hint", "unless that is a copy of this cluster, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
 // FromChoice returns the source that reads a choice.
