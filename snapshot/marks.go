@@ -84,7 +84,7 @@ func (m *Member) marks(ctx context.Context) (all []Marks) {
 	return all
 }
 
-// likeness counts the keys of a cluster that a backup has, and those that it would have to have.
+// likeness counts the live keys from the marked revisions. The backup has the shared keys, and lacks the foreign keys.
 type likeness struct{ shared, foreign int }
 
 func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {

@@ -83,7 +83,7 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	return p, err
 }
 
-// choosePruned sets the lineage of a plan: the newest one that does not belong to another cluster.
+// choosePruned sets the lineage of a plan: the newest lineage, ignoring other clusters.
 func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
 	own, err := c.WhoseLive(ctx, backups)
 	if err != nil {

@@ -19,7 +19,7 @@ type Ownership struct {
 	Newest *Backup        // the newest ordinary backup that the cluster continues; nil if its next backup begins a lineage
 	Others []OtherCluster // never counted, compared with, or pruned by the rules of this cluster
 
-	// Lineage is that of Newest, or else the last one that the cluster is taken to have had. It may be "".
+	// Lineage is that of Newest, or else the presumed last lineage of the cluster. It may be "".
 	Lineage string
 	// SharedSince is a time before which no other cluster used the name. It is zero if none ever did.
 	SharedSince time.Time

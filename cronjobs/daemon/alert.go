@@ -81,7 +81,7 @@ type witness struct {
 	Instance  string `json:"instance"`
 	Machine   string `json:"machine"`   // a hash
 	Endpoints string `json:"endpoints"` // a hash
-	ClusterID string `json:"clusterId"` // the last one that it has seen
+	ClusterID string `json:"clusterId"` // as the daemon last saw it
 	Active    string `json:"active"`    // the last active instance that it has seen
 }
 

@@ -61,7 +61,7 @@ func (r *alertRecord) read(ctx context.Context) (all []alert, _ error) {
 	return all, err
 }
 
-// write writes to one store after the other. The first one that works decides which daemon was first.
+// write writes to one store after the other. The first working store decides which daemon was first.
 func (r *alertRecord) write(ctx context.Context, all []alert) (failed error) {
 	state, isWritten := alertState{snapshot.Format, slices.Clone(all)}, false
 	for _, store := range r.cluster.Stores {

@@ -62,7 +62,7 @@ func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error 
 	defer stop()
 	host, _ := os.Hostname() // a report without a name is still shown
 	stores := &followedStores{call: c, options: &o.store}
-	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil { // the follower replaces one that it cannot read
+	if standby, _ := replay.FindStandby(ctx, o.dataDir); standby != nil { // the follower replaces an unreadable standby
 		stores.lineage = standby.Lineage
 	}
 	err = replay.Follow(ctx, replay.FollowOptions{
