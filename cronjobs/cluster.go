@@ -59,8 +59,6 @@ type cluster struct {
 	failed    time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
 	unfit     time.Time // until then another instance should take snapshots
 	jobs      []*job    // in the order of the configuration
-
-	namesakeTold bool // the event about another cluster with the same name was sent
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {

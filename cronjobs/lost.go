@@ -57,12 +57,18 @@ func (c *cluster) tellSuspicious(seen status.Cluster) {
 	}
 }
 
-// tellLineage sends an event when the newest trusted backup begins another lineage than the one before.
+// tellLineage sends an event when the newest trusted backup begins another lineage than the one before. Each store may begin its
+// own, so only the first store with backups counts.
 func (c *cluster) tellLineage(seen status.Cluster) {
+	i := slices.IndexFunc(seen.Stores, func(s status.Store) bool { return s.Err == "" && s.Latest(status.Failed) != nil })
 	c.mu.Lock()
-	before, now, here := seen.Latest(status.Failed), c.seen().Latest(status.Failed), c.here
+	stores, here := c.observed.Stores, c.here
 	c.mu.Unlock()
-	if !here || before == nil || now == nil || now.Lineage == before.Lineage || !now.Started.After(before.Started) {
+	if !here || i < 0 {
+		return
+	}
+	before, now := seen.Stores[i].Latest(status.Failed), stores[i].Latest(status.Failed)
+	if now == nil || now.Lineage == before.Lineage || !now.Started.After(before.Started) {
 		return
 	}
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(

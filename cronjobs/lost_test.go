@@ -92,3 +92,31 @@ func TestNewLineage(t *testing.T) {
 		}
 	})
 }
+
+// After a restore, the capture begins a lineage in its store, and the job snapshot another one in the second store.
+func TestOneRestoreIsOneNotice(t *testing.T) {
+	tell(t, "2026-03-10T08:59:00Z", func(w *world) {
+		backups := make(map[string][]status.Backup)
+		save := func(store, lineage string) {
+			backups[store] = append(backups[store], status.Backup{ID: lineage, Lineage: lineage, Started: time.Now(), Rung: status.Listed})
+			w.change(func() {
+				w.stores = []status.Store{
+					{Name: "s3", Read: time.Now(), Backups: backups["s3"]}, {Name: "disk", Read: time.Now(), Backups: backups["disk"]},
+				}
+			})
+		}
+		w.ballot("c").give("a")
+		save("s3", "c1-a")
+		save("disk", "c1-a")
+		n := w.start("a", stored(named("c", w.job(jobname.Verify, "@yearly")), "s3", "disk"))
+		w.until("09:10:00")
+		save("disk", "c1-b")
+		w.until("09:12:00")
+		save("s3", "c1-c")
+		w.until("09:14:00")
+		n.stop()
+		if told := w.told(); len(told) != 1 {
+			t.Errorf("told: %q", told)
+		}
+	})
+}

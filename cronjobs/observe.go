@@ -62,16 +62,16 @@ func (o *opened) observeOnce(look func(context.Context) status.Observation) {
 	before := o.cluster.saw(seen)
 	o.cluster.tellLost()
 	o.cluster.tellLineage(before)
-	o.cluster.tellNamesake()
 	o.cluster.tellSuspicious(before)
 	o.cluster.tellHoles(before)
 }
 
-// troubled reports whether the last observation failed, or found members that are not healthy.
+// troubled reports whether the last observation failed, or found lost data or members that are not healthy.
 func (c *cluster) troubled() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.observed.Err != "" || !c.observed.Quorum || slices.ContainsFunc(c.observed.Members, func(m status.Member) bool { return !m.Healthy })
+	serves := c.observed.Err == "" && c.observed.Quorum && c.observed.Lost == nil
+	return !serves || slices.ContainsFunc(c.observed.Members, func(m status.Member) bool { return !m.Healthy })
 }
 
 // saw stores an observation, and returns the one before. Parts that could not be observed keep their earlier state.

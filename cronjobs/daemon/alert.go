@@ -14,8 +14,6 @@ const (
 	forgetAfter = 8 * remindAfter
 	// keptEnded limits the alerts that stay in the record after their end, for instances and stores that have missed it.
 	keptEnded = 32
-	// keptWitnesses is more than a cluster has daemons. Pods may get a new name at each start.
-	keptWitnesses = 16
 )
 
 // alert is one incident that the webhooks were told of. It is stored as JSON; see docs/store-format.md.
@@ -36,7 +34,9 @@ type alert struct {
 	Witnesses []witness `json:"witnesses"`
 }
 
-func (a *alert) isOpen() bool { return a.Event.Kind != notify.Recovery }
+func (a *alert) isOpen() bool {
+	return a.Event.Kind != notify.Recovery && a.Event.Kind != notify.Notice
+}
 
 func (a *alert) topic() topic { return topicOf(a.Event) }
 
@@ -74,43 +74,4 @@ func hasNews(list, older []alert) bool {
 	return slices.ContainsFunc(list, func(a alert) bool {
 		return !slices.ContainsFunc(older, func(old alert) bool { return old.ID == a.ID && !a.replaces(&old) })
 	})
-}
-
-// witness is a daemon that counts an alert as one of its cluster. A clone, or another cluster with the same name, may share the record.
-type witness struct {
-	Instance  string `json:"instance"`
-	Machine   string `json:"machine"`   // a hash
-	Endpoints string `json:"endpoints"` // a hash
-	ClusterID string `json:"clusterId"` // as the daemon last saw it
-	Active    string `json:"active"`    // the last active instance that it has seen
-}
-
-// identity is this daemon as a witness.
-type identity struct {
-	witness
-	terms map[term]bool // all that this process has seen
-}
-
-// term is an active instance of an etcd cluster. Only the daemons of that cluster see it in their election.
-type term struct{ clusterID, active string }
-
-// owns reports whether an alert is about the cluster of this daemon.
-func (id *identity) owns(a *alert) bool {
-	for _, w := range a.Witnesses {
-		if w.Instance == id.Instance {
-			isSameCluster := w.Endpoints == id.Endpoints || w.ClusterID != "" && w.ClusterID == id.ClusterID
-			return w.Machine == id.Machine && isSameCluster
-		}
-	}
-	return slices.ContainsFunc(a.Witnesses, func(w witness) bool { return id.terms[term{w.ClusterID, w.Active}] })
-}
-
-// sign adds this daemon to the witnesses of an alert, or updates it there.
-func (id *identity) sign(a *alert) {
-	if id.ClusterID == "" || id.Active == "" || slices.Contains(a.Witnesses, id.witness) {
-		return
-	}
-	others := slices.DeleteFunc(slices.Clone(a.Witnesses), func(w witness) bool { return w.Instance == id.Instance })
-	a.Witnesses = append(others[max(0, len(others)+1-keptWitnesses):], id.witness)
-	a.Version++
 }

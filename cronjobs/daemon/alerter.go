@@ -47,6 +47,7 @@ type alerter struct {
 	outbox outbox // the only field for other goroutines
 
 	view     view
+	notices  []alert
 	problems []problem
 	since    map[problemKey]time.Time // of the problems that are not symptoms
 
@@ -65,22 +66,24 @@ func keyOf(p problem) problemKey { return problemKey{topicOf(p.Event), p.reason}
 
 func newAlerter(self witness, to sender) *alerter {
 	return &alerter{
-		self:   identity{self, make(map[term]bool)},
+		self:   identity{self, make(map[string]bool)},
 		sender: to,
 		outbox: outbox{delivered: make(map[eventKey]bool)},
 		view:   view{instance: self.Instance, excused: make(map[jobname.Name]time.Time)},
 	}
 }
 
-// update takes the state of the cluster, and sends the events that follow from it.
-func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, record sharedAlerts) {
+// update takes the state of the cluster and the events that package cronjobs has reported, and sends the events that follow from them.
+func (t *alerter) update(ctx context.Context, c *status.Cluster, now time.Time, record sharedAlerts, reported []notify.Event) {
 	t.see(c, now.UTC())
+	t.notices = t.view.notices(reported)
 	d := t.decide(true)
 	if len(d.events) > 0 || hasNews(d.next, t.alerts) || t.isReadDue() {
 		d = t.agree(ctx, record)
 	}
 	t.alerts = d.next
 	t.publish(d.events)
+	t.endUnrecorded(reported)
 	t.hasSentTampering = slices.ContainsFunc(t.problems, func(p problem) bool {
 		return p.reason == status.ReasonTampered && (t.hasSentTampering || t.isDue(p))
 	})
@@ -91,10 +94,7 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 		t.lastRead = time.Time{}
 	}
 	t.view.Cluster, t.view.now = c, now
-	t.self.ClusterID, t.self.Active = cmp.Or(c.ID, t.self.ClusterID), cmp.Or(c.Active, t.self.Active)
-	if t.self.ClusterID != "" && t.self.Active != "" {
-		t.self.terms[term{t.self.ClusterID, t.self.Active}] = true
-	}
+	t.self.see(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
 	since := make(map[problemKey]time.Time)
 	for _, p := range t.problems {
@@ -173,6 +173,9 @@ func (t *alerter) publish(events []notify.Event) {
 	var firing []topic
 	queued := make(map[string]notify.Event)
 	for _, a := range t.alerts {
+		if a.Event.Kind == notify.Notice {
+			continue
+		}
 		last, wasQueued := t.queued[a.ID]
 		isDelivered, wasSent := t.outbox.state(last)
 		isFiring := a.isOpen() && t.self.owns(&a) && t.hasProblem(a.topic())
@@ -201,13 +204,13 @@ func (t *alerter) publish(events []notify.Event) {
 
 // endUnrecorded sends the recoveries of this cluster's jobs for which the record has no alert. A single run, or an earlier version,
 // may have sent their failures.
-func (t *alerter) endUnrecorded(recoveries []notify.Event) {
-	for _, e := range recoveries {
+func (t *alerter) endUnrecorded(reported []notify.Event) {
+	for _, e := range reported {
 		isRecorded := slices.ContainsFunc(t.alerts, func(a alert) bool {
 			isCurrent := a.isOpen() || a.Event.Time.After(e.Since)
 			return isCurrent && a.topic() == topicOf(e) // also of a namesake, whose failed run a new copy takes for its own
 		})
-		if e.Cluster == t.view.Name && !isRecorded {
+		if e.Kind == notify.Recovery && e.Cluster == t.view.Name && !isRecorded {
 			t.sender.Tell(e)
 		}
 	}

@@ -40,6 +40,7 @@ type host struct {
 	alerter                  *alerter
 	local                    func(*status.Cluster) // what only this host sees
 	isDead, noStore, isMuted bool
+	reported                 []notify.Event
 	repeated                 []notify.Kind
 }
 
@@ -98,7 +99,8 @@ func (h *host) judge() {
 	c.Revision = 1
 	h.change(&c)
 	h.local(&c)
-	h.alerter.update(h.Context(), &c, h.now, h)
+	h.alerter.update(h.Context(), &c, h.now, h, h.reported)
+	h.reported = nil
 }
 
 // run lets time pass, and expects events as "instance kind topic".
@@ -250,12 +252,111 @@ func TestACloneNeitherSilencesNorEndsAnAlert(t *testing.T) {
 		s, cp1, cp2, cp3 := newSite(t)
 		cp2.isDead, cp3.isDead = true, true
 		clone := s.add(name, "4")
-		clone.local = func(c *status.Cluster) { c.Active, c.Here = name, true }
+		clone.local = func(c *status.Cluster) {
+			c.Active, c.Here = name, true
+			if name != "cp1" { // it has other addresses
+				beginLineage(c, c.ID)
+			}
+		}
 		s.change = in("alarm")
 		s.run(time.Minute, "cp1 failure danger", name+" failure danger")
 		cp1.isDead, s.change = true, healthy
 		s.run(10*time.Minute, name+" recovery danger")
 	}
+}
+
+// beginLineage makes the newest backup the first of another lineage.
+func beginLineage(c *status.Cluster, clusterID string) {
+	c.ID = clusterID
+	for i := range c.Stores {
+		c.Stores[i].Latest(status.Listed).Lineage = clusterID + "-0000beef"
+	}
+}
+
+func TestLostDataIsNotSentAgainAfterTheRecovery(t *testing.T) {
+	s, cp1, cp2, _ := newSite(t)
+	s.change = in("data lost")
+	s.run(time.Minute, "cp1 emergency data")
+	cp1.local = func(c *status.Cluster) {
+		c.Lost = nil
+		beginLineage(c, "8d1e2f3a4b5c6d7e")
+	}
+	cp2.local = func(c *status.Cluster) { c.Active = "" } // its last observation is from before
+	s.run(time.Minute, "cp1 recovery data")
+}
+
+func TestDaemonsThatStartInAnOutageSendOneAlert(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	for _, h := range s.hosts {
+		h.restart()
+	}
+	s.active, s.change = "", func(c *status.Cluster) {
+		in("unreachable")(c)
+		c.ID = ""
+	}
+	s.run(10*time.Minute, "cp1 failure danger")
+	s.active, s.change = "cp2", healthy
+	s.run(10*time.Minute, "cp1 recovery danger")
+}
+
+func TestTwoClustersWithOneNameAreEachToldOnce(t *testing.T) {
+	s, cp1, cp2, _ := newSite(t)
+	staging := s.add("staging", "4")
+	staging.local = func(c *status.Cluster) { c.Active, c.Here = "staging", true }
+	s.run(time.Minute) // a restored copy, before its first backup
+	staging.local = func(c *status.Cluster) {
+		c.Active, c.Here = "staging", true
+		c.Stores[0].Namesakes = []status.Namesake{{Lineage: c.Latest(status.Listed).Lineage}}
+		beginLineage(c, c.ID)
+	}
+	s.change = func(c *status.Cluster) { c.Stores[0].Namesakes = []status.Namesake{{Lineage: c.ID + "-0000beef"}} }
+	s.run(time.Minute, "cp1 notice backups", "staging notice backups")
+	cp1.isDead, s.active = true, "cp2"
+	for range forgetAfter/remindAfter + 1 {
+		cp2.restart()
+		s.now = s.now.Add(remindAfter)
+		s.run(time.Minute)
+	}
+	if len(cp2.repeated) > 0 {
+		t.Errorf("Alertmanager got %q", cp2.repeated)
+	}
+	staging.isDead, s.change = true, healthy
+	s.run(10 * time.Minute)
+}
+
+func TestTheNextActiveInstanceDoesNotRepeatANotice(t *testing.T) {
+	s, cp1, cp2, _ := newSite(t)
+	notice := func(instance, text string) notify.Event {
+		return notify.Event{Kind: notify.Notice, Subject: notify.Backups, Time: s.now, Cluster: "prod", Instance: instance, Text: text}
+	}
+	cp1.reported = []notify.Event{notice("cp1", "a new lineage")}
+	s.run(time.Minute, "cp1 notice backups")
+	s.active, cp2.reported = "cp2", []notify.Event{notice("cp2", "a new lineage"), notice("cp2", "a hole")}
+	s.run(time.Minute, "cp2 notice backups")
+}
+
+func TestAFailedRunOfANamesakeGetsNoEnd(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	began := s.now
+	s.change = in("job failing")
+	s.run(2*time.Minute, "cp1 failure prune")
+	staging := s.add("staging", "4")
+	staging.local = func(c *status.Cluster) { beginLineage(c, c.ID) }
+	for _, job := range []string{"prune", "verify"} { // a single run has sent the failure of the second
+		e := notify.Event{Kind: notify.Recovery, Cluster: "prod", Instance: "staging", Job: job, Since: began}
+		staging.reported = append(staging.reported, e)
+	}
+	s.run(time.Minute, "staging recovery verify")
+}
+
+func TestAFailedStoreDoesNotHideTheCaptureIntoAnother(t *testing.T) {
+	s, _, _, _ := newSite(t)
+	stop := s.now
+	s.change = func(c *status.Cluster) {
+		c.Stores[1].Err, c.Job(jobname.Snapshot).Last.Passed = "no such directory", false
+		c.Captures = []status.Capture{{Store: c.Stores[0].Name, Complete: stop}}
+	}
+	s.run(10*time.Minute, "cp1 failure snapshot", "cp1 failure capture")
 }
 
 func TestAStoppedCaptureIsOneAlertAndOneEnd(t *testing.T) {

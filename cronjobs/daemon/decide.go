@@ -46,6 +46,9 @@ func (t *alerter) decide(isShared bool) *decision {
 			d.checkDelivery(a)
 		}
 	}
+	for _, notice := range t.notices {
+		d.announce(notice)
+	}
 	return d
 }
 

@@ -190,8 +190,9 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, job.Name, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
 	mayBeOver := r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
+	usesStores := job.Name != jobname.Health && job.Name != jobname.Defrag
 	switch {
-	case v.failedStores() > 0 && job.Name != jobname.Health:
+	case v.failedStores() > 0 && usesStores:
 		p.reason = reasonStore
 	case mayBeOver:
 		p.delay = v.delayUntilRun(job)

@@ -68,10 +68,10 @@ type Service struct {
 	first   *config.File // the configuration at the start
 	current atomic.Pointer[config.File]
 
-	started   time.Time
-	alerters  sync.Map      // by the name of their cluster
-	inherited sync.Map      // its keys are new recoveries of jobs that began to fail before started
-	wake      chan struct{} // makes the alerters judge at once
+	started  time.Time
+	alerters sync.Map      // by the name of their cluster
+	reported sync.Map      // its keys are new notices, and recoveries of jobs that began to fail before started
+	wake     chan struct{} // makes the alerters judge at once
 }
 
 // New reads the configuration.

@@ -15,20 +15,20 @@ import (
 )
 
 // report takes an event of package cronjobs, which knows only this process. A single run sends it as it is. A daemon leaves
-// failures and recoveries to its alerters.
+// the decision to its alerters.
 func (s *Service) report(e notify.Event) {
 	isJobRecovery := e.Kind == notify.Recovery && e.Subject == ""
 	switch {
 	case s.Single != nil && isJobRecovery:
 		s.notify.Tell(e)
 		s.recordRecovery(e)
-	case s.Single != nil, e.Kind == notify.Notice:
+	case s.Single != nil:
 		s.notify.Tell(e)
 	case e.Subject == notify.Member && e.Error != "": // an emergency backup has failed; the outage has its alert
 		e.Kind, e.Subject = notify.Notice, notify.Backups
 		s.notify.Tell(e)
-	case isJobRecovery && e.Since.Before(s.started):
-		s.inherited.Store(e, nil)
+	case e.Kind == notify.Notice, isJobRecovery && e.Since.Before(s.started):
+		s.reported.Store(e, nil)
 	}
 	s.judgeSoon()
 }
@@ -70,20 +70,16 @@ func (s *Service) runAlerters(ctx context.Context) {
 }
 
 func (s *Service) updateAlerts(ctx context.Context) {
-	var inherited []notify.Event
-	for e := range s.inherited.Range {
-		inherited = append(inherited, e.(notify.Event))
-		s.inherited.Delete(e)
+	var reported []notify.Event
+	for e := range s.reported.Range {
+		reported = append(reported, e.(notify.Event))
+		s.reported.Delete(e)
 	}
 	fleet := s.fleet()
 	var all fail.Group
 	for _, c := range fleet.Clusters {
 		if record := s.alertRecord(c.Name); record != nil {
-			all.Go(func() {
-				t := s.alerter(record.cluster)
-				t.update(ctx, &c, fleet.Now, record)
-				t.endUnrecorded(inherited)
-			})
+			all.Go(func() { s.alerter(record.cluster).update(ctx, &c, fleet.Now, record, reported) })
 		}
 	}
 	all.Wait()

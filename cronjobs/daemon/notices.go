@@ -1,0 +1,48 @@
+package daemon
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+// A notice is recorded like an alert that has ended. Its id follows from its content, so the next active instance does not repeat it.
+func newNotice(content string, e notify.Event) alert {
+	return alert{ID: digest(content), Since: e.Time, Event: e, Delivered: true}
+}
+
+func hasNamesake(s status.Store) bool { return len(s.Namesakes) > 0 }
+
+// notices returns the notices of this cluster among the reported events, and that of a namesake.
+func (v view) notices(reported []notify.Event) (all []alert) {
+	for _, e := range reported {
+		if e.Kind == notify.Notice && e.Cluster == v.Name {
+			all = append(all, newNotice(e.Text, e))
+		}
+	}
+	i := slices.IndexFunc(v.Stores, hasNamesake)
+	if i < 0 || !v.Here {
+		return all
+	}
+	s := &v.Stores[i]
+	own, other := s.Latest(status.Failed), s.Namesakes[0]
+	if own == nil { // its first backup is due
+		return all
+	}
+	return append(all, newNotice(own.Lineage+" "+other.Lineage, notify.Event{
+		Kind: notify.Notice, Subject: notify.Backups, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: status.NamesakeHint,
+		Text: fmt.Sprintf("%s: %s (seen on %s)", v.Name, s.NamesakeText(other), v.instance),
+	}))
+}
+
+// announce sends a notice unless the record has it. It keeps a notice that is still true from expiring there.
+func (d *decision) announce(notice alert) {
+	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
+	if i < 0 {
+		d.next, d.events = append(d.next, notice), append(d.events, notice.Event)
+	} else if a := &d.next[i]; notice.Event.Time.Sub(a.Event.Time) >= remindAfter {
+		a.Event.Time, a.Version = notice.Event.Time, a.Version+1
+	}
+}
