@@ -73,13 +73,12 @@ func findQuorum(o *Observation) []Finding {
 	case count.Tolerates() < 0:
 		return []Finding{{Severity: Warning, Code: "quorum-not-seen",
 			Text:   fmt.Sprintf("there is quorum, but from here %d of %d voters are seen to be healthy, and it takes %d", count.Able, count.Voters, count.Quorum()),
-			Remedy: "run this on a host that reaches every member, or wait until they have caught up"}}
+			Remedy: "wait until they have caught up, or run " + installer.AskElsewhere}}
 	case count.Voters == 1:
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
 			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
 	case count.Tolerates() == 0:
-		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.failedVoters() + "the next failure costs quorum: " + count.String(),
-			Remedy: o.oneMore(count)}}
+		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.atLimit(count), Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: "even-voters", Text: count.EvenCost(),
 			Remedy: o.oneMore(count) + "\nor remove a voter: etcdha member remove NAME"}}
@@ -87,29 +86,36 @@ func findQuorum(o *Observation) []Finding {
 	return nil
 }
 
-// failedVoters names the voters that are not healthy, as the beginning of a sentence. It returns "" if all are.
-func (o *Observation) failedVoters() (words string) {
+// atLimit says why the cluster cannot lose a voter.
+func (o *Observation) atLimit(count quorum.Count) string {
+	var failed []string
 	for _, m := range o.Listed() {
 		switch health := o.Health(m); {
 		case m.Learner || health.IsUp():
 		case health == Down:
-			words += m.Label() + " is down, and "
+			failed = append(failed, m.Label()+" is down")
 		default:
-			words += m.Label() + " is not healthy, and "
+			failed = append(failed, m.Label()+" is not healthy")
 		}
 	}
-	return words
+	if len(failed) == 0 {
+		return fmt.Sprintf("etcd has %d healthy voters. One failure will stop the cluster", count.Able)
+	}
+	return "etcd member " + strings.Join(failed, ", and ") + ". One more failure will stop the cluster"
 }
+
+// bringBack is the remedy for a member that is down in a cluster with a quorum.
+const bringBack = "to start a member that is down, or to replace it if its data are lost, " + installer.Recover
 
 // oneMore returns how the cluster can tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {
 	switch {
 	case o.has(func(m *Member) bool { return !m.Learner && o.Health(m) == Down }):
-		return "to start a member that is down, or to replace it if its data are lost, " + installer.Recover
+		return bringBack
 	case count.Able < count.Voters:
-		return "bring the members back that are not healthy, or replace them"
+		return readLog
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
-		return "make a voter of the learner, or remove it and add another"
+		return "when the learner has caught up: etcdha member promote NAME"
 	}
 	return "etcdha member add NAME --peer-urls=URL --wait 10m"
 }
@@ -157,7 +163,7 @@ func findLists(o *Observation) []Finding {
 	for _, m := range o.Listed() {
 		own.Members = append(own.Members, m.Listed)
 	}
-	severity, remedy := Warning, "a member that is behind learns the list when it catches up; look again"
+	severity, remedy := Warning, "a member that is behind learns the list when it catches up; look again: etcdha member status"
 	if !o.HasQuorum {
 		severity, remedy = Critical, "do not add or remove anything: save what each survivor has first, etcdha snapshot save FILE --emergency --endpoints=URL"
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // findAlarms returns a finding for each alarm.
@@ -49,9 +51,10 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db of %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = "etcdha compact\netcdha member defrag\netcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised"
+		f.Remedy = installer.FreeSpace + "\netcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised"
 	default:
 		f.Text = fmt.Sprintf("%s has the alarm %s", label, a.Type)
+		f.Remedy = readLog
 	}
 	return f
 }

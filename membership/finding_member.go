@@ -4,7 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/installer"
 )
+
+// readLog ends the remedy for a problem whose cause only the member knows.
+const readLog = "to see the cause, run on its host: " + installer.ReadLog
 
 // findMembers looks at the health of each member.
 func findMembers(o *Observation) []Finding {
@@ -34,7 +39,7 @@ func complaints(m *Member) []Finding {
 			continue
 		}
 		found = append(found, Finding{Severity: Warning, Code: "member-error", Member: m.Label(),
-			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: "look at the log of its etcd"})
+			Text: fmt.Sprintf("%s says: %s", m.Label(), text), Remedy: readLog})
 	}
 	return found
 }
@@ -47,21 +52,21 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
 		return Finding{Severity: Warning, Code: "wrong-member",
 			Text:   fmt.Sprintf("%s cannot be asked: at its client URL %s, %s answers", m.Label(), other.Endpoint, o.labelOf(other)),
-			Remedy: "run this on a host where its client URLs lead to it, or give its own address as an endpoint"}, true
+			Remedy: "give its own address as an endpoint, or run " + installer.AskElsewhere}, true
 	case LeaderUnreachable:
 		return Finding{Severity: Warning, Code: "leader-unreachable",
 			Text:   fmt.Sprintf("%s leads the others and does not answer here: %v", m.Label(), m.Err),
-			Remedy: "ask from a host that reaches its client URL"}, true
+			Remedy: installer.AskElsewhere}, true
 	case Down:
 		return down(o, m), true
 	case CutOff:
 		return Finding{Severity: Warning, Code: "member-cut-off",
 			Text:   fmt.Sprintf("%s answers and does not reach the leader: it does not count for quorum", m.Label()),
-			Remedy: "look at the network between the peer URLs of the two, and at the certificates of peers"}, true
+			Remedy: installer.CheckPeers + "; " + readLog}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: "member-behind",
 			Text:   fmt.Sprintf("%s is behind by %d entries of the raft log", m.Label(), o.Lag(m)),
-			Remedy: "look at its disk and its load; until it has caught up, do not count on it"}, true
+			Remedy: "check its disk and its load; " + readLog}, true
 	case Healthy:
 		if m.Learner && !o.torn() {
 			return Finding{Severity: Notice, Code: "learner-ready",
@@ -82,7 +87,8 @@ func down(o *Observation, m *Member) Finding {
 		f.Remedy = ""
 	case o.HasQuorum:
 		name := shellQuote(m.Label())
-		f.Remedy += fmt.Sprintf("; if its data is lost, replace it before its etcd starts: etcdha member replace %s NEW --peer-urls=URL, or etcdha member remove %s", name, name)
+		f.Remedy = bringBack + "\n" +
+			fmt.Sprintf("if its host is gone: etcdha member replace %s NEW --peer-urls=URL, or etcdha member remove %[1]s", name)
 	}
 	return f
 }
@@ -125,7 +131,7 @@ func findZones(o *Observation) []Finding {
 		}
 		f := Finding{Severity: Warning, Code: "zone-quorum",
 			Text:   fmt.Sprintf("if zone %s fails, so does quorum: %s", z.Zone, z.Left),
-			Remedy: "spread the voters over three zones or more, so that no zone holds as many as quorum can lose"}
+			Remedy: "spread the voters over three zones or more: etcdha member replace NAME NEW --peer-urls=URL"}
 		if len(zones) == 1 {
 			f.Text = fmt.Sprintf("all voters whose zone is known are in zone %s", z.Zone)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // findVersions looks for bugs that affect changes of the membership, and for
@@ -79,7 +80,7 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "set --advertise-client-urls of " + m.Label() + " to what other hosts can reach, and restart it"})
+				Remedy: "set --advertise-client-urls of " + m.Label() + " to what other hosts can reach, and restart it: " + installer.Restart})
 		}
 		if m.movedTo != "" {
 			found = append(found, moved(o, m))
@@ -135,7 +136,7 @@ func findClocks(o *Observation) []Finding {
 	}
 	return []Finding{{Severity: Warning, Code: "clock-skew", Member: fast.Label(),
 		Text:   fmt.Sprintf("the clock of %s is ahead of that of %s by about %s", fast.Label(), slow.Label(), apart.Round(time.Second)),
-		Remedy: "look at the time synchronisation (NTP) of both hosts"}}
+		Remedy: "look at the time synchronisation (NTP) of both hosts: timedatectl status"}}
 }
 
 // A large db that is mostly free is worth a defragmentation. At four fifths of the quota, there is still time to
@@ -162,7 +163,7 @@ func findSizes(o *Observation) []Finding {
 			f := Finding{Severity: Warning, Code: "db-near-quota", Member: m.Label(),
 				Text: fmt.Sprintf("the db of %s has %s of a quota of %s, of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
-				Remedy: "etcdha compact\netcdha member defrag\nor raise --quota-backend-bytes"}
+				Remedy: installer.NearQuota}
 			if free {
 				f.Remedy = "etcdha member defrag"
 			}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // torn reports whether servers answer that have other data than this cluster. Any of them may have the right data, so
@@ -20,12 +22,14 @@ func (o *Observation) Revision() int64 {
 	return 0
 }
 
+const stopThere = "on its host: " + installer.Stop
+
 // findStrangers looks for answers of other clusters and of removed members.
 func findStrangers(o *Observation) []Finding {
 	found := slices.Clone(o.forked)
 	if o.Conflict != "" {
 		f := Finding{Severity: Critical, Code: "two-clusters", Text: o.Conflict,
-			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member"}
+			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + stopThere}
 		if m := o.find(isStranger); m != nil {
 			f.Member, f.Remedy = m.Label(), o.stopFounder(m)
 		}
@@ -40,7 +44,7 @@ func findStrangers(o *Observation) []Finding {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
 			found = append(found, Finding{Severity: Warning, Code: "ghost", Member: m.Label(),
 				Text:   fmt.Sprintf("%s runs at %s and is not a member any more", m.Label(), m.Endpoint),
-				Remedy: "stop its etcd, and remove its URL from the endpoints of clients"})
+				Remedy: "stop its etcd, and remove its URL from the endpoints of clients\n" + stopThere})
 		}
 	}
 	return found
@@ -70,7 +74,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 
 // stopFounder returns how to end the cluster that a member has bootstrapped.
 func (o *Observation) stopFounder(m *Member) string {
-	remedy := fmt.Sprintf("stop the etcd of %s, and every kube-apiserver that uses it", m.Label())
+	remedy := fmt.Sprintf("stop the etcd of %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
 	if o.HasQuorum {
 		remedy += fmt.Sprintf("\nthen, on the host of another member:\netcdha member replace %s %[1]s --peer-urls=%s", shellQuote(m.Label()), strings.Join(m.PeerURLs, ","))
 	}

@@ -57,20 +57,23 @@ func TestFindings(t *testing.T) {
 			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> etcdha member add NAME --peer-urls=URL --wait 10m\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
-			"warning quorum-at-limit: m3 is down, and the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> " +
+			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " +
 				"to start a member that is down, or to replace it if its data are lost, run on a host of the cluster: etcdha recover",
-			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> start its etcd; if its data is lost, replace it before its etcd starts: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
+			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " +
+				"to start a member that is down, or to replace it if its data are lost, run on a host of the cluster: etcdha recover\n" +
+				"if its host is gone: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
-			"warning member-behind m5: m5 is behind by 1234 entries of the raft log -> look at its disk and its load; until it has caught up, do not count on it",
-			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> make a voter of the learner, or remove it and add another\nor remove a voter: etcdha member remove NAME",
+			"warning member-behind m5: m5 is behind by 1234 entries of the raft log -> check its disk and its load; *",
+			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> " +
+				"when the learner has caught up: etcdha member promote NAME\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"the ghost of an add", "m1 leader\nm2\nm3\nm4 learner never-started id=beef", []string{
 			"notice never-started beef: the learner beef was added at https://192.0.2.4:2380 and its etcd has never run -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a voter that never ran", "m1 leader\nm2\nm3 never-started id=beef", []string{
-			"warning quorum-at-limit: beef is not healthy, and the next failure costs quorum: 3 voters, 2 healthy, quorum 2: can lose none -> " +
-				"bring the members back that are not healthy, or replace them",
+			"warning quorum-at-limit: etcd member beef is not healthy. One more failure will stop the cluster -> " +
+				"to see the cause, run on its host: etcdha host log etcd",
 			"warning never-started beef: the voter beef was added at https://192.0.2.3:2380 and its etcd has never run, which counts as a failure -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a learner that waits", "m1 leader\nm2\nm3\nm4 learner", []string{
@@ -90,10 +93,12 @@ func TestFindings(t *testing.T) {
 			"warning db-near-quota m1: the db of m1 has 2.0 GiB of a quota of 2.0 GiB, of which 1.9 GiB are in use -> when quorum is back:\netcdha compact\n*",
 		}},
 		{"two voters", "m1 leader\nm2", []string{
-			"warning quorum-at-limit: the next failure costs quorum: 2 voters, 2 healthy, quorum 2: can lose none -> etcdha member add NAME --peer-urls=URL --wait 10m",
+			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +
+				"etcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
 		{"two voters and one on its way", "m1 leader\nm2\nm3 learner never-started", []string{
-			"warning quorum-at-limit: the next failure costs quorum: 2 voters, 2 healthy, quorum 2: can lose none -> make a voter of the learner, or remove it and add another",
+			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +
+				"when the learner has caught up: etcdha member promote NAME",
 			"notice never-started *",
 		}},
 		{"a name that a shell would take apart", "m1 leader\nm2\nm3\nm(4) learner", []string{
@@ -115,13 +120,15 @@ func TestFindings(t *testing.T) {
 		}},
 		{"a leader that only the others reach", "m1 leader unreachable\nm2\nm3", []string{
 			"warning quorum-not-seen: there is quorum, but from here 0 of 3 voters are seen to be healthy, and it takes 2 -> *",
-			"warning leader-unreachable m1: m1 leads the others and does not answer here: https://192.0.2.1:2379: connection refused -> ask from a host that reaches its client URL",
+			"warning leader-unreachable m1: m1 leads the others and does not answer here: https://192.0.2.1:2379: connection refused -> " +
+				"on a host that reaches every member: etcdha member status",
 		}},
 		{"corrupt, and nobody knows who", "m1 leader\nm2 differs\nm3 differs\nx ghost id=0 blamed", []string{
 			"critical alarm-corrupt: members have different data, and no majority is known to agree, so any of them may be wrong: *",
 		}},
 		{"zones", "m1 leader zone=a\nm2 zone=a\nm3 zone=b", []string{
-			"warning zone-quorum: if zone a fails, so does quorum: 3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed -> spread the voters over three zones or more, so that no zone holds as many as quorum can lose",
+			"warning zone-quorum: if zone a fails, so does quorum: 3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed -> " +
+				"spread the voters over three zones or more: *",
 		}},
 		{"one zone", "m1 leader zone=a\nm2 zone=a\nm3 zone=a", []string{
 			"warning zone-quorum: all voters whose zone is known are in zone a -> *",
@@ -140,13 +147,15 @@ func TestFindings(t *testing.T) {
 			"warning bug-update: m1 (3.6.11): *", "notice learner-ready m4: *",
 		}},
 		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
-			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which is a different host for each client -> set --advertise-client-urls of m1 to what other hosts can reach, and restart it",
+			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which is a different host for each client -> " +
+				"set --advertise-client-urls of m1 to what other hosts can reach, and restart it: *",
 			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address -> *",
 			"warning client-url-loopback m3: *",
 		}},
 		{"all on one host", "m1 leader peer=http://127.0.0.1:1 client=http://127.0.0.1:2\nm2 peer=http://127.0.0.1:3 client=http://127.0.0.1:4\nm3 peer=http://127.0.0.1:5 client=http://localhost:6", nil},
 		{"clocks", "m1 leader clock=-4s\nm2 clock=300ms\nm3 clock=-100ms", []string{
-			"warning clock-skew m2: the clock of m2 is ahead of that of m1 by about 4s -> look at the time synchronisation (NTP) of both hosts",
+			"warning clock-skew m2: the clock of m2 is ahead of that of m1 by about 4s -> " +
+				"look at the time synchronisation (NTP) of both hosts: timedatectl status",
 		}},
 		{"clocks that may be right", "m1 leader clock=-900ms\nm2 clock=900ms\nm3", nil},
 		{"near the quota", "m1 leader db=1.9GiB inuse=1.8GiB\nm2 db=1.9GiB inuse=300MiB\nm3", []string{
@@ -155,11 +164,11 @@ func TestFindings(t *testing.T) {
 		}},
 		{"a member with etcd's quota", "m1 leader quota=8GiB\nm2 quota=8GiB\nm3 quota=2GiB", []string{
 			"warning settings-differ m3: m3 has --quota-backend-bytes=2147483648, and other members have --quota-backend-bytes=8589934592: the lowest quota stops the writes of the whole cluster" +
-				" -> restart the etcd of m3 with --quota-backend-bytes=8589934592",
+				" -> restart the etcd of m3 with --quota-backend-bytes=8589934592; on its host: etcdha host restart etcd",
 		}},
 		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\nm2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
 			"warning settings-differ m2: m2 has --heartbeat-interval=100 --auto-compaction-retention=0, and other members have --heartbeat-interval=200 --auto-compaction-retention=8" +
-				" -> restart the etcd of m2 with --heartbeat-interval=200 --auto-compaction-retention=8",
+				" -> restart the etcd of m2 with --heartbeat-interval=200 --auto-compaction-retention=8; *",
 		}},
 		{"settings that are not seen", "m1 leader flag=--heartbeat-interval=200\nm2 configured\nm3 flag=--heartbeat-interval=200", nil},
 		{"the quota of 3.5 is not known", "m1 leader version=3.5.35 db=1.9GiB inuse=1.8GiB\nm2\nm3", nil},
@@ -213,7 +222,8 @@ func TestGhost(t *testing.T) {
 		t.Errorf("%d members count, want 3", got)
 	}
 	got := membership.Findings(o)
-	want := fmt.Sprintf("warning ghost %s: %[1]s runs at https://192.0.2.44:2379 and is not a member any more -> stop its etcd, and remove its URL from the endpoints of clients", o.Members[3].Label())
+	want := fmt.Sprintf("warning ghost %s: %[1]s runs at https://192.0.2.44:2379 and is not a member any more -> "+
+		"stop its etcd, and remove its URL from the endpoints of clients\non its host: etcdha host stop etcd", o.Members[3].Label())
 	if len(got) != 1 || inLine(got[0]) != want {
 		t.Errorf("findings:\n%s\nwant:\n%s", inWords(got), want)
 	}

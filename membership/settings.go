@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // setting returns the value that a member has for a flag that all share, or "" if that was not seen.
@@ -82,7 +83,7 @@ func findSettings(o *Observation) []Finding {
 		}
 		finding := Finding{Severity: Warning, Code: "settings-differ", Member: m.Label(),
 			Text:   fmt.Sprintf("%s has %s, and other members have %s", m.Label(), strings.Join(own, " "), strings.Join(others, " ")),
-			Remedy: fmt.Sprintf("restart the etcd of %s with %s", m.Label(), strings.Join(others, " "))}
+			Remedy: fmt.Sprintf("restart the etcd of %s with %s; on its host: %s", m.Label(), strings.Join(others, " "), installer.Restart)}
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
 			finding.Text += ": the lowest quota stops the writes of the whole cluster"
 		}

@@ -151,7 +151,8 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	}
 	var bad []membership.Finding
 	for _, f := range findings(o) {
-		if f.Severity != membership.Notice && !f.ByChoice {
+		isTold := len(bad) > 0 && bad[0].Code == "quorum-at-limit" && f.Code == "member-down"
+		if f.Severity != membership.Notice && !f.ByChoice && !isTold {
 			bad = append(bad, f)
 		}
 	}

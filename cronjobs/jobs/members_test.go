@@ -28,12 +28,13 @@ func TestHealth(t *testing.T) {
 		t.Errorf("summary %q", summary)
 	}
 	w.cluster.KillMember(w.cluster.Members[2])
+	const want = "etcd member m3 is down. One more failure will stop the cluster"
 	var err error
-	wait.Until(w, "the next failure costs quorum", func(context.Context) error { // after an election, if the leader was killed
+	wait.Until(w, "the member is named", func(context.Context) error { // after an election, if the leader was killed
 		_, err = w.do(jobname.Health, w.slot())
-		return wait.That(err != nil && strings.Contains(err.Error(), "the next failure costs quorum"), "the job returns %v", err)
+		return wait.That(err != nil && strings.HasSuffix(err.Error(), want), "the job returns %v", err)
 	})
-	if !strings.Contains(err.Error(), "(and ") || !strings.Contains(fail.Hint(err), "etcdha recover") {
+	if !strings.Contains(fail.Hint(err), "etcdha recover") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -130,7 +130,7 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 func (j *judgement) captures() {
 	look := "see the page of the active instance"
 	if j.Here {
-		look = "see the log of the daemon"
+		look = daemonLog
 	} else if j.Active == "" {
 		look = "only a daemon captures: start it, or see its log"
 	}

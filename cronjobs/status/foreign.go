@@ -19,7 +19,8 @@ func (j *judgement) foreignStore() {
 	case job == nil || s.Err == "":
 	case j.Disproves(job): // jobs reports it
 	case s.Missing:
-		j.addCaused(Danger, s.Hint, s.Err, "the other tool has no recent snapshot")
+		j.addCaused(Danger, lines(s.Hint, "when it has taken one: etcdha daemon --once verify-foreign"),
+			s.Err, "the other tool has no recent snapshot")
 	default:
 		hint := cmp.Or(s.Hint, "check whether its store can be reached from this host")
 		j.addCaused(Warning, hint, s.Err, "no verified snapshot of the other tool can be found")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // Level is the severity of a state.
@@ -126,7 +127,7 @@ func (j *judgement) emergency() {
 	}
 	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
-		hint = "the other members have a quorum: look at its network to them, and at the peer certificates"
+		hint = lines("the other members have a quorum: "+installer.CheckPeers, askMembers)
 	}
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {
@@ -141,7 +142,7 @@ func (j *judgement) saved() {
 	switch e := j.Emergency; {
 	case e == nil:
 	case e.Backup == "":
-		j.add(Danger, "", "what %s holds is not saved yet", e.Member)
+		j.add(Danger, daemonLog, "what %s holds is not saved yet", e.Member)
 	default:
 		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 	}
@@ -152,15 +153,15 @@ func (j *judgement) members() {
 	case j.Offline && j.Err == "":
 		return
 	case j.Err != "":
-		j.addCaused(Danger, j.Hint, j.Err, "the members cannot be checked")
+		j.addCaused(Danger, lines(checkMembers, j.Hint), j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):
 		j.add(Warning, "", "the members were not checked yet")
 		return
 	case j.Observed.IsZero():
-		j.add(Danger, "see the log of the daemon", "the members were not checked since the start of the daemon")
+		j.add(Danger, daemonLog, "the members were not checked since the start of the daemon")
 		return
 	case !j.InSight(j.now): // what was wrong then may be over
-		j.add(Danger, "see the log of the daemon", "the members were last checked %s", Relative(j.Observed, j.now))
+		j.add(Danger, daemonLog, "the members were last checked %s", Relative(j.Observed, j.now))
 		return
 	}
 	if j.Err == "" {
@@ -168,7 +169,7 @@ func (j *judgement) members() {
 	}
 	for _, a := range j.Alarms {
 		if !j.found("alarm-") {
-			j.add(Danger, "etcdha member status says what ends it", "there is an alarm: %s", a)
+			j.add(Danger, askMembers, "there is an alarm: %s", a)
 		}
 	}
 	for _, f := range j.Findings {
@@ -184,7 +185,7 @@ func (j *judgement) members() {
 	}
 	for _, m := range j.Members {
 		if !m.Healthy && !j.named(m) {
-			j.addCaused(Warning, "", m.Err, "%s is not healthy", m.label())
+			j.addCaused(Warning, askMembers, m.Err, "%s is not healthy", m.label())
 		}
 	}
 }
@@ -196,9 +197,9 @@ func (j *judgement) quorum() {
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
-		j.add(Warning, "look from a host that reaches every member", "there is quorum, but too few members are seen to be healthy")
+		j.add(Warning, installer.AskElsewhere, "there is quorum, but too few members are seen to be healthy")
 	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found("quorum-"):
-		j.add(Warning, "bring back the members that are not healthy, or add one", "the next member that fails costs quorum")
+		j.add(Warning, askMembers, "one more failure will stop the cluster")
 	}
 }
 
@@ -208,7 +209,7 @@ func (j *judgement) sizes() {
 		return
 	}
 	for _, m := range j.Members {
-		hint := "etcdha compact, then etcdha member defrag; or raise --quota-backend-bytes"
+		hint := installer.NearQuota
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
@@ -236,7 +237,7 @@ func (j *judgement) certificates() {
 
 func (j *judgement) jobs() {
 	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handover {
-		hint := "see the logs of the instances: none of them has the lock of the election"
+		hint := "no instance has the lock of the election; " + daemonLog
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
@@ -247,11 +248,11 @@ func (j *judgement) jobs() {
 		job := &j.Jobs[i]
 		told := job.Name == jobname.Health || job.Name == jobname.Rehearse && j.disproved() // reported by members and proof
 		if r := job.Last; j.Fails(job) && !told {
-			level := Warning
+			level, hint := Warning, cmp.Or(r.Hint, j.byHand(job.Name))
 			if j.Disproves(job) {
-				level = Danger
+				level, hint = Danger, lines(r.Hint, j.byHand(job.Name))
 			}
-			j.addCaused(level, cmp.Or(r.Hint, j.byHand(job.Name)), r.Error, "%s failed %s", job.Name, Relative(r.Finished, j.now))
+			j.addCaused(level, hint, r.Error, "%s failed %s", job.Name, Relative(r.Finished, j.now))
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two of its slots have passed without a run", job.Name)

@@ -1,8 +1,8 @@
 package status
 
 import (
-	"cmp"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -95,17 +95,17 @@ func (j *judgement) backups() {
 	}
 	if !j.read() {
 		if len(j.Stores) > 0 && !j.unreadable() {
-			j.add(j.unread(), "see the log of the daemon", "the stores were not read yet")
+			j.add(j.unread(), daemonLog, "the stores were not read yet")
 		}
 		return
 	}
 	now := j.byHand(jobname.Snapshot)
 	latest := j.Latest(Listed)
 	switch {
-	case latest == nil && j.damaged() > 0:
+	case latest == nil && len(j.damaged()) > 0:
 		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
-		j.add(j.unread(), "see why the other stores cannot be read", "no store that can be read has a backup")
+		j.add(j.unread(), checkStore, "no store that can be read has a backup")
 	case latest == nil && j.overdue():
 		j.add(Danger, now, "there is no backup")
 	case latest == nil:
@@ -122,8 +122,9 @@ func (j *judgement) backups() {
 	if latest != nil {
 		j.proof()
 	}
-	if n := j.damaged(); n > 0 && latest != nil {
-		j.add(Danger, "etcdha snapshot verify says what is wrong with it", "%s found damaged", english.Plural(n, "backup was", "backups were"))
+	if ids := j.damaged(); len(ids) > 0 && latest != nil {
+		j.add(Danger, "to see what is wrong: etcdha snapshot verify "+slices.Max(ids),
+			"%s found damaged", english.Plural(len(ids), "backup was", "backups were"))
 	}
 }
 
@@ -142,7 +143,7 @@ func (j *judgement) proof() {
 	verify, rehearse := j.Job(jobname.Verify), j.Job(jobname.Rehearse)
 	verified, rehearsed := j.proven()
 	if j.disproved() {
-		j.addCaused(Danger, rehearse.Last.Hint, rehearse.Last.Error, "the last rehearsal failed")
+		j.addCaused(Danger, lines(rehearse.Last.Hint, j.byHand(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
 	}
 	if rehearse != nil {
 		j.due("rehearsed", rehearse, rehearsed)
@@ -171,9 +172,9 @@ func (j *judgement) due(done string, job *Job, last time.Time) {
 	switch {
 	case !j.undone(job):
 	case last.IsZero():
-		j.add(Warning, "", "no backup was ever %s", done)
+		j.add(Warning, j.byHand(job.Name), "no backup was ever %s", done)
 	default:
-		j.add(Warning, "", "no backup was %s for %s", done, Age(j.now.Sub(last)))
+		j.add(Warning, j.byHand(job.Name), "no backup was %s for %s", done, Age(j.now.Sub(last)))
 	}
 }
 
@@ -228,13 +229,12 @@ func later(a, b time.Time) time.Time {
 }
 
 func (j *judgement) stores() {
-	const reach = "see whether the store can be reached from this host, and its credentials"
 	if len(j.Stores) > 0 && j.unreadable() {
 		s, level := j.Stores[0], Danger
 		if slices.ContainsFunc(j.Stores, func(s Store) bool { return s.InSight(j.now) }) {
 			level = Warning // the next observation may succeed
 		}
-		j.addCaused(level, cmp.Or(s.Hint, reach), s.Err, "no store can be read")
+		j.addCaused(level, lines(s.Hint, checkStore), s.Err, "no store can be read")
 		return
 	}
 	latest := j.Latest(Listed)
@@ -243,17 +243,17 @@ func (j *judgement) stores() {
 		behind := j.BackupOverdue(s, j.now) && latest != nil && !j.overdue() && !j.Unsaved()
 		switch {
 		case s.Err != "" && s.Read.IsZero():
-			j.addCaused(j.unread(), cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
+			j.addCaused(j.unread(), lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 			continue // which of its backups are missing is not known
 		case s.Err != "" && !s.InSight(j.now):
-			j.addCaused(Danger, cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
+			j.addCaused(Danger, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 		case s.Err != "":
-			j.addCaused(Warning, cmp.Or(s.Hint, reach), s.Err, "the store %s cannot be read", s.Name)
+			j.addCaused(Warning, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 		case s.Read.IsZero() && j.read():
-			j.add(j.unread(), "see the log of the daemon", "the store %s was not read yet", s.Name)
+			j.add(j.unread(), daemonLog, "the store %s was not read yet", s.Name)
 			continue // which of its backups are missing is not known
 		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // else the whole observation is old
-			j.add(Warning, "see the log of the daemon", "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
+			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 		if s.Unread > 0 {
 			j.add(Warning, "etcdha snapshot list --store URL names them", "%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
@@ -292,8 +292,8 @@ func (j *judgement) unreadable() bool {
 	return true
 }
 
-// damaged counts the backups with a damaged copy.
-func (j *judgement) damaged() int {
+// damaged returns the ids of the backups with a damaged copy.
+func (j *judgement) damaged() []string {
 	ids := map[string]bool{}
 	for _, s := range j.Stores {
 		for _, b := range s.Backups {
@@ -302,7 +302,7 @@ func (j *judgement) damaged() int {
 			}
 		}
 	}
-	return len(ids)
+	return slices.Collect(maps.Keys(ids))
 }
 
 // holds returns the headline for a safe cluster.

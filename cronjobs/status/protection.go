@@ -3,12 +3,15 @@ package status
 // credentialsWarning is also the limit of the alert.
 const credentialsWarning = 14 * day
 
+const tamperingHint = "they can still be restored; replace the credentials of the store, and follow docs/locks.md\n" +
+	"to copy the backups to a new store: etcdha snapshot copy --all --to URL"
+
 // protection judges the locks and the credentials of the stores.
 func (j *judgement) protection() {
 	for _, s := range j.Stores {
 		switch t := s.Tampering; {
 		case t.Backups > 0 || t.Changes > 0:
-			j.add(Danger, "they can still be restored; replace the credentials of the store, and follow docs/locks.md", "in the store %s, %s", s.Name, t.What)
+			j.add(Danger, tamperingHint, "in the store %s, %s", s.Name, t.What)
 			j.setKind(ReasonTampered)
 		case t.Err != "" && s.Err == "":
 			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be seen", s.Name)

@@ -2,9 +2,21 @@ package status
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/installer"
 )
+
+// Hints that several reasons share.
+const (
+	daemonLog    = "see the log of the daemon, or of its pod: journalctl -u etcdha"
+	checkStore   = "to test the store and its credentials from this host: etcdha daemon check"
+	checkMembers = "to test the connection from this host: etcdha daemon check"
+	askMembers   = "to see the cause, and what to do: etcdha member status"
+)
+
+// lines joins two hints. The hint of an error may be "", and often has no command.
+func lines(first, second string) string { return strings.TrimSpace(first + "\n" + second) }
 
 // Remedies are those of an installer that runs etcd, such as k3s. They are empty for any other cluster.
 type Remedies struct {

@@ -39,7 +39,7 @@ func (j *judgement) restore() {
 		j.addCaused(Warning, "if no other cluster uses this name any more: etcdha snapshot accept latest",
 			r.Err, "a restore would ask which backups are meant")
 	case r.Err != "":
-		j.addCaused(Danger, cmp.Or(r.Hint, "etcdha snapshot verify now"), r.Err, "a restore would fail")
+		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
 		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would give backup %s, which is of another cluster", r.Backup.ID)
 		return
@@ -52,7 +52,8 @@ func (j *judgement) restore() {
 
 // recoveryKey judges whether new backups can be opened after all hosts are lost.
 func (j *judgement) recoveryKey() {
-	const hint = "put it back into recipients on every host; if it was replaced on purpose, name the new key as recoveryRecipient"
+	hint := "put it back into recipients on every host; if it was replaced on purpose, name the new key as recoveryRecipient\n" +
+		"then take a backup: " + j.byHand(jobname.Snapshot)
 	key, b := j.Keys.Recovery, &j.Restore.Backup
 	switch {
 	case key == "":

@@ -30,6 +30,7 @@ type Installer struct {
 
 	// Hints for its own way to change members, to change settings, and to renew certificates.
 	Members, Configure, Renew string
+	Log                       string    // command that prints the log of etcd, if RunsEtcd
 	Recovery                  *Recovery // nil: it has no lines for a runbook
 }
 

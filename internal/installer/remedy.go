@@ -1,9 +1,26 @@
 package installer
 
+import "strings"
+
 // The methods of this file take nil for a cluster whose etcd no installer runs.
 
 // Recover ends each hint for members that do not run. The command looks at their hosts, and asks before it changes anything.
 const Recover = "run on a host of the cluster: etcdha recover"
+
+// Commands for the etcd of one host. Each ends a line of a remedy, so that [Installer.Remedy] can put its own in that place.
+const (
+	ReadLog = "etcdha host log etcd"
+	Restart = "etcdha host restart etcd"
+	Stop    = "etcdha host stop etcd"
+)
+
+// Remedies that the findings of the members and the verdict share.
+const (
+	FreeSpace    = "etcdha compact\netcdha member defrag"
+	NearQuota    = FreeSpace + "\nor raise --quota-backend-bytes"
+	CheckPeers   = "check its network to the other members, and the peer certificates"
+	AskElsewhere = "on a host that reaches every member: etcdha member status"
+)
 
 // RecoverHint returns [Recover], or what takes its place where etcdha recover refuses.
 func (i *Installer) RecoverHint() string {
@@ -21,7 +38,11 @@ func QuorumHint(how string) string { return "to bring the cluster back with its 
 
 // MemberHint returns the remedy for a member that is down or missing. i must not be nil.
 func (i *Installer) MemberHint() string {
-	return "start " + i.Name + " where it is stopped, and read its log\n" + i.Members
+	hint := "to see why a member fails: " + i.Log + "\n" + i.Members
+	if i.Recovery == nil {
+		return hint
+	}
+	return "start " + i.Name + " where it is stopped: " + strings.Join(i.Recovery.Start, " && ") + "\n" + hint
 }
 
 // Remedy returns the remedy for a finding of package membership, by its code. The usual one may have commands that etcdha refuses here.
@@ -36,6 +57,12 @@ func (i *Installer) Remedy(code, usual string) string {
 		return i.MemberHint()
 	case "even-voters", "learner-ready":
 		return i.Members
+	case "alarm-corrupt", "hash-differs", "two-clusters", "other-cluster", "zone-quorum":
+		usual += "\netcdha does not replace or remove a member here; " + i.Members
 	}
-	return usual
+	stop := "see " + i.Page
+	if i.Recovery != nil {
+		stop = strings.Join(i.Recovery.Stop, " && ")
+	}
+	return strings.NewReplacer(ReadLog, i.Log, Restart, i.Configure, Stop, stop).Replace(usual)
 }

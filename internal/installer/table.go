@@ -24,6 +24,7 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Kubeconfig: "/etc/rancher/" + word + "/" + word + ".yaml",
 		Keep:       []string{server + "/token"},
 
+		Log:       "journalctl -u " + unit,
 		Members:   "members come and go with the servers of " + name + ": remove one with kubectl delete node NAME, and add one with server: and token: in " + config,
 		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
 		Renew:     fmt.Sprintf("on one server after the other: systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word),
@@ -48,7 +49,7 @@ func k3s(root, unit string) *Installer {
 func rke2(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/rancher/rke2")
 	i := rancher("RKE2", root, "rke2-server", "9345")
-	i.Units = "rke2-server"
+	i.Units, i.Log = "rke2-server", "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
 	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // its pods outlast the unit
 	return i
 }
@@ -67,6 +68,7 @@ func k0s(root, _ string) *Installer {
 		Keep:          []string{pki + "/ca.crt", pki + "/ca.key", pki + "/sa.key", pki + "/sa.pub", pki + "/etcd/ca.crt", pki + "/etcd/ca.key"},
 		KeepIfPresent: []string{config},
 
+		Log:       "journalctl -u k0scontroller",
 		Members:   "members come and go with the controllers of k0s: remove one with k0s etcd leave --peer-address ADDRESS, and add one with a token of k0s token create --role=controller",
 		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
 		Renew:     "k0s renews it at each start; on one controller after the other: systemctl restart k0scontroller",
@@ -87,6 +89,7 @@ func talos(_, _ string) *Installer {
 	return &Installer{
 		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
 
+		Log:       "talosctl logs etcd",
 		Members:   "members come and go with the control-plane nodes of Talos: talosctl etcd members, talosctl reset",
 		Configure: "with Talos, set flags as cluster.etcd.extraArgs and so on in the machine configuration",
 		Renew:     "Talos renews it: talosctl reboot, on one node after the other",
@@ -97,6 +100,7 @@ func openShift(_, _ string) *Installer {
 	return &Installer{
 		Name: "OpenShift", Page: "docs/openshift.md", RunsEtcd: true, Mark: "/etc/kubernetes/static-pod-resources/etcd-certs", DataDir: "/var/lib/etcd",
 
+		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
 		Members:   "the etcd operator of OpenShift changes members when you replace a control-plane machine",
 		Configure: "with OpenShift, its operators set the flags: oc edit etcd/cluster",
 		Renew:     "the operators of OpenShift renew it: oc get clusteroperators",

@@ -63,7 +63,7 @@ var told = map[string]string{
 	"member-moved":           "and other members look for it at",
 	"never-started":          "its etcd has never run",
 	"other-cluster":          "is of another cluster",
-	"quorum-at-limit":        "the next failure costs quorum",
+	"quorum-at-limit":        "One more failure will stop the cluster",
 	"quorum-lost":            "voters reach each other",
 	"quorum-not-seen":        "there is quorum, but from here",
 	"settings-differ":        "m3 has --quota-backend-bytes=2147483648, and other members have",

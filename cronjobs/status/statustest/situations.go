@@ -82,13 +82,13 @@ var Situations = []Situation{
 	{"all damaged", status.Danger, "no backup can be restored", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) { b.Rung = status.Failed })
 	}},
-	{"member down", status.Warning, "the next failure costs quorum", func(c *status.Cluster) {
+	{"member down", status.Warning, "etcd member m2 is down", func(c *status.Cluster) {
 		c.Margin = 0
 		c.Members[1].Healthy, c.Members[1].Err, c.Members[1].Lag = false, "connection refused", 0
 		c.Members[1].DBSize, c.Members[1].DBInUse, c.Members[1].Quota, c.Members[1].Version = 0, 0, 0, ""
 		c.Findings = []status.Finding{
-			{Severity: "warning", Code: "quorum-at-limit", Text: "the next failure costs quorum: 2 of 3 voters are able, and it takes 2",
-				Remedy: "bring the members back that are not healthy, or replace them"},
+			{Severity: "warning", Code: "quorum-at-limit", Text: "etcd member m2 is down. One more failure will stop the cluster",
+				Remedy: "run on a host of the cluster: etcdha recover"},
 			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused", Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
 		}
 	}},

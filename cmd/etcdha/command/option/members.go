@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
@@ -181,5 +182,9 @@ func WithRecoveryOrder(err error) error {
 	if !etcdclient.Down(err) {
 		return err
 	}
-	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+orderOfRecovery, "\n"))
+	order := orderOfRecovery
+	if i := etcdflags.OfHost("/").ManagerOf(0); i != nil {
+		order = i.MemberHint() + "\nif a majority will never start, " + i.RecoverHint()
+	}
+	return fail.ReplaceHint(err, "%s", strings.TrimPrefix(fail.Hint(err)+"\n"+order, "\n"))
 }

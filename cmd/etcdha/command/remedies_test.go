@@ -1,0 +1,94 @@
+package command
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/statustest"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/membershiptest"
+)
+
+var commandInHint = regexp.MustCompile(`\b(etcdha|journalctl|timedatectl|age-keygen) [^,;\n]+`)
+
+// namesCommand checks that a hint has a command, and that etcdha accepts each of its own.
+func namesCommand(t *testing.T, problem, hint string) {
+	t.Helper()
+	found := commandInHint.FindAllStringSubmatch(hint, -1)
+	if len(found) == 0 {
+		t.Errorf("%s: no command in %q", problem, hint)
+	}
+	for _, command := range found {
+		if command[1] == "etcdha" {
+			parses(t, problem, command[0])
+		}
+	}
+}
+
+func TestEachDangerNamesACommand(t *testing.T) {
+	situations := slices.Concat(statustest.Situations, []statustest.Situation{
+		{Do: func(c *status.Cluster) { c.Keys.Recovery = "removed" }},
+		{Do: func(c *status.Cluster) {
+			c.Restore = status.Restore{Err: "a segment is missing", Hint: "name a backup"}
+		}},
+		{Do: func(c *status.Cluster) { c.Restore.OfOther = true }},
+		{Do: func(c *status.Cluster) { c.Restore.Unopened = true }},
+		{Do: func(c *status.Cluster) { c.Observed = time.Time{} }},
+		{Do: func(c *status.Cluster) {
+			c.Stores = []status.Store{{Err: "denied", Hint: "grant it"}, {Read: statustest.Now}}
+		}},
+	})
+	for _, s := range situations {
+		c := s.Cluster("production")
+		c.Findings = nil // the next test has real ones
+		for _, r := range status.Judge(c, statustest.Now).Reasons {
+			if r.Level == status.Danger {
+				namesCommand(t, r.Text, r.Hint)
+			}
+		}
+	}
+}
+
+// Findings about versions are left out: no single command upgrades etcd.
+func TestEachFindingNamesACommand(t *testing.T) {
+	const two = "m1 leader\nm2\n"
+	for _, members := range []string{
+		two, two + "m3 stopped", two + "m3 cut", two + "m3 behind=5000", two + "m3 never-started", two + "m3 learner", two + "m3 corrupt",
+		two + "m3 nospace db=2GiB inuse=1.9GiB", two + "m3 clock=9s\nm4 clock=1s", two + "m3 quota=1GiB", two + "m3 client=https://0.0.0.0:2379",
+		"m1 leader unreachable\nm2\nm3", "m1 leader zone=a\nm2 zone=a\nm3 zone=b", "m1\nm2 stopped\nm3 stopped",
+	} {
+		cluster := membershiptest.New(t, members)
+		options := membership.ObserveOptions{Endpoints: cluster.Endpoints(), Zones: cluster.Zones(), Now: cluster.Now, Sleep: cluster.Sleep}
+		o, err := membership.Observe(t.Context(), cluster, options)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found := membership.Findings(o)
+		if len(found) == 0 {
+			t.Fatalf("no finding for %q", members)
+		}
+		if !o.HasQuorum { // the others follow from it
+			found = found[:1]
+		}
+		for _, f := range found {
+			namesCommand(t, f.Text, f.Remedy)
+			fitsInstallers(t, f)
+		}
+	}
+}
+
+func fitsInstallers(t *testing.T, f membership.Finding) {
+	t.Helper()
+	for _, row := range installer.Table {
+		i := row("", "")
+		remedy := i.Remedy(f.Code, f.Remedy)
+		if i.RunsEtcd && (strings.Contains(remedy, "etcdha recover") || strings.Contains(remedy, "etcdha host")) {
+			t.Errorf("%s: etcdha refuses this with %s: %s", f.Code, i.Name, remedy)
+		}
+	}
+}
