@@ -67,6 +67,15 @@ func sound(t *testing.T) *observation {
 	return o
 }
 
+// adoptBackups gives all backups a lineage of the cluster.
+func (o *observation) adoptBackups() {
+	for _, s := range o.stores {
+		for i := range s.Backups {
+			s.Backups[i].Lineage = o.cluster(nil).ID + "-1"
+		}
+	}
+}
+
 func bucket(backups ...status.Backup) store {
 	return store{Store: status.Store{URL: "s3://backups/etcd", Read: now, Backups: backups}}
 }
@@ -577,6 +586,7 @@ func TestChecks(t *testing.T) {
 	for _, c := range troubles {
 		o := sound(t)
 		c.change(t, o)
+		o.adoptBackups()
 		var got []string
 		for _, r := range run(o, Checks(), nil) {
 			seen[r.ID][min(r.Verdict, Warning)] = true

@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -75,6 +76,12 @@ func (o *observation) cluster(stores []store) *status.Cluster {
 	if o.etcd != nil {
 		c.Observation = observed.Identity(o.etcd)
 	}
+	c.Observed, c.Remedies = o.at, o.remedies()
+	c.Jobs = []status.Job{
+		{Name: jobname.Snapshot, Expected: o.expectedBackup()},
+		{Name: jobname.Verify, Expected: o.expected[jobname.Verify]},
+		{Name: jobname.Rehearse, Expected: o.expected[jobname.Rehearse]},
+	}
 	for _, s := range stores {
 		c.Stores = append(c.Stores, s.Store)
 	}
@@ -98,29 +105,22 @@ func judgeRecent(o *observation, r *Result) {
 		return
 	}
 	const remedy = "etcdha snapshot save\nand a schedule: docs/backup.md"
-	lost := o.findLost()
 	for _, s := range o.stores {
 		if s.Err != "" {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
 		}
-		if b := s.Suspicious(); b != nil && lost == nil {
-			r.warn(s.SuspiciousHint(b), "the newest backup in %s is suspicious and not used: %s %s", s.URL, b.ID, b.Suspicious)
+	}
+	c := *o.cluster(o.stores)
+	c.Lost = o.findLost()
+	for _, reason := range status.JudgeData(c, o.at) {
+		if reason.Level == status.Danger {
+			r.down(reason.Hint, "%s", reason.Text)
+		} else {
+			r.warn(reason.Hint, "%s", reason.Text)
 		}
 	}
-	damaged := func(s store) bool {
-		return slices.ContainsFunc(s.Backups, func(b status.Backup) bool { return b.Rung == status.Failed })
-	}
-	switch b := o.newest(status.Listed); {
-	case b == nil && slices.ContainsFunc(o.stores, damaged):
-		r.fail(remedy, "every backup is damaged")
-	case b == nil:
-		r.fail(remedy, "there is no backup")
-	case lost != nil:
-		r.down(o.lostRemedy(), "%s", lost.String())
-	case b.Lineage != "" && o.cluster(o.stores).Unsaved():
-		r.fail(remedy, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
-	case o.overdue(b.Started):
-		r.fail(remedy, "the newest backup is %s old", status.Age(o.at.Sub(b.Started)))
+	for _, reason := range status.JudgeJob(c, jobname.Snapshot, o.at) {
+		r.fail(remedy, "%s", reason.Text) // the hint of the reason needs a daemon
 	}
 }
 
@@ -136,28 +136,9 @@ func (o *observation) findLost() *status.Lost {
 	return status.FindLost(&c.Observation, c.Stores)
 }
 
-// overdue reports whether there should have been a backup since the last one.
-func (o *observation) overdue(last time.Time) bool {
-	if expected := o.expected[jobname.Snapshot]; !expected.IsZero() {
-		return last.Before(expected)
-	}
-	return o.at.Sub(last) > lateness
-}
-
-// proven returns when a backup was last verified, first by its save, or rehearsed.
-func (o *observation) proven(how status.Rung) (last time.Time) {
-	for _, s := range o.stores {
-		for _, b := range s.Backups {
-			at := b.Rehearsed
-			if how != status.Rehearsed {
-				at = slices.MaxFunc([]time.Time{b.Proven(), b.Verified}, time.Time.Compare)
-			}
-			if at.After(last) {
-				last = at
-			}
-		}
-	}
-	return last
+// expectedBackup returns the time since which there should have been a backup. Without a schedule, they are expected daily.
+func (o *observation) expectedBackup() time.Time {
+	return cmp.Or(o.expected[jobname.Snapshot], o.at.Add(-lateness))
 }
 
 // judgeProven returns the check that backups are proven in some way as often as job is scheduled, or else that a backup which
@@ -171,16 +152,15 @@ func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Dur
 		if slices.ContainsFunc(o.stores, func(s store) bool { return s.sealed != nil }) {
 			remedy += " --identity FILE"
 		}
-		expected := o.expected[job]
 		switch b := o.newest(least); {
 		case b == nil:
 			never := r.fail(remedy, "no backup was ever %s", how)
 			if slices.ContainsFunc(o.stores, store.lockedOut) {
 				never.because("backup-identity")
 			}
-		case !expected.IsZero():
-			if last := o.proven(least); last.Before(expected) {
-				r.fail(remedy, "no backup was %s for %s", how, status.Age(o.at.Sub(last)))
+		case !o.expected[job].IsZero():
+			for _, reason := range status.JudgeJob(*o.cluster(o.stores), job, o.at) {
+				r.fail(remedy, "%s", reason.Text)
 			}
 		case o.at.Sub(b.Started) > limit:
 			r.fail(remedy, "the newest backup that was %s is %s old", how, status.Age(o.at.Sub(b.Started)))
@@ -241,7 +221,7 @@ func judgeEncrypted(o *observation, r *Result) {
 
 // current reports whether a backup is about as new as the newest one of all stores, or as new as the schedule requires.
 func (o *observation) current(b *status.Backup) bool {
-	return b != nil && (o.newest(status.Listed).Started.Sub(b.Started) <= lateness || !o.overdue(b.Started))
+	return b != nil && (o.newest(status.Listed).Started.Sub(b.Started) <= lateness || !b.Started.Before(o.expectedBackup()))
 }
 
 // holding returns the stores that have a current backup. One to which uploads have ended does not count.

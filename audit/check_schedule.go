@@ -33,7 +33,7 @@ func (o *observation) recorded() []schedule {
 			continue
 		}
 		found := schedule{name: "the daemon on " + s.saved.Instance}
-		if o.overdue(s.saved.Slot) {
+		if s.saved.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.saved.Slot)) + " ago"
 			found.resume = "see whether it runs, and its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
 		}

@@ -78,6 +78,7 @@ func TestReport(t *testing.T) {
 	o.clients[len(o.clients)-1].server = "192.0.2.1:6443"
 	o.lease(schedulerName).holder = "cp-2"
 	o.stores[0].Backups = append(o.stores[0].Backups[:0], status.Backup{ID: "b1", Started: now.Add(-2 * time.Hour), Rung: status.Verified})
+	o.adoptBackups()
 	skip := map[string]string{"endpoint-redundant": "two load balancers of the provider"}
 	report := Report{Summary: o.summary(), Results: run(o, Checks(), skip), Losses: o.losses()}
 	got, err := json.MarshalIndent(report, "", "  ")

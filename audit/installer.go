@@ -52,13 +52,13 @@ func (o *observation) renewal(check, usual string) string {
 	return usual
 }
 
-// lostRemedy returns what to do for a cluster that has lost its data.
-func (o *observation) lostRemedy() string {
+// remedies returns the hints of the installer for the reasons of the verdict.
+func (o *observation) remedies() status.Remedies {
 	var remedies status.Remedies
 	if o.isManaged() {
 		remedies.Recover = o.installer.RecoverHint()
 	}
-	return remedies.Lost()
+	return remedies
 }
 
 // adminConfig returns the kubeconfig that the installer of this host writes for administrators.

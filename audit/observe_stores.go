@@ -90,7 +90,7 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	if err != nil {
 		return seen, err
 	}
-	backups, err := ownBackups(ctx, c)
+	backups, own, err := ownBackups(ctx, c)
 	if err != nil {
 		return seen, err
 	}
@@ -104,24 +104,24 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	}
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
-	seen.saved = lastRun(ctx, c, jobname.Snapshot)
+	seen.saved = lastOwnRun(ctx, c, own, jobname.Snapshot)
 	seen.tried = lastRun(ctx, c, status.RecoveryTried)
-	seen.pruner = pruner(seen.saved, lastRun(ctx, c, jobname.Prune))
+	seen.pruner = pruner(seen.saved, lastOwnRun(ctx, c, own, jobname.Prune))
 	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
 }
 
 // ownBackups returns the readable backups, without those of other clusters with the same name.
-func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, error) {
+func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, *snapshot.Ownership, error) {
 	all, _, err := c.List(ctx)
 	if !slices.ContainsFunc(all, func(b *snapshot.Backup) bool { return b.Cluster != all[0].Cluster }) {
-		return all, err
+		return all, new(snapshot.Ownership), err
 	}
 	own, err := c.WhoseLive(ctx, all)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }), nil
+	return slices.DeleteFunc(all, func(b *snapshot.Backup) bool { return own.IsOther(b.Cluster.Lineage) }), own, nil
 }
 
 // proveNewest reads reports only as far back as the newest backup of each rung. It returns the newest trusted ordinary backup that
@@ -164,6 +164,19 @@ func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
 		}
 	}
 	return d
+}
+
+// lastOwnRun is [lastRun] without the runs of other clusters. Clusters that share a name have one directory each.
+func lastOwnRun(ctx context.Context, c *snapshot.Catalog, own *snapshot.Ownership, job jobname.Name) status.Record {
+	common := lastRun(ctx, c, job)
+	if own.SharedSince.IsZero() {
+		return common
+	}
+	last := lastRun(ctx, c, job+"."+jobname.Name(own.Lineage))
+	if last.Slot.IsZero() && common.Finished.Before(own.SharedSince) {
+		return common
+	}
+	return last
 }
 
 // lastRun returns the record of the last run of a job of the daemon, or a zero one.

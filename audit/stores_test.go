@@ -109,3 +109,27 @@ func TestKeptFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestRunsBesideANamesake(t *testing.T) {
+	store, err := file.Open(t.Context(), &url.URL{Path: filepath.Join(t.TempDir(), "store")}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &snapshot.Catalog{Store: store, Cluster: "production"}
+	own := &snapshot.Ownership{Lineage: "a-1", SharedSince: now.Add(time.Minute)}
+	for hour, ran := range []struct{ dir, instance, want string }{
+		{"snapshot", "cp-1", "cp-1"},
+		{"snapshot", "clone", ""},
+		{"snapshot.a-1", "cp-2", "cp-2"},
+		{"snapshot.a-2", "clone", "cp-2"},
+	} {
+		at := now.Add(time.Duration(hour) * time.Hour)
+		record := status.Record{Format: snapshot.Format, Instance: ran.instance, Slot: at, Finished: at}
+		if err := c.AddJobRecord(t.Context(), snapshot.JobRecord{Job: ran.dir, Slot: at}, record); err != nil {
+			t.Fatal(err)
+		}
+		if got := lastOwnRun(t.Context(), c, own, jobname.Snapshot).Instance; got != ran.want {
+			t.Errorf("after %s by %s: %q, expected %q", ran.dir, ran.instance, got, ran.want)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -33,7 +34,7 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 	defer members.Close()
 	o := audit.Options{
 		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.cluster.Endpoints, Skip: w.cluster.Audit.Skip,
-		Expected: w.expected(), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
+		Expected: Expected(w.cluster.Jobs, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
 	}
 	if learned := w.elsewhere.Load(); learned != nil { // the configured ones may be down
 		o.Endpoints = *learned
@@ -58,11 +59,11 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 	return w.concludeAudit(seen)
 }
 
-// expected returns the second to last of the past slots of each job, as the page does: see [status.Job].
-func (w *Worker) expected() map[jobname.Name]time.Time {
+// Expected returns the second to last of the past slots of each job, as the page does: see [status.Job].
+func Expected(jobs []config.Job, now time.Time) map[jobname.Name]time.Time {
 	slots := make(map[jobname.Name]time.Time)
-	for _, job := range w.cluster.Jobs {
-		if latest := job.Schedule.Latest(w.Now().Add(-job.Jitter)); !latest.IsZero() {
+	for _, job := range jobs {
+		if latest := job.Schedule.Latest(now.Add(-job.Jitter)); !latest.IsZero() {
 			slots[job.Name] = job.Schedule.Latest(latest.Add(-time.Second))
 		}
 	}

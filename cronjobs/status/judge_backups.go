@@ -99,23 +99,8 @@ func (j *judgement) backups() {
 		}
 		return
 	}
-	now := j.byHand(jobname.Snapshot)
+	j.age()
 	latest := j.Latest(Listed)
-	switch {
-	case latest == nil && len(j.damaged()) > 0:
-		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
-	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
-		j.add(j.unread(), checkStore, "no store that can be read has a backup")
-	case latest == nil && j.overdue():
-		j.add(Danger, now, "there is no backup")
-	case latest == nil:
-		j.add(Warning, now, "there is no backup yet")
-	case j.Lost != nil: // lost reports it
-	case j.Unsaved():
-		j.add(Danger, now, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
-	case j.overdue():
-		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
-	}
 	if j.Job(jobname.Snapshot) == nil {
 		j.add(Warning, "give the job snapshot a schedule", "no backups are scheduled")
 	}
@@ -128,28 +113,18 @@ func (j *judgement) backups() {
 	}
 }
 
-// overdue reports whether the backup is overdue in every store.
-func (j *judgement) overdue() bool {
-	for i := range j.Stores {
-		if !j.BackupOverdue(&j.Stores[i], j.now) {
-			return false
-		}
-	}
-	return true
-}
-
 // proof judges whether backups are proven as often as scheduled.
 func (j *judgement) proof() {
 	verify, rehearse := j.Job(jobname.Verify), j.Job(jobname.Rehearse)
-	verified, rehearsed := j.proven()
+	verified, _ := j.proven()
 	if j.disproved() {
 		j.addCaused(Danger, lines(rehearse.Last.Hint, j.byHand(rehearse.Name)), rehearse.Last.Error, "the last rehearsal failed")
 	}
 	if rehearse != nil {
-		j.due("rehearsed", rehearse, rehearsed)
+		j.due(rehearse)
 	}
 	if verify != nil {
-		j.due("verified again", verify, verified)
+		j.due(verify)
 	}
 	const schedule = "give the jobs verify and rehearse a schedule"
 	switch {
@@ -168,7 +143,12 @@ func (j *judgement) disproved() bool {
 }
 
 // due adds a warning if a job has proven no backup for two slots.
-func (j *judgement) due(done string, job *Job, last time.Time) {
+func (j *judgement) due(job *Job) {
+	verified, rehearsed := j.proven()
+	done, last := "verified again", verified
+	if job.Name == jobname.Rehearse {
+		done, last = "rehearsed", rehearsed
+	}
 	switch {
 	case !j.undone(job):
 	case last.IsZero():

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -35,6 +36,9 @@ func (o *auditSources) flags() []cli.Flag {
 // open returns the options of an observation. The caller has to call done after it.
 func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
 	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
+	if s := o.store.Settings; s.Live != nil && s.Cluster == s.Live { // as for the verdict
+		options.Expected = jobs.Expected(s.Live.Jobs, cmdline.Now())
+	}
 	for _, url := range o.store.URLs.Value() {
 		store, err := o.openStore(ctx, c, url)
 		if err != nil && o.store.IsImplied() {

@@ -1,0 +1,59 @@
+package status
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+)
+
+// The checks of the audit ask single questions of the verdict.
+
+// JudgeData returns the reasons of [Judge] about data that the cluster or its newest backup lacks.
+func JudgeData(c Cluster, now time.Time) []Reason {
+	j := &judgement{Cluster: &c, now: now}
+	j.lost()
+	return j.reasons
+}
+
+// JudgeJob returns the reasons of [Judge] about results of snapshot, verify or rehearse that are missing or overdue in the stores.
+func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
+	j := &judgement{Cluster: &c, now: now}
+	if name == jobname.Snapshot {
+		j.age()
+	} else if job := c.Job(name); job != nil {
+		j.due(job)
+	}
+	return j.reasons
+}
+
+// age judges whether this cluster has a backup that is as new as the schedule requires.
+func (j *judgement) age() {
+	now := j.byHand(jobname.Snapshot)
+	latest := j.Latest(Listed)
+	switch {
+	case latest == nil && len(j.damaged()) > 0:
+		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
+	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
+		j.add(j.unread(), checkStore, "no store that can be read has a backup")
+	case latest == nil && j.overdue():
+		j.add(Danger, now, "there is no backup")
+	case latest == nil:
+		j.add(Warning, now, "there is no backup yet")
+	case j.Lost != nil: // lost reports it
+	case j.Unsaved():
+		j.add(Danger, now, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
+	case j.overdue():
+		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
+	}
+}
+
+// overdue reports whether the backup is overdue in every store.
+func (j *judgement) overdue() bool {
+	for i := range j.Stores {
+		if !j.BackupOverdue(&j.Stores[i], j.now) {
+			return false
+		}
+	}
+	return true
+}
