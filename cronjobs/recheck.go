@@ -14,6 +14,8 @@ const (
 	recheckPeriod = 10 * time.Second
 	// probePeriod is the time between two calls of MayPass for a failed job.
 	probePeriod = time.Minute
+	// warningPeriod takes its place for an audit with only warnings. They raise no alert, and many clusters keep some.
+	warningPeriod = 10 * time.Minute
 	// nearSlot is how near its next slot has to be, so that a failed job waits for it.
 	nearSlot = time.Minute
 )
@@ -21,7 +23,7 @@ const (
 // rechecker is a [Worker] whose failed jobs run again before their next slots, when the cause may be gone.
 type rechecker interface {
 	// MayPass reports whether a cause that no observation shows is gone. It costs much less than a run.
-	MayPass(ctx context.Context, failed status.Record) bool
+	MayPass(ctx context.Context, last status.Record) bool
 }
 
 // recheck is the state of the extra runs of a failed job. Only the loop of the job uses it.
@@ -33,28 +35,39 @@ type recheck struct {
 	pause    time.Duration // after it; doubles with each one, which limits their cost
 }
 
-// recheck decides whether a failed job gets an extra run. A defragmentation never does, because it disturbs the members.
+// recheck decides whether a failed job, or an audit with warnings, gets an extra run.
 func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 	c, r := t.opened.cluster, &j.recheck
 	c.mu.Lock()
 	last, termStart := j.last, j.from
 	c.mu.Unlock()
-	if last == nil || last.Passed || j.Name == jobname.Defrag {
-		*r = recheck{}
-		return
-	}
 	now := c.o.Now()
+	probe := func(period time.Duration) bool {
+		if now.Sub(r.probed) < period || now.Sub(last.Finished) < period {
+			return false
+		}
+		ctx, cancel := context.WithTimeout(ctx, probePeriod)
+		defer cancel()
+		r.probed = now
+		return w.MayPass(ctx, *last)
+	}
 	switch {
+	case last == nil || last.Passed && !hasWarnings(last):
+		*r = recheck{}
+	case last.Passed:
+		r.isWanted = probe(warningPeriod)
+	case j.Name == jobname.Defrag: // it disturbs the members, unless a probe has just found nothing to do
+		r.isWanted = probe(probePeriod)
 	case c.hasImproved(j):
 		r.isWanted = true
 	case last.Finished.Before(termStart): // with another configuration, or on another host
 		r.isWanted = true
-	case !r.isWanted && now.Sub(r.probed) >= probePeriod && now.Sub(last.Finished) >= probePeriod:
-		ctx, cancel := context.WithTimeout(ctx, probePeriod)
-		defer cancel()
-		r.probed, r.isWanted = now, w.MayPass(ctx, *last)
+	case !r.isWanted:
+		r.isWanted = probe(probePeriod)
 	}
 }
+
+func hasWarnings(r *status.Record) bool { return r.Audit != nil && r.Audit.Count("warn") > 0 }
 
 // hasImproved reports whether the verdict has lost a reason since the last call for a job.
 func (c *cluster) hasImproved(j *job) bool {

@@ -38,12 +38,13 @@ func TestAFailureEndsWithItsCause(t *testing.T) {
 		isProbed, isObserved, restarts bool
 		passes                         bool
 	}{
-		"a fixed finding":     {job: jobname.Audit, err: final, isProbed: true, passes: true},
-		"a better verdict":    {job: jobname.Verify, err: final, isObserved: true, passes: true},
-		"between two retries": {job: jobname.Verify, err: errors.New("refused"), isObserved: true, passes: true},
-		"a restart":           {job: jobname.Rehearse, err: final, restarts: true, passes: true},
-		"no sign of a change": {job: jobname.Verify, err: final},
-		"a defragmentation":   {job: jobname.Defrag, err: final, isObserved: true},
+		"a fixed finding":      {job: jobname.Audit, err: final, isProbed: true, passes: true},
+		"a better verdict":     {job: jobname.Verify, err: final, isObserved: true, passes: true},
+		"between two retries":  {job: jobname.Verify, err: errors.New("refused"), isObserved: true, passes: true},
+		"a restart":            {job: jobname.Rehearse, err: final, restarts: true, passes: true},
+		"no sign of a change":  {job: jobname.Verify, err: final},
+		"nothing left to free": {job: jobname.Defrag, err: final, isProbed: true, passes: true},
+		"a defragmentation":    {job: jobname.Defrag, err: final, isObserved: true},
 	} {
 		tell(t, "2026-03-10T03:59:00Z", func(w *world) {
 			var isFixed atomic.Bool
@@ -80,6 +81,26 @@ func TestExtraRunsAreLimited(t *testing.T) {
 		n.stop()
 		if got := w.tries(jobname.Audit); len(got) != 1+14 {
 			t.Errorf("%d runs in a day: %q", len(got), got)
+		}
+	})
+}
+
+func TestAFixedWarningLeavesTheAudit(t *testing.T) {
+	tell(t, "2026-03-10T03:59:00Z", func(w *world) {
+		var isFixed atomic.Bool
+		w.do = func(_ context.Context, _ string, run Run) (string, error) {
+			if !isFixed.Load() {
+				run.Audited(&status.Audit{Results: []status.AuditResult{{Verdict: "warn"}}})
+			}
+			return "done", nil
+		}
+		n := w.startProbing(jobname.Audit, isFixed.Load)
+		defer n.stop()
+		w.until("04:31:00")
+		isFixed.Store(true)
+		w.until("04:42:00")
+		if hasWarnings(n.of("c").Jobs[0].Last) {
+			t.Errorf("the warning stays after the runs %q", w.tries(jobname.Audit))
 		}
 	})
 }

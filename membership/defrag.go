@@ -151,7 +151,7 @@ func (d *defrag) next(o *Observation) *Member {
 		switch {
 		case m.Learner || d.done[m.ID]:
 		case len(d.options.Members) > 0 && !slices.Contains(d.options.Members, m.ID):
-		case m.Status != nil && d.freesLittle(m.Status):
+		case m.Status != nil && m.Status.FreesLittle(d.options.Free):
 		case !o.able(m.ID):
 			d.warn(fmt.Sprintf("%s is not defragmented: it is not healthy (%s)", m.Label(), o.Health(m)))
 		case next == nil || next.ID == o.Leader:
@@ -165,9 +165,10 @@ func (d *defrag) next(o *Observation) *Member {
 // a small db, right after it was defragmented too.
 const minFree = 1 << 20 // bytes
 
-func (d *defrag) freesLittle(s *Status) bool {
+// FreesLittle reports whether [Defrag] skips the member if [DefragOptions.Free] is share.
+func (s *Status) FreesLittle(share float64) bool {
 	free := s.DBSize - s.DBSizeInUse
-	return d.options.Free > 0 && (free < minFree || float64(free) < d.options.Free*float64(s.DBSize))
+	return share > 0 && (free < minFree || float64(free) < share*float64(s.DBSize))
 }
 
 // one defragments a member. If it leads, one moves the leadership instead, and the next

@@ -107,9 +107,11 @@ func TestAudit(t *testing.T) {
 	if w.worker().MayPass(t.Context(), status.Record{Audit: seen}) {
 		t.Error("nothing was fixed, and the audit may pass")
 	}
-	disarmed := &status.Audit{Results: []status.AuditResult{{ID: "etcd-alarms", Verdict: "fail"}}}
-	if !w.worker().MayPass(t.Context(), status.Record{Audit: disarmed}) {
-		t.Error("the alarm is gone, and the audit is not worth another run")
+	for _, verdict := range []string{"fail", "warn"} {
+		disarmed := &status.Audit{Results: []status.AuditResult{{ID: "etcd-alarms", Verdict: verdict}}}
+		if !w.worker().MayPass(t.Context(), status.Record{Audit: disarmed}) {
+			t.Error("the alarm is gone, and the audit is not worth another run")
+		}
 	}
 
 	summary, err := run()

@@ -14,13 +14,18 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
-// searchPeriod is the time between two searches for hidden backups. Each lists the versions of backups.
-const searchPeriod = 5 * time.Minute
+const (
+	// searchPeriod is the time between two searches for hidden backups. Each lists the versions of backups.
+	searchPeriod = 5 * time.Minute
+	// alarmPeriod takes its place during an alarm. It is shorter than the time between two observations.
+	alarmPeriod = 30 * time.Second
+)
 
 // search is the outcome of the last search for hidden backups in a store.
 type search struct {
-	at  time.Time
-	err error
+	at     time.Time
+	err    error
+	damage string // of the log at that time
 }
 
 // findHidden looks for backups that somebody has deleted or overwritten in spite of their locks. All jobs see them from then on.
@@ -29,7 +34,7 @@ func (w *Worker) findHidden(ctx context.Context, v *vault) {
 		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
 		defer cancel()
 		err := v.cache.hidden.Find(ctx, budgetedVersions{versions, v.cache.listings}, w.cluster.Name)
-		v.cache.search.Store(&search{w.Now(), err})
+		v.cache.search.Store(&search{w.Now(), err, v.cache.logDamage()})
 	}
 }
 
@@ -44,13 +49,11 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 		present[l.ID] = true
 	}
 	_, before := v.cache.last()
-	last := cmp.Or(v.cache.search.Load(), new(search))
-	hasFailed := last.err != nil && !errors.Is(last.err, storage.ErrNoVersions)
 	isGone := slices.ContainsFunc(before, func(k *known) bool { return !present[k.id] })
 	if isGone {
 		v.cache.listings.versions.Changed(w.Now())
 	}
-	if hasFailed || isGone || w.Now().Sub(last.at) >= searchPeriod {
+	if isGone || v.cache.isSearchDue(w.Now()) {
 		v.cache.doubtChanges()
 		if w.findHidden(ctx, v); len(v.cache.hidden.Backups()) > 0 {
 			return v.index(ctx)
@@ -59,12 +62,27 @@ func (w *Worker) listWithHidden(ctx context.Context, v *vault) ([]snapshot.Listi
 	return listed, v.checkEmpty(ctx, listed)
 }
 
+// isSearchDue reports whether to search again. An alarm has to end with its cause, and new damage of the log may be an attack.
+func (v *cache) isSearchDue(now time.Time) bool {
+	last, period := cmp.Or(v.search.Load(), new(search)), searchPeriod
+	changes, _ := v.hidden.Changes()
+	if changes > 0 || len(v.lockedHidden(now)) > 0 || v.logDamage() != last.damage {
+		period = alarmPeriod
+	}
+	hasFailed := last.err != nil && !errors.Is(last.err, storage.ErrNoVersions)
+	return hasFailed || now.Sub(last.at) >= period
+}
+
+func (v *cache) lockedHidden(now time.Time) []hidden.Backup {
+	return slices.DeleteFunc(v.hidden.Backups(), func(b hidden.Backup) bool { return b.LockedUntil.Before(now) })
+}
+
+func (v *cache) logDamage() string { return cmp.Or(v.log.Load(), new(knownLog)).Damage }
+
 // doubtChanges makes the next read of the log search for hidden changes, if the log is damaged or has had some. A sound log is
 // not searched, because some stores would list the versions of all merged segments.
 func (v *cache) doubtChanges() {
-	log := v.log.Load()
-	isDamaged := log != nil && log.Damage != ""
-	if n, _ := v.hidden.Changes(); n > 0 || isDamaged {
+	if n, _ := v.hidden.Changes(); n > 0 || v.logDamage() != "" {
 		v.hidden.ForgetChanges()
 		v.forgetLog()
 	}
@@ -76,7 +94,7 @@ func (w *Worker) tampering(s *shelf) (t status.Tampering) {
 	if last == nil {
 		return t
 	}
-	locked := slices.DeleteFunc(s.cache.hidden.Backups(), func(b hidden.Backup) bool { return b.LockedUntil.Before(w.Now()) })
+	locked := s.cache.lockedHidden(w.Now())
 	t = status.Tampering{Searched: last.err == nil, Backups: len(locked), What: hidden.Describe(locked)}
 	changes, what := s.cache.hidden.Changes()
 	t.Changes, t.What = changes, cmp.Or(t.What, what)

@@ -3,6 +3,9 @@ package jobs
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
@@ -20,7 +23,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 	captures.stop()
 	worker := w.worker()
 	headline := func() string {
-		w.ahead += searchPeriod
+		w.ahead += time.Minute
 		return status.Judge(status.Cluster{Observation: worker.Observe(t.Context())}, w.now()).Headline
 	}
 	const want = "locked changes were deleted or overwritten"
@@ -28,11 +31,25 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 		t.Fatalf("before the deletion: %s", got)
 	}
 	w.remove(w.keys("/log/")[1])
+	w.ahead += logPeriod
 	headline() // finds the damage
 	headline() // finds its cause
 	for range 2 {
 		if got := headline(); !strings.Contains(got, want) {
 			t.Errorf("after the deletion: %s", got)
 		}
+	}
+	client, bucket := w.server.Client(), new("backups")
+	versions, err := client.ListObjectVersions(t.Context(), &s3.ListObjectVersionsInput{Bucket: bucket})
+	w.must(err)
+	for _, marker := range versions.DeleteMarkers {
+		_, err := client.DeleteObject(t.Context(), &s3.DeleteObjectInput{
+			Bucket: bucket, Key: marker.Key, VersionId: marker.VersionId, BypassGovernanceRetention: new(true),
+		})
+		w.must(err)
+	}
+	headline()
+	if got := headline(); strings.Contains(got, want) {
+		t.Errorf("two minutes after the repair: %s", got)
 	}
 }

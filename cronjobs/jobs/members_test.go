@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/membership"
@@ -117,7 +118,14 @@ func TestDefrag(t *testing.T) {
 	if !errors.Is(err, errPassive) || asked != 2 || strings.Count(summary, " from ") != 1 {
 		t.Errorf("%d calls of MayAct: %v; done: %q", asked, err, summary)
 	}
+	failed := status.Record{Job: jobname.Defrag}
+	if w.worker().MayPass(t.Context(), failed) {
+		t.Error("an extra run would disturb two members")
+	}
 	summary = w.mustDo(jobname.Defrag, w.slot())
+	wait.Until(w, "an extra run would pass", func(ctx context.Context) error {
+		return wait.That(w.worker().MayPass(ctx, failed), "a member may need a defragmentation")
+	})
 	if !regexp.MustCompile(`^m\d from \d+ MiB to \d+ KiB, m\d from \d+ MiB to \d+ KiB$`).MatchString(summary) {
 		t.Errorf("summary %q", summary)
 	}

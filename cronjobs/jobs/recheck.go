@@ -10,35 +10,54 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// MayPass reports whether a failed job is worth another run: a finding of the audit is fixed, or the other tool has a new snapshot.
-func (w *Worker) MayPass(ctx context.Context, failed status.Record) bool {
+// MayPass reports whether a job is worth another run: a finding of the audit is fixed, the other tool has a new snapshot, or no
+// member needs a defragmentation any more.
+func (w *Worker) MayPass(ctx context.Context, last status.Record) bool {
 	mayPass, _ := within(ctx, w.Log, 0, func() (bool, error) { // after an error, the failure stands
 		switch {
-		case failed.Audit != nil:
-			return w.hasFixedFinding(ctx, failed.Audit)
-		case failed.Job == jobname.VerifyForeign:
+		case last.Audit != nil:
+			return w.hasFixedFinding(ctx, last.Audit)
+		case last.Job == jobname.Defrag:
+			o, err := w.observe(ctx)
+			return err == nil && o.Leader != 0 && !slices.ContainsFunc(o.Listed(), mayNeedDefrag), err
+		case last.Job == jobname.VerifyForeign:
 			newest, err := w.NewestForeign(ctx)
-			return err == nil && newest.Modified.After(failed.Started), err
+			return err == nil && newest.Modified.After(last.Started), err
 		}
 		return false, nil
 	})
 	return mayPass
 }
 
-// hasFixedFinding repeats the failed checks of an audit. It leaves out the stores, which the daemon observes anyway.
+func mayNeedDefrag(m *membership.Member) bool {
+	return !m.Learner && (m.Status == nil || !m.Status.FreesLittle(worthDefrag))
+}
+
+// hasFixedFinding repeats the checks of an audit that have findings. It leaves out the stores, which the daemon observes anyway.
 func (w *Worker) hasFixedFinding(ctx context.Context, last *status.Audit) (bool, error) {
 	members := membership.Connect(w.etcd, w.Now)
 	defer members.Close()
 	o := audit.Options{Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.knownEndpoints(), Now: w.Now, Log: w.Log}
+	before := make(map[string]string)
 	for _, r := range last.Results {
-		if r.Verdict == audit.Failed.String() {
-			o.Only = append(o.Only, r.ID)
+		hasFinding := r.Verdict == audit.Failed.String() || r.Verdict == audit.Warning.String()
+		if hasFinding && !isAboutBackups(r.ID) {
+			o.Only, before[r.ID] = append(o.Only, r.ID), r.Verdict
 		}
+	}
+	if len(o.Only) == 0 {
+		return false, nil
 	}
 	report, err := audit.Run(ctx, o)
 	if err != nil {
 		return false, err
 	}
-	isFixed := func(r audit.Result) bool { return r.Verdict == audit.Passed || r.Verdict == audit.Warning }
+	isFixed := func(r audit.Result) bool {
+		return r.Verdict == audit.Passed || r.Verdict == audit.Warning && before[r.ID] == audit.Failed.String()
+	}
 	return slices.ContainsFunc(report.Results, isFixed), nil
+}
+
+func isAboutBackups(check string) bool {
+	return slices.ContainsFunc(audit.Checks(), func(c audit.Check) bool { return c.ID == check && c.Topic == "backups" })
 }
