@@ -40,7 +40,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		if c.Connect != nil && w.member == nil { // counters alone could choose a clone
 			return c.chooseLineage(ctx, listed, nil)
 		}
-		all = withoutUnlessAll(all, func(l *line) bool { return w.IsOther(l.name) })
+		all = dropUnlessAll(all, func(l *line) bool { return w.IsOther(l.name) })
 		hasPast := slices.ContainsFunc(all, func(l *line) bool { return l.trusted != nil })
 		if w.own != nil && (w.own.trusted != nil || !hasPast) {
 			return w.own.name, nil

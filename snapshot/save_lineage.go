@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -22,7 +21,7 @@ type past struct {
 	lost    bool     // the cluster continues a suspicious lineage
 	damaged *Problem // newer than all readable backups; nil for none
 	unread  error    // why the store did not return a backup; nil if it returned all
-	whose   *whose
+	whose   *ownerSearch
 	origin  Origin // of the new backup
 }
 
@@ -32,7 +31,7 @@ type past struct {
 func (c *Catalog) carriedOn(ctx context.Context, m *Member, s *pb.StatusResponse, emergency bool) (p past, err error) {
 	everything := *c
 	everything.Lineage, everything.VerifyKeys = "", nil // unsigned backups belong to a lineage, too
-	p.whose = &whose{Catalog: everything, member: m, status: s}
+	p.whose = &ownerSearch{Catalog: everything, member: m, status: s}
 	err = p.whose.decide(ctx)
 	listed, recent, problems := p.whose.listed, p.whose.latest, p.whose.problems
 	if err == nil && len(recent) == 0 && len(problems) > 0 { // is it this backup, or the whole store?
@@ -136,31 +135,4 @@ func (s *save) originOf(ctx context.Context, p past) Origin {
 		}
 	}
 	return o
-}
-
-// describePredecessors records what a new lineage finds in the store. A log that cannot be read does not stop a backup.
-func (w *whose) describePredecessors(ctx context.Context, o *Origin) {
-	contenders, err := w.contenders(ctx, w.all)
-	if err != nil {
-		contenders = w.all
-	}
-	for _, l := range contenders {
-		if w.isApart(l) {
-			_ = w.addLog(ctx, l)
-		}
-		if w.isInPlaceOf(l) {
-			o.Replaces = l.name
-		}
-		if !w.succeeds(ctx, l) {
-			o.Unrelated = append(o.Unrelated, l.name)
-		}
-	}
-	for _, l := range w.all {
-		if l.last.After(o.Since) {
-			if o.Ahead == nil {
-				o.Ahead = make(map[string]time.Time)
-			}
-			o.Ahead[l.name] = l.last
-		}
-	}
 }

@@ -1,26 +1,18 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
-	"fmt"
-	"io"
 	"maps"
-	"path"
+	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// This file has what a store shows of its lineages without a live cluster. whose.go adds the cluster.
-
-// abandonedAfter is the silence after which another cluster is taken to be gone. A weekly backup keeps it alive.
-const abandonedAfter = 8 * 24 * time.Hour
-
-// retireSuffix ends the name of the record that a lineage has ended with this backup. It is stored like [acceptSuffix].
-const retireSuffix = "-retire.json"
+// This file has rule 4 of whose.go: what a store shows of its lineages without a live cluster.
 
 // A line sums up one lineage.
 type line struct {
@@ -134,23 +126,12 @@ func (l *line) isEmptied(other *line) bool {
 	return l.trusted == nil && l.head.origin().Replaces == other.name && isNew
 }
 
-func (l *line) isRetired() bool {
-	return slices.ContainsFunc(l.head.holds, func(key string) bool { return strings.HasSuffix(key, retireSuffix) })
-}
-
-// hasEnded reports whether l no longer competes with another lineage. Silence does not end the elder of two rivals: it may be
-// production, which is down while its copy goes on.
-func (l *line) hasEnded(beside *line) bool {
-	isElder := l.since.Before(beside.since) && l.isRival(beside)
-	return l.isRetired() || !isElder && beside.last.Sub(l.last) > abandonedAfter
-}
-
 // contenders returns the lineages that a restore without a live cluster can mean, oldest first: that of the newest trusted backup,
 // and those that it has not replaced.
 func (c *Catalog) contenders(ctx context.Context, all []*line) ([]*line, error) {
 	all = slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return l.trusted == nil })
-	all = withoutUnlessAll(all, (*line).isRetired)
-	all = withoutUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
+	all = dropUnlessAll(all, (*line).isRetired)
+	all = dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
 	if len(all) < 2 {
 		return all, nil
 	}
@@ -170,7 +151,7 @@ func (c *Catalog) contenders(ctx context.Context, all []*line) ([]*line, error) 
 	return append(found, newest), nil
 }
 
-func withoutUnlessAll(all []*line, drop func(*line) bool) []*line {
+func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
 	if rest := slices.DeleteFunc(slices.Clone(all), drop); len(rest) > 0 {
 		return rest
 	}
@@ -186,54 +167,27 @@ func (c *Catalog) askWhich(contenders []*line) error {
 	return fail.As(fail.ErrUsage, several)
 }
 
-// RetireOthers records that the other clusters with this name are gone or renamed, so that the name means the cluster of b. It returns
-// their lineages. Their backups stay, and a new backup brings its lineage back.
-func (c *Catalog) RetireOthers(ctx context.Context, b *Backup, h Hold, random io.Reader) (retired []string, _ error) {
-	others, err := c.competitors(ctx, b.Cluster.Lineage)
-	if err != nil {
-		return nil, err
-	}
-	for _, l := range others {
-		suffix, err := randomHex(random, 2)
-		if err != nil {
-			return retired, err
-		}
-		h.Name = path.Join(holdsDir, fmt.Sprint(h.Time.UTC().Format(timeFormat), "-", suffix, retireSuffix))
-		if err := c.putHold(ctx, l.head, h); err != nil {
-			return retired, err
-		}
-		retired = append(retired, l.name)
-	}
-	return retired, nil
-}
-
-// competitors returns the lineages that the store or the live cluster shows to be of other clusters, unless they are retired.
-func (c *Catalog) competitors(ctx context.Context, lineage string) ([]*line, error) {
-	w := &whose{Catalog: *c}
-	err := w.decide(ctx)
-	own := lineNamed(w.all, lineage)
-	if own == nil || len(w.all) == 1 {
-		return nil, err
-	}
-	for _, l := range w.all {
-		if err := c.addLog(ctx, l); err != nil {
-			return nil, err
-		}
-	}
-	live, err := c.WhoseLive(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(w.all, func(l *line) bool {
-		isSeenLive := live.Lineage == lineage && live.IsOther(l.name)
-		competes := isSeenLive || l.isRival(own) || l.isUnrelated(own)
-		return !competes || l.isRetired()
-	}), nil
-}
-
 func lineNamed(all []*line, name string) *line {
 	if i := slices.IndexFunc(all, func(l *line) bool { return l.name == name }); i >= 0 {
 		return all[i]
 	}
 	return nil
+}
+
+// decideByHost takes the newest lineage if this host has written none. It leaves Newest nil, since that is a guess.
+func (w *ownerSearch) decideByHost(assumed string) {
+	if len(w.all) == 0 {
+		return
+	}
+	host, _ := os.Hostname()
+	local := dropUnlessAll(w.all, func(l *line) bool { return l.trusted == nil })
+	local = dropUnlessAll(local, (*line).isRetired)
+	local = dropUnlessAll(local, func(l *line) bool { return l.head.origin().Host != host })
+	own := cmp.Or(lineNamed(w.all, assumed), local[len(local)-1])
+	for _, l := range slices.Backward(w.all) {
+		if l.isRival(own) && !own.mayHaveLost(l) {
+			w.addOther(l, l.hasEnded(own))
+		}
+	}
+	w.setHome(own)
 }

@@ -1,0 +1,108 @@
+package snapshot
+
+import (
+	"context"
+	"slices"
+)
+
+// This file has rules 1 and 2 of whose.go: the lineage of a live cluster, and the lineages of other clusters.
+
+// findOwn returns the lineage that the cluster continues, or nil. An older one counts only if the newer ones are not of its past:
+// otherwise the cluster has gone back.
+func (w *ownerSearch) findOwn(ctx context.Context) *line {
+	newest := lineNamed(w.all, continued(w.latest, w.status))
+	if newest != nil && !w.differs(ctx, newest.head) {
+		for _, l := range w.all {
+			if l.isRival(newest) && w.hasRunSince(ctx, l.head) && !w.hasRunSince(ctx, newest.head) {
+				return l
+			}
+		}
+		return newest
+	}
+	for i, l := range slices.Backward(w.all) {
+		replaces := func(newer *line) bool {
+			isLossUndone := newer.trusted == nil && w.compare(ctx, l.head).shared > 0
+			return w.hasID(newer) && !isLossUndone && !w.runsBeside(ctx, l, newer)
+		}
+		if w.fits(ctx, l) && !slices.ContainsFunc(w.all[i+1:], replaces) {
+			return l
+		}
+	}
+	return nil
+}
+
+// findOthers sets the rest of the ownership. A cluster without a lineage has the rivals of the last one at its place.
+func (w *ownerSearch) findOthers(ctx context.Context) {
+	home := w.own
+	for _, l := range slices.Backward(w.all) {
+		if home == nil && !w.isApart(l) {
+			home = l
+		}
+	}
+	w.IsNewcomer = home == nil && len(w.all) > 0
+	var rivals []*line
+	for _, l := range slices.Backward(w.all) {
+		isTheirPast := w.isApart(l) && slices.ContainsFunc(rivals, func(r *line) bool { return !r.isApart(l) })
+		switch {
+		case l == w.own:
+		case isTheirPast, l.isRetired() && w.isApart(l), w.IsNewcomer && w.cannotSucceed(ctx, l):
+			w.addOther(l, true)
+		case home != nil && w.isRivalOf(ctx, home, l):
+			rivals = append(rivals, l)
+			w.addOther(l, l.hasEnded(home))
+			isShown := slices.Contains(home.head.origin().Rivals, l.name) && !home.isRetired()
+			w.NeedsBackup = w.NeedsBackup || !isShown && !l.hasEnded(home)
+		}
+	}
+	w.setHome(home)
+}
+
+func (w *ownerSearch) isRivalOf(ctx context.Context, home, l *line) bool {
+	switch {
+	case w.own != nil:
+		return w.runsBeside(ctx, w.own, l)
+	case l == home:
+		return w.isTakenOver(ctx, l)
+	}
+	return w.isApart(l) && l.isRival(home)
+}
+
+// runsBeside reports whether another cluster has written a lineage, given that the live one continues own.
+func (w *ownerSearch) runsBeside(ctx context.Context, own, other *line) bool {
+	switch {
+	case own == other, own.mayHaveLost(other), own.isEmptied(other), other.isEmptied(own):
+		return false
+	case own.isRival(other):
+		return true
+	case !other.wroteDuring(own):
+		return false
+	case w.isApart(other):
+		return true
+	}
+	return other.last.After(own.last) && (own.isUnrelated(other) || w.hasRunSince(ctx, own.head))
+}
+
+// cannotSucceed reports whether a cluster at new addresses is known not to replace a lineage: the lineage is retired, the cluster
+// is its clone, or was restored from its rival.
+func (w *ownerSearch) cannotSucceed(ctx context.Context, l *line) bool {
+	isClone := w.place().isCopyOf(l.head.place()) && w.hasLogOf(l.head)
+	hasDataOf := func(of *line) bool {
+		like := w.compare(ctx, of.head)
+		return w.status.Header.Revision >= of.head.Revision && like.shared > 0 && like.foreign == 0
+	}
+	isOfRival := slices.ContainsFunc(w.all, func(r *line) bool { return r.isRival(l) && hasDataOf(r) && !hasDataOf(l) })
+	return l.isRetired() || isClone || isOfRival
+}
+
+// maxIntruders is how many backups of a clone are searched for the last one of the original.
+const maxIntruders = 4
+
+// isTakenOver reports whether a clone at the same addresses has continued a lineage while its original kept running.
+func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
+	if !w.hasID(l) || len(l.head.origin().Marks) == 0 || l.head.RaftTerm <= w.status.RaftTerm {
+		return false
+	}
+	own := slices.DeleteFunc(slices.Clone(w.listed), func(b Listing) bool { return b.Lineage != l.name })
+	backups, _, _ := w.readManifests(ctx, own[max(0, len(own)-maxIntruders-1):]) // what cannot be read proves nothing
+	return slices.ContainsFunc(backups, func(b *Backup) bool { return w.hasRunSince(ctx, b) })
+}
