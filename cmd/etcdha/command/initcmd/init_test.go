@@ -128,10 +128,16 @@ func TestOnlyAnUnchangedConfigurationOfThePackageIsReplaced(t *testing.T) {
 // The service has none of the variables of the shell.
 func TestVariablesOfTheShellGetIntoTheConfiguration(t *testing.T) {
 	t.Chdir(t.TempDir())
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a dry run has used the store") }))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			t.Error("a dry run has written to the store")
+		}
+		w.WriteHeader(http.StatusForbidden)
+	}))
 	defer server.Close()
 	t.Setenv("AWS_ENDPOINT_URL", server.URL)
 	t.Setenv("AWS_REGION", "eu-north-1")
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "s3cret")
 	out, err := runInit(t, "--endpoints="+etcdtest.Start(t, nil), "--store=s3://bucket/etcd", "--dry-run")
 	expect.NoError(t, err)

@@ -43,7 +43,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	set.Remote, set.Locked = !kinds.IsDirectory(set.URL), known && u.Query().Has("lock-mode")
 	set.addCredentials(kind.Credentials)
 	if s.DryRun {
-		return nil
+		return s.previewName(ctx, set)
 	}
 	if s.wantsService() { // it cannot read the files in the home of root
 		if err := errors.Join(os.Setenv("AWS_CONFIG_FILE", os.DevNull), os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)); err != nil {
@@ -70,6 +70,23 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	}
 	s.ok("store", "%s", store)
 	s.warnOfStore(set)
+	return nil
+}
+
+// previewName is checkName for a dry run, which creates no store, and also works without one.
+func (s *setup) previewName(ctx context.Context, set *settings) error {
+	ctx, cancel := context.WithTimeout(ctx, option.LiveTimeout)
+	defer cancel()
+	store, err := s.store.Open(ctx, s.Call, set.URL, false)
+	if err == nil {
+		err = s.checkName(ctx, set, store)
+		if errors.Is(err, fail.ErrUsage) {
+			return err
+		}
+	}
+	if err := cmp.Or(err, ctx.Err()); err != nil {
+		s.Log.Info("it is not known whether the name is taken", "error", err)
+	}
 	return nil
 }
 

@@ -151,6 +151,16 @@ func (o *Source) Connector(c *cmdline.Call) func(context.Context) (*snapshot.Clu
 	}
 }
 
+// Connector is [Source.Connector] for a command without the flags of a connection. It returns nil if the file names no members.
+func (s Settings) Connector() func(context.Context) (*snapshot.Cluster, error) {
+	if s.Cluster == nil || len(s.Cluster.Endpoints) == 0 {
+		return nil
+	}
+	config := clientOf(s.Cluster)
+	config.CommandTimeout = LiveTimeout
+	return func(ctx context.Context) (*snapshot.Cluster, error) { return ConnectBriefly(ctx, config) }
+}
+
 // ConnectBriefly connects to a cluster that may be down. It logs nothing, and each request has [LiveTimeout].
 func ConnectBriefly(ctx context.Context, config snapshot.EtcdConfig) (*snapshot.Cluster, error) {
 	config.CommandTimeout = min(config.CommandTimeout, LiveTimeout)

@@ -91,6 +91,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err != nil {
 		return err
 	}
+	catalog.Connect = o.store.Settings.Connector()
 	option.ShowHidden(c, catalog)(ctx)
 	plan, err := catalog.PlanPrune(ctx, o.policy, cmdline.Now())
 	if err != nil {
