@@ -18,6 +18,9 @@ type Marks struct {
 	First   int64  `json:"first"`   // Created has each key from revision First
 	Last    int64  `json:"last"`    // to revision Last that existed at Last
 	Created string `json:"created"` // for each, its revision and 4 bits of a hash: too few to confirm a guess of its name
+
+	// Modified is the sum of the revisions at which those keys were last changed. It can be compared until Last is compacted.
+	Modified int64 `json:"modified,omitempty"`
 }
 
 const (
@@ -36,11 +39,11 @@ func markOf(kv *mvccpb.KeyValue) string {
 }
 
 // created returns the newest keys that were created in the revisions of some marks. It returns nil if that costs too much or fails:
-// a backup must not depend on it.
-func (m *Member) created(ctx context.Context, in Marks) *pb.RangeResponse {
+// a backup must not depend on it. It reads at a revision; 0 is the current one.
+func (m *Member) created(ctx context.Context, in Marks, revision int64) *pb.RangeResponse {
 	r := &pb.RangeRequest{
 		KeysOnly: true, Serializable: true, MinCreateRevision: in.First, MaxCreateRevision: in.Last,
-		SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: maxMarks,
+		SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_DESCEND, Limit: maxMarks, Revision: revision,
 	}
 	switch {
 	case m == nil || m.client == nil:
@@ -64,7 +67,7 @@ func (m *Member) created(ctx context.Context, in Marks) *pb.RangeResponse {
 // marks returns the marks of the member's current revision.
 func (m *Member) marks(ctx context.Context) (all []Marks) {
 	for _, of := range []string{marksOfLeases, marksOfAPIServers, marksOfAll} {
-		found := m.created(ctx, Marks{Of: of})
+		found := m.created(ctx, Marks{Of: of}, 0)
 		if found == nil { // a member that hangs is not asked twice
 			break
 		}
@@ -79,18 +82,40 @@ func (m *Member) marks(ctx context.Context) (all []Marks) {
 		if found.More { // the oldest revision may have created more keys
 			marks.First = found.Kvs[len(found.Kvs)-1].CreateRevision + 1
 		}
+		marks.Modified = marks.sumModified(found.Kvs)
 		all = append(all, marks)
 	}
 	return all
 }
 
+func (m Marks) sumModified(kvs []*mvccpb.KeyValue) (sum int64) {
+	for _, kv := range kvs {
+		if kv.CreateRevision >= m.First {
+			sum += kv.ModRevision
+		}
+	}
+	return sum
+}
+
 // likeness counts the live keys from the marked revisions. The backup has the shared keys, and lacks the foreign keys.
-type likeness struct{ shared, foreign int }
+type likeness struct {
+	shared, foreign int
+	hasOtherChanges bool // see [Marks.Modified]
+}
+
+// differs and matches are both false without evidence.
+func (l likeness) differs() bool { return l.foreign > 0 || l.hasOtherChanges }
+
+func (l likeness) matches() bool { return l.shared > 0 && !l.differs() }
 
 func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
 	for _, marks := range b.origin().Marks {
-		found := m.created(ctx, marks)
-		for _, kv := range found.GetKvs() {
+		found := m.created(ctx, marks, 0)
+		if found == nil {
+			continue
+		}
+		l.hasOtherChanges = l.hasOtherChanges || m.hasOtherChanges(ctx, marks)
+		for _, kv := range found.Kvs {
 			if slices.Contains(strings.Fields(marks.Created), markOf(kv)) {
 				l.shared++
 			} else if found.Header.Revision >= marks.Last { // a member that is behind has keys that were deleted since
@@ -99,4 +124,12 @@ func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
 		}
 	}
 	return l
+}
+
+func (m *Member) hasOtherChanges(ctx context.Context, marks Marks) bool {
+	if marks.Modified == 0 {
+		return false
+	}
+	then := m.created(ctx, marks, marks.Last)
+	return then != nil && marks.sumModified(then.Kvs) != marks.Modified
 }

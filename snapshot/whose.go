@@ -50,8 +50,8 @@ func (o *Ownership) IsOther(lineage string) bool {
 }
 
 // Whose decides which backups are those of the cluster of a member. known has the backups of all lineages, if the caller has read
-// them; Whose then makes no request to the store. If m is nil, the cluster is that of the catalog's lineage, or else of the newest
-// backup from this host.
+// them; Whose then reads no manifest. If m is nil, the cluster is that of the catalog's lineage, or else of the newest backup
+// from this host.
 func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
 	w := &ownerSearch{Catalog: *c, member: m}
 	if m != nil {
@@ -122,10 +122,13 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	if w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId); err != nil {
 		return err
 	}
-	if w.own = w.findOwn(ctx); w.own != nil {
+	w.own = w.findOwn(ctx)
+	if w.own != nil {
 		w.Newest = w.own.head
 	}
-	if w.findOthers(ctx); len(w.Others) > 0 {
+	w.addLogsOfOthers(ctx)
+	w.findOthers(ctx)
+	if len(w.Others) > 0 {
 		w.listed = slices.DeleteFunc(w.listed, func(l Listing) bool { return w.IsOther(l.Lineage) })
 		w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId)
 	}

@@ -1,11 +1,13 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"time"
 )
 
 // This file compares the live cluster with one backup or lineage: by ids, addresses, raft log and content.
@@ -38,7 +40,7 @@ func (w *ownerSearch) compare(ctx context.Context, b *Backup) likeness {
 
 // differs reports whether addresses or content show that the cluster has not written a backup.
 func (w *ownerSearch) differs(ctx context.Context, b *Backup) bool {
-	return w.place().isCopyOf(b.place()) || w.compare(ctx, b).foreign > 0
+	return w.place().isCopyOf(b.place()) || w.compare(ctx, b).differs()
 }
 
 func (w *ownerSearch) fits(ctx context.Context, l *line) bool {
@@ -56,4 +58,46 @@ func (w *ownerSearch) hasLogOf(b *Backup) bool {
 func (w *ownerSearch) hasRunSince(ctx context.Context, b *Backup) bool {
 	isSameTerm := b.RaftTerm == w.status.RaftTerm && w.hasLogOf(b)
 	return isSameTerm && w.compare(ctx, b).shared > 0 && !w.differs(ctx, b)
+}
+
+// isRaisedAbove reports whether the revision of the cluster was bumped since a backup.
+func (w *ownerSearch) isRaisedAbove(b *Backup) bool {
+	return w.status.Header.Revision-b.Revision >= raised
+}
+
+// maxSearched limits the backups of a lineage that lastShared reads.
+const maxSearched = 16
+
+// lastShared returns the newest backup of a lineage that is a candidate, and whose content is in the cluster's history, or nil.
+func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(*Backup) bool) *Backup {
+	if w.member == nil || len(l.head.origin().Marks) == 0 {
+		return nil
+	}
+	listed := slices.DeleteFunc(slices.Clone(w.listed), func(b Listing) bool { return b.Lineage != l.name })
+	slices.SortFunc(listed, func(a, b Listing) int { return cmp.Compare(b.ID, a.ID) })
+	backups, _, _ := w.readManifests(ctx, listed[:min(len(listed), maxSearched)]) // an unreadable backup proves nothing
+	for _, b := range slices.Backward(backups) {
+		if isCandidate(b) && w.compare(ctx, b).matches() {
+			return b
+		}
+	}
+	return nil
+}
+
+// startMargin covers the rounding of the start time of a process, and the difference between synchronized clocks.
+const startMargin = 5 * time.Second
+
+// startedBefore reports whether the process of the member is older than the newest backup of a lineage.
+func (w *ownerSearch) startedBefore(ctx context.Context, l *line) bool {
+	ctx, cancel := w.member.short(ctx)
+	defer cancel()
+	started, ok := w.member.config.StartTime(ctx, w.member.Endpoint)
+	return ok && !l.isMisdated && l.head.Started.Sub(started) > startMargin
+}
+
+// staysBehind reports whether the member is still behind a backup after it has caught up with its leader. Its earlier status can be
+// older than the backup, and a member that is cut off misses elections.
+func (w *ownerSearch) staysBehind(ctx context.Context, b *Backup) bool {
+	current := *w.member // other stores use the member meanwhile
+	return current.checkCurrent(ctx, 0) == "" && !continues(b, current.Status)
 }

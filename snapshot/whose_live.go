@@ -87,22 +87,39 @@ func (w *ownerSearch) runsBeside(ctx context.Context, own, other *line) bool {
 func (w *ownerSearch) cannotSucceed(ctx context.Context, l *line) bool {
 	isClone := w.place().isCopyOf(l.head.place()) && w.hasLogOf(l.head)
 	hasDataOf := func(of *line) bool {
-		like := w.compare(ctx, of.head)
-		return w.status.Header.Revision >= of.head.Revision && like.shared > 0 && like.foreign == 0
+		return w.status.Header.Revision >= of.head.Revision && w.compare(ctx, of.head).matches()
 	}
 	isOfRival := slices.ContainsFunc(w.all, func(r *line) bool { return r.isRival(l) && hasDataOf(r) && !hasDataOf(l) })
 	return l.isRetired() || isClone || isOfRival
 }
 
-// maxIntruders is how many backups of a clone are searched for the last one of the original.
-const maxIntruders = 4
-
-// isTakenOver reports whether a clone at the same addresses has continued a lineage while its original kept running.
+// isTakenOver reports whether a clone at the same addresses has written the newest backups of the cluster's lineage. The clone cannot
+// know that: it sees only a restart. A cluster whose disk was rolled back also continues an older backup, but did not run meanwhile.
 func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
-	if !w.hasID(l) || len(l.head.origin().Marks) == 0 || l.head.RaftTerm <= w.status.RaftTerm {
+	if !w.hasID(l) || w.isRaisedAbove(l.head) {
 		return false
 	}
-	own := slices.DeleteFunc(slices.Clone(w.listed), func(b Listing) bool { return b.Lineage != l.name })
-	backups, _, _ := w.readManifests(ctx, own[max(0, len(own)-maxIntruders-1):]) // what cannot be read proves nothing
-	return slices.ContainsFunc(backups, func(b *Backup) bool { return w.hasRunSince(ctx, b) })
+	common := w.lastShared(ctx, l, w.hasLogOf)
+	switch {
+	case common == nil:
+		return false
+	case w.differs(ctx, l.head):
+		return true
+	case l.head.RaftTerm == common.RaftTerm: // the writer was never restarted, so it is the original
+		return false
+	}
+	ranMeanwhile := common.RaftTerm == w.status.RaftTerm || w.startedBefore(ctx, l)
+	return ranMeanwhile && w.staysBehind(ctx, l.head)
+}
+
+// addLogsOfOthers lets a cluster that seems to have lost its data see that the cluster with those data still runs elsewhere.
+func (w *ownerSearch) addLogsOfOthers(ctx context.Context) {
+	if w.own == nil || w.own.trusted != nil {
+		return
+	}
+	for _, l := range w.all {
+		if w.isApart(l) && !l.wroteDuring(w.own) {
+			_ = w.addLog(ctx, l) // its next backup shows the same
+		}
+	}
 }

@@ -54,7 +54,7 @@ func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 // succeeds reports whether the cluster has replaced that of a lineage: it was restored from it, or created in its place.
 func (w *ownerSearch) succeeds(ctx context.Context, l *line) bool {
 	switch like := w.compare(ctx, l.head); {
-	case l == w.own, w.status.Header.Revision-l.head.Revision >= raised:
+	case l == w.own, w.isRaisedAbove(l.head), w.isRestoredFrom(ctx, l):
 		return true
 	case w.hasLogOf(l.head), w.place().isCopyOf(l.head.place()): // a copy of its disk
 		return !w.differs(ctx, l.head)
@@ -65,6 +65,23 @@ func (w *ownerSearch) succeeds(ctx context.Context, l *line) bool {
 	default:
 		return like.shared > like.foreign
 	}
+}
+
+// isRestoredFrom reports whether the cluster was restored from a lineage without a bump. Each revision takes an entry of the raft log,
+// so the revisions that the log cannot explain come from a snapshot.
+func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
+	revision := w.status.Header.Revision
+	inherited := revision - int64(w.status.RaftIndex)
+	isCopyOfRestored := w.hasID(l) && l.head.Revision > int64(l.head.RaftIndex) // a clone inherits those revisions too
+	if inherited <= 0 || isCopyOfRestored {
+		return false
+	}
+	isReached := func(b *Backup) bool { return b.Revision <= revision }
+	beginsAtHead := inherited <= l.head.Period().Last && isReached(l.head)
+	if beginsAtHead && !w.compare(ctx, l.head).differs() {
+		return true
+	}
+	return w.lastShared(ctx, l, isReached) != nil
 }
 
 func hasMember(b *Backup, name string) bool {

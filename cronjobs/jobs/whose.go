@@ -28,14 +28,15 @@ type ownership struct {
 	judged  map[string]bool // ids of its backups
 }
 
-// covers reports whether the answer holds without a request, which a member that hangs would delay. Another cluster would have
-// brought a backup of another lineage, or a later term.
-func (o *ownership) covers(backups []*snapshot.Backup) bool {
-	return o.Newest != nil && len(o.Others) == 0 && !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
-		if b.Cluster.Lineage != o.Lineage {
-			return !o.judged[b.ID]
-		}
-		return b.RaftTerm > o.Newest.RaftTerm
+// covers reports whether the answer holds without a request, which a member that hangs would delay. Each new backup can be that of a
+// clone. With the same lineage and term it rarely is, so the request can wait for [ownerPeriod].
+func (o *ownership) covers(backups []*snapshot.Backup, now time.Time) bool {
+	if o.Newest == nil || !o.Newest.Trusted() || len(o.Others) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(backups, func(b *snapshot.Backup) bool {
+		canWait := b.Cluster.Lineage == o.Lineage && b.RaftTerm <= o.Newest.RaftTerm && now.Sub(o.asked) < ownerPeriod
+		return !o.judged[b.ID] && !canWait
 	})
 }
 
@@ -48,7 +49,7 @@ func (w *Worker) connectWithin(ctx context.Context, limit time.Duration) (*snaps
 	})
 }
 
-// findOwner decides which of the backups that were just read are of this cluster. It makes no request to the store.
+// findOwner decides which of the backups that were just read are of this cluster.
 func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error {
 	var backups []*snapshot.Backup
 	var newest string
@@ -62,7 +63,7 @@ func (w *Worker) findOwner(ctx context.Context, v *vault, found []*known) error 
 	if before != nil && before.backups == now.backups && now.asked.Sub(before.asked) < ownerPeriod {
 		return nil
 	}
-	if before != nil && before.covers(backups) {
+	if before != nil && before.covers(backups, now.asked) {
 		return nil
 	}
 	if len(backups) > 0 {

@@ -34,7 +34,8 @@ const LostHint = "if the cluster was restored or created again on purpose: etcdh
 	"if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
 // FindLost compares the members with stores that were read before them, so that no backup is newer than what was seen of
-// the members. It returns nil if a newer backup was accepted, and if backups are of another cluster with the same name.
+// the members. The stores must omit the backups that snapshot.Catalog.Whose gives to other clusters. It returns nil if a newer backup
+// was accepted, and if the backups have neither the id of the cluster nor the name of a member.
 func FindLost(o *Observation, before []Store) *Lost {
 	var lost *Lost
 	for i := range before {
