@@ -89,6 +89,9 @@ const startMargin = 5 * time.Second
 
 // startedBefore reports whether the process of the member is older than the newest backup of a lineage.
 func (w *ownerSearch) startedBefore(ctx context.Context, l *line) bool {
+	if w.member == nil || w.member.client == nil {
+		return false
+	}
 	ctx, cancel := w.member.short(ctx)
 	defer cancel()
 	started, ok := w.member.config.StartTime(ctx, w.member.Endpoint)

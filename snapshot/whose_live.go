@@ -78,8 +78,12 @@ func (w *ownerSearch) runsBeside(ctx context.Context, own, other *line) bool {
 		return false
 	case w.isApart(other):
 		return true
+	case !other.last.After(own.last):
+		return false
+	case own.isUnrelated(other), w.hasRunSince(ctx, own.head):
+		return true
 	}
-	return other.last.After(own.last) && (own.isUnrelated(other) || w.hasRunSince(ctx, own.head))
+	return w.startedBefore(ctx, other) && (w.differs(ctx, other.head) || w.staysBehind(ctx, other.head))
 }
 
 // cannotSucceed reports whether a cluster at new addresses is known not to replace a lineage: the lineage is retired, the cluster

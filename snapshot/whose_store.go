@@ -114,9 +114,12 @@ func (l *line) isUnrelated(other *line) bool {
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
-// mayHaveLost reports whether l can be the cluster of the other lineage after a loss of its data.
+// mayHaveLost reports whether l can be the cluster of the other lineage after a loss of its data. One of several members can
+// lose its data while the others go on, but a sole member cannot run beside itself.
 func (l *line) mayHaveLost(other *line) bool {
-	return l.trusted == nil && !l.isApart(other)
+	theirs := other.head.origin()
+	isClone := len(theirs.ClientURLs) == 1 && slices.Contains(theirs.Rivals, l.name)
+	return l.trusted == nil && !l.isApart(other) && !isClone
 }
 
 // isEmptied reports whether l comes from a member of the other cluster that has started on an empty disk. That is a loss of data,

@@ -159,6 +159,25 @@ func TestACloneTakesOverTheLineage(t *testing.T) {
 	}
 }
 
+// A clone that is behind looks like a loss, until the original shows that it was running meanwhile.
+func TestACloneThatIsBehind(t *testing.T) {
+	both := newTwins(t)
+	original, clone := both.fork()
+	both.run(original, "/prod/", 4)
+	both.start(clone)
+	both.put("/staging/", 1)
+	theirs := both.save(time.Hour)
+	both.start(original)
+	ours := both.save(2 * time.Hour)
+	if theirs.Trusted() || !theirs.IsRivalOf(ours) {
+		t.Fatalf("the clone is suspicious: %q; the original has the rivals %v", theirs.Suspicious, ours.Origin.Rivals)
+	}
+	both.start(clone)
+	if next := both.save(3 * time.Hour); next.Cluster != theirs.Cluster || !next.Trusted() {
+		t.Errorf("the clone goes on in %s: %s", next.Cluster.Lineage, next.Suspicious)
+	}
+}
+
 // A later term in the lineage is that of a clone only if the cluster has not reached it by now.
 func TestALaterTermInTheLineage(t *testing.T) {
 	both := newTwins(t)
