@@ -58,7 +58,7 @@ type story struct {
 	server           *s3test.Server
 	proxy            *s3test.Proxy
 	keys             e2etest.Keyring
-	daemons          [2]host
+	daemons          []host
 	follower         host
 	site             string // data directory of the follower
 
@@ -98,6 +98,7 @@ clusters:
 
 func newStory(t *testing.T, seed uint64) *story {
 	s := &story{Capture: e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1)), random: rand.New(rand.NewPCG(seed, 0)), server: e2etest.StartS3(t), site: t.TempDir()}
+	s.daemons = make([]host, 2)
 	s.server.MakeBucket(t, "changes")
 	s.Store, s.proxy = s.server.URL("changes", "etcd").String(), s.server.NewProxy(t)
 	s.changeKeys()

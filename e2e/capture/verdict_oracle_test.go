@@ -10,6 +10,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,6 +33,7 @@ type alerts struct {
 	url  string
 	mu   sync.Mutex
 	open map[string]string
+	got  []notify.Event // since the last incident
 }
 
 func receiveAlerts(t *testing.T) *alerts {
@@ -44,6 +46,7 @@ func receiveAlerts(t *testing.T) *alerts {
 		t.Logf("%s of %s: %s", e.Kind, e.Instance, e.Text)
 		a.mu.Lock()
 		defer a.mu.Unlock()
+		a.got = append(a.got, e)
 		if key := fmt.Sprint(e.Subject, "/", e.Job); e.Kind == notify.Recovery {
 			delete(a.open, key)
 		} else if e.Kind != notify.Notice {
@@ -59,6 +62,22 @@ func (a *alerts) texts() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return slices.Sorted(maps.Values(a.open))
+}
+
+// expectOneIncident fails unless the events since its last call were at most one alert, with a host and a command, and its end.
+func (a *alerts) expectOneIncident(t *testing.T) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	events := slices.DeleteFunc(a.got, func(e notify.Event) bool { return e.Kind == notify.Notice })
+	a.got = nil
+	events = slices.Compact(events) // a daemon can be killed between the delivery of an event and its record
+	switch {
+	case len(events) == 0:
+	case len(events) != 2 || events[0].Kind == notify.Recovery || events[1].Kind != notify.Recovery:
+		t.Errorf("one incident has had these events: %+v", events)
+	case !strings.Contains(events[0].Text, events[0].Instance) || !strings.Contains(events[0].Hint, "etcdha "):
+		t.Errorf("the alert lacks a host or a command: %+v", events[0])
+	}
 }
 
 // A claim is the verdict in one output.

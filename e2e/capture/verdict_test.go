@@ -24,17 +24,17 @@ import (
 )
 
 var (
-	firstVerdict   = flag.Uint64("first-verdict", 0, "first of the six seeds of TestVerdictAgreesWithARestore_long")
+	firstVerdict   = flag.Uint64("first-verdict", 0, "first of the seven seeds of TestVerdictAgreesWithARestore_long")
 	verdictMishaps = flag.Int("verdict-mishaps", 1, "number of mishaps for each seed of TestVerdictAgreesWithARestore_long")
 )
 
 // A mishap returns what an operator does about it.
 var allMishaps = []func(*verdictStory) (repair func()){
 	(*verdictStory).runClone, (*verdictStory).runNamesake, (*verdictStory).replaceKeys,
-	(*verdictStory).loseStore, (*verdictStory).loseObjects, (*verdictStory).loseDisk,
+	(*verdictStory).loseStore, (*verdictStory).loseObjects, (*verdictStory).loseDisk, (*verdictStory).runStaging,
 }
 
-// Two daemons protect a cluster in two stores. After each mishap and each repair, all who show the verdict are compared with each
+// Three daemons protect a cluster in two stores. After each mishap and each repair, all who show the verdict are compared with each
 // other, and with a restore by the recovery key. Each seed begins with another mishap.
 func TestVerdictAgreesWithARestore_long(t *testing.T) {
 	t.Parallel()
@@ -51,6 +51,7 @@ func TestVerdictAgreesWithARestore_long(t *testing.T) {
 					s.compareUntilAgreed()
 					repair()
 					s.compareUntilSafe()
+					s.alerts.expectOneIncident(t)
 					next = s.random.IntN(len(allMishaps))
 				}
 			})
@@ -87,6 +88,7 @@ func newVerdictStory(t *testing.T, seed uint64) *verdictStory {
 		story:  &story{random: rand.New(rand.NewPCG(seed, 1)), server: e2etest.StartS3(t), keys: e2etest.NewKeyring(t)},
 		member: newMember(t), disk: filepath.Join(t.TempDir(), "disk"), recovery: e2etest.NewKeyring(t), alerts: receiveAlerts(t),
 	}
+	s.daemons = make([]host, 3)
 	s.server.MakeBucket(t, "changes")
 	s.Capture = &e2etest.Capture{T: t, Cluster: &e2etest.Cluster{Client: s.member.start()}, Store: s.server.URL("changes", "etcd").String()}
 	for i := range 200 {
@@ -113,6 +115,10 @@ func newMember(t *testing.T) *member {
 
 func (m *member) flags() []string {
 	return []string{"--name=m1", "--initial-cluster=m1=" + m.peer, "--initial-advertise-peer-urls", m.peer}
+}
+
+func (m *member) restoreFlags() []string {
+	return e2etest.With(m.flags(), "--bump-revision=1000000000", "--mark-compacted")
 }
 
 func (m *member) start() *clientv3.Client {
@@ -151,7 +157,8 @@ func (s *verdictStory) startDaemons() {
 		})
 	}
 	wait.Until(s.T, "a daemon captures", func(context.Context) error {
-		return wait.That(s.daemons[0].Says("msg=capturing") || s.daemons[1].Says("msg=capturing"), "%s", s.daemons[0].LastLines())
+		captures := slices.ContainsFunc(s.daemons, func(d host) bool { return d.Says("msg=capturing") })
+		return wait.That(captures, "%s", s.daemons[0].LastLines())
 	})
 }
 
@@ -171,6 +178,13 @@ func (s *verdictStory) runClone() func() {
 	clone := newMember(s.T)
 	s.whileStopped(`cp -a "$1" "$2"`, clone.dir)
 	return s.saveOther(clone)
+}
+
+func (s *verdictStory) runStaging() func() {
+	s.T.Log("staging is restored from our backups, and takes a backup")
+	staging := newMember(s.T)
+	e2etest.MustEtcdha(s.T, s.restoreArgs(staging.dir, staging.restoreFlags()...)...)
+	return s.saveOther(staging)
 }
 
 func (s *verdictStory) runNamesake() func() {
@@ -246,7 +260,7 @@ func (s *verdictStory) loseDisk() func() {
 	s.whileStopped(`rm -r "$1"`)
 	return func() {
 		dir := filepath.Join(s.T.TempDir(), "data")
-		e2etest.MustEtcdha(s.T, s.restoreArgs(dir, e2etest.With(s.member.flags(), "--bump-revision=1000000000", "--mark-compacted")...)...)
+		e2etest.MustEtcdha(s.T, s.restoreArgs(dir, s.member.restoreFlags()...)...)
 		restored := s.counterIn(dir)
 		s.writes = slices.DeleteFunc(s.writes, func(w write) bool { return w.number > restored })
 		known := e2etest.BackupIDs(s.T, s.Store)
