@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/retention"
 )
 
@@ -86,6 +88,20 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 	}
 	if _, err := os.Stat(old); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the leftover: %v", err)
+	}
+}
+
+func TestPruneOfTrustedSnapshotsOfAnotherTool(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "local")
+	w.config.Jobs = append(w.config.Jobs, config.Job{Name: jobname.VerifyForeign})
+	w.save(1)
+	v, first := w.vault("local"), time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
+	for i := range keptRecords + 2 {
+		w.must(v.AddJobRecord(t.Context(), snapshot.JobRecord{Job: trustedForeign, Slot: first.AddDate(0, 0, -i)}, trustedFile{}))
+	}
+	if summary := w.mustDo(jobname.Prune, w.slot()); !strings.Contains(summary, "2 old records removed") {
+		t.Errorf("summary %q", summary)
 	}
 }
 
