@@ -380,9 +380,13 @@ func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
 	s.change = func(c *status.Cluster) {
 		in("one store down")(c)
 		in("job failing")(c)
-		c.Job(jobname.Snapshot).Last.Passed = false
+		last := c.Job(jobname.Snapshot).Last
+		last.Passed, last.Hint = false, "check the mount"
 	}
 	s.run(10*time.Minute, "cp1 failure snapshot")
+	if hint := s.events[0].Hint; !strings.HasPrefix(hint, "check the mount\netcdha daemon --once snapshot") {
+		t.Error(hint)
+	}
 	s.change = in("job failing") // the prune has not run again yet
 	s.run(time.Minute, "cp1 recovery snapshot")
 	s.run(time.Minute, "cp1 failure prune")

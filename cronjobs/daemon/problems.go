@@ -186,7 +186,7 @@ func (v view) hasCriticalFinding() bool {
 func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 	r := job.Last
 	p := problem{isSymptom: v.isDown() || v.isSymptom(job, inDanger), Event: notify.Event{
-		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: cmp.Or(r.Hint, status.ByHand(job.Name)), Since: r.Started,
+		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: jobHint(job), Since: r.Started,
 		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, job.Name, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
 	mayBeOver := r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
@@ -200,6 +200,14 @@ func (v view) jobProblem(job *status.Job, inDanger bool) problem {
 		p.delay = judgePeriod
 	}
 	return p
+}
+
+// jobHint adds a command to the hint of a failed run, which often has none. The remedy of a finding has its own.
+func jobHint(job *status.Job) string {
+	if job.Name == jobname.Health {
+		return cmp.Or(job.Last.Hint, status.ByHand(job.Name))
+	}
+	return strings.TrimSpace(job.Last.Hint + "\n" + status.ByHand(job.Name))
 }
 
 // isSymptom reports whether another alert has the cause of the failure of a job.
@@ -219,7 +227,7 @@ func (v view) isSymptom(job *status.Job, inDanger bool) bool {
 func (v view) captureProblem(c status.Coverage) problem {
 	p := problem{delay: stallLimit, isSymptom: v.isDown() || v.hasNoStore(), Event: notify.Event{
 		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
-		Error: c.Err, Hint: cmp.Or(c.Hint, "on "+v.instance+": etcdha storage check"),
+		Error: c.Err, Hint: strings.TrimSpace(c.Hint + "\nto test the store and the members, on " + v.instance + ": etcdha daemon check"),
 		Text: fmt.Sprintf("%s: %s has captured no changes in the store %s", v.Name, v.instance, c.Store),
 	}}
 	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
