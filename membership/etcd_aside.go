@@ -17,20 +17,14 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-const (
-	// asideTimeout is short because the result is only used in findings, and in settings of new members.
-	asideTimeout = time.Second
-
-	// maxAside is more than a member with thousands of metrics sends.
-	maxAside = 16 << 20
-)
+// asideTimeout is short because the result is only used in findings, and in settings of new members.
+const asideTimeout = time.Second
 
 // aside has what a member tells only over HTTP.
 type aside struct {
 	clockAhead *time.Duration // nil: unknown
 	version    string         // of etcd
 	quota      int64          // bytes; 0: unknown
-	started    time.Time      // the start of its process; zero: unknown
 	flags      []string       // see [Status]
 	syncs      syncs
 	peers      map[quorum.ID]bool // whether each is connected
@@ -81,22 +75,17 @@ func flagsHere(member datadir.Owner) []string {
 // StartTime returns when the etcd at an endpoint was started. It returns the zero time if the metrics of the member do
 // not contain it.
 func (c *EtcdClient) StartTime(ctx context.Context, endpoint string) time.Time {
-	return c.askAside(ctx, endpoint, "/metrics").started
+	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
+	defer cancel()
+	started, _ := c.config.StartTime(ctx, endpoint)
+	return started
 }
 
 func (c *EtcdClient) askAside(ctx context.Context, endpoint, path string) (told aside) {
-	transport, url := c.overHTTP(endpoint)
-	if transport == nil {
-		return told
-	}
 	ctx, cancel := context.WithTimeout(ctx, asideTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+path, nil)
-	if err != nil {
-		return told
-	}
 	begin := c.now()
-	resp, err := transport.RoundTrip(req)
+	resp, err := c.config.Get(ctx, endpoint, path)
 	if err != nil {
 		return told
 	}
@@ -107,15 +96,14 @@ func (c *EtcdClient) askAside(ctx context.Context, endpoint, path string) (told 
 		ahead := date.Add(time.Second / 2).Sub(begin.Add(end.Sub(begin) / 2).Round(0))
 		told.clockAhead = &ahead
 	}
-	body := io.LimitReader(resp.Body, maxAside)
 	if path == "/metrics" {
-		told.readMetrics(body)
+		told.readMetrics(resp.Body)
 		return told
 	}
 	var vars struct {
 		Command []string `json:"cmdline"`
 	}
-	if err := json.NewDecoder(body).Decode(&vars); err == nil && len(vars.Command) > 0 {
+	if err := json.NewDecoder(resp.Body).Decode(&vars); err == nil && len(vars.Command) > 0 {
 		told.flags = vars.Command[1:]
 	}
 	return told
@@ -133,27 +121,8 @@ func (a *aside) readMetrics(r io.Reader) {
 			a.syncs.time = time.Duration(number * float64(time.Second))
 		case name == "etcd_disk_wal_fsync_duration_seconds_count":
 			a.syncs.count = int64(number)
-		case name == "process_start_time_seconds" && number > 0:
-			a.started = time.UnixMilli(int64(number * 1000))
 		default:
 			a.readPeer(name, number)
 		}
 	}
-}
-
-// overHTTP returns a transport for an endpoint, and its URL without a path. The transport is nil if the
-// configuration is invalid.
-func (c *EtcdClient) overHTTP(endpoint string) (*http.Transport, string) {
-	security, err := c.config.TLS()
-	if err != nil {
-		return nil, ""
-	}
-	if !strings.Contains(endpoint, "://") {
-		scheme := "http://"
-		if security != nil {
-			scheme = "https://"
-		}
-		endpoint = scheme + endpoint
-	}
-	return &http.Transport{TLSClientConfig: security, DisableKeepAlives: true, TLSHandshakeTimeout: asideTimeout}, strings.TrimSuffix(endpoint, "/")
 }
