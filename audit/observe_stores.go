@@ -104,9 +104,9 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 	}
 	seen.inDatabase = newDatabase(backups, newest)
 	seen.lock, seen.lockErr = c.Locked(ctx, newest)
-	seen.saved = lastOwnRun(ctx, c, own, jobname.Snapshot)
-	seen.tried = lastRun(ctx, c, status.RecoveryTried)
-	seen.pruner = pruner(seen.saved, lastOwnRun(ctx, c, own, jobname.Prune))
+	seen.saved = lastRun(ctx, c, own, jobname.Snapshot)
+	seen.tried = lastRun(ctx, c, new(snapshot.Ownership), status.RecoveryTried) // recover records it for the name
+	seen.pruner = pruner(seen.saved, lastRun(ctx, c, own, jobname.Prune))
 	seen.sealed = newSealed(ctx, c, newest, backups, seen.Backups)
 	return seen, nil
 }
@@ -114,8 +114,8 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 // ownBackups returns the readable backups, without those of other clusters with the same name.
 func ownBackups(ctx context.Context, c *snapshot.Catalog) ([]*snapshot.Backup, *snapshot.Ownership, error) {
 	all, _, err := c.List(ctx)
-	if !slices.ContainsFunc(all, func(b *snapshot.Backup) bool { return b.Cluster != all[0].Cluster }) {
-		return all, new(snapshot.Ownership), err
+	if err != nil || len(all) == 0 {
+		return nil, nil, err
 	}
 	own, err := c.WhoseLive(ctx, all)
 	if err != nil {
@@ -166,22 +166,9 @@ func newDatabase(backups []*snapshot.Backup, newest *snapshot.Backup) database {
 	return d
 }
 
-// lastOwnRun is [lastRun] without the runs of other clusters. Clusters that share a name have one directory each.
-func lastOwnRun(ctx context.Context, c *snapshot.Catalog, own *snapshot.Ownership, job jobname.Name) status.Record {
-	common := lastRun(ctx, c, job)
-	if own.SharedSince.IsZero() {
-		return common
-	}
-	last := lastRun(ctx, c, job+"."+jobname.Name(own.Lineage))
-	if last.Slot.IsZero() && common.Finished.Before(own.SharedSince) {
-		return common
-	}
-	return last
-}
-
 // lastRun returns the record of the last run of a job of the daemon, or a zero one.
-func lastRun(ctx context.Context, c *snapshot.Catalog, job jobname.Name) (last status.Record) {
-	all, err := c.JobRecords(ctx, string(job))
+func lastRun(ctx context.Context, c *snapshot.Catalog, own *snapshot.Ownership, job jobname.Name) (last status.Record) {
+	all, err := c.OwnJobRecords(ctx, own, string(job))
 	if err != nil || len(all) == 0 || c.ReadJobRecord(ctx, all[len(all)-1], &last) != nil {
 		return status.Record{}
 	}

@@ -38,7 +38,8 @@ func TestPruner(t *testing.T) {
 		if err := c.AddJobRecord(t.Context(), r, status.Record{Format: snapshot.Format, Instance: ran.instance, Passed: true}); err != nil {
 			t.Fatal(err)
 		}
-		if got := pruner(lastRun(t.Context(), c, jobname.Snapshot), lastRun(t.Context(), c, jobname.Prune)); got != ran.want {
+		own := new(snapshot.Ownership)
+		if got := pruner(lastRun(t.Context(), c, own, jobname.Snapshot), lastRun(t.Context(), c, own, jobname.Prune)); got != ran.want {
 			t.Errorf("after %s by %s: %q, expected %q", ran.job, ran.instance, got, ran.want)
 		}
 	}
@@ -119,7 +120,7 @@ func TestRunsBesideANamesake(t *testing.T) {
 	own := &snapshot.Ownership{Lineage: "a-1", SharedSince: now.Add(time.Minute)}
 	for hour, ran := range []struct{ dir, instance, want string }{
 		{"snapshot", "cp-1", "cp-1"},
-		{"snapshot", "clone", ""},
+		{"snapshot", "clone", "cp-1"},
 		{"snapshot.a-1", "cp-2", "cp-2"},
 		{"snapshot.a-2", "clone", "cp-2"},
 	} {
@@ -128,7 +129,7 @@ func TestRunsBesideANamesake(t *testing.T) {
 		if err := c.AddJobRecord(t.Context(), snapshot.JobRecord{Job: ran.dir, Slot: at}, record); err != nil {
 			t.Fatal(err)
 		}
-		if got := lastOwnRun(t.Context(), c, own, jobname.Snapshot).Instance; got != ran.want {
+		if got := lastRun(t.Context(), c, own, jobname.Snapshot).Instance; got != ran.want {
 			t.Errorf("after %s by %s: %q, expected %q", ran.dir, ran.instance, got, ran.want)
 		}
 	}

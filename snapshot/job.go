@@ -2,9 +2,11 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 )
@@ -38,6 +40,34 @@ func (c *Catalog) JobRecords(ctx context.Context, job string) ([]JobRecord, erro
 		}
 	}
 	return all, nil
+}
+
+// JobName returns the name under which a cluster records a job. Clusters that share a name have one each, since their slots are the same.
+func (o *Ownership) JobName(job string) string {
+	if o.SharedSince.IsZero() {
+		return job
+	}
+	return job + "." + cmp.Or(o.Lineage, "new")
+}
+
+// OwnJobRecords is [Catalog.JobRecords] without the runs of other clusters. Until a cluster has a record under [Ownership.JobName],
+// the runs count whose member "finished" is from before the name was shared.
+func (c *Catalog) OwnJobRecords(ctx context.Context, own *Ownership, job string) ([]JobRecord, error) {
+	all, err := c.JobRecords(ctx, own.JobName(job))
+	since := own.SharedSince
+	if err != nil || len(all) > 0 || since.IsZero() {
+		return all, err
+	}
+	all, err = c.JobRecords(ctx, job)
+	for i, r := range slices.Backward(all) {
+		var run struct {
+			Finished time.Time `json:"finished"`
+		}
+		if r.Slot.Before(since) && c.ReadJobRecord(ctx, r, &run) == nil && run.Finished.Before(since) {
+			return all[:i+1], nil
+		}
+	}
+	return nil, err
 }
 
 // AddJobRecord puts the record v. If there is a record with other content, the error is

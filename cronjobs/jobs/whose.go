@@ -126,34 +126,22 @@ func (w *Worker) withoutOthers(
 		slices.DeleteFunc(problems, func(p snapshot.Problem) bool { return own.IsOther(p.Lineage) }), nil
 }
 
-// recordsOf returns the directory with the records of a job. Clusters that share a name have one each, since their slots are the same.
+// recordsOf returns the directory with the records of a job.
 func (v *vault) recordsOf(job jobname.Name) string {
-	if own := v.cache.ownership(); !own.SharedSince.IsZero() && job != trustedForeign {
-		return string(job) + "." + cmp.Or(own.Lineage, "new")
+	if job == trustedForeign {
+		return trustedForeign
 	}
-	return string(job)
+	return v.cache.ownership().JobName(string(job))
 }
 
-// ownRecords lists the records of a job. Until it has one in its own directory, those from before the name was shared count.
+// ownRecords lists the records of a job, without the runs of other clusters.
 func (w *Worker) ownRecords(ctx context.Context, s *shelf, v *vault, job jobname.Name) ([]snapshot.JobRecord, error) {
 	if s.cache.owner.Load() == nil {
 		reading, cancel := context.WithTimeout(ctx, storeWait/2)
 		defer cancel()
 		w.readOnce(reading, s)
 	}
-	all, err := v.JobRecords(ctx, v.recordsOf(job))
-	since := s.cache.ownership().SharedSince
-	if err != nil || len(all) > 0 || since.IsZero() {
-		return all, err
-	}
-	all, err = v.JobRecords(ctx, string(job))
-	for i, r := range slices.Backward(all) {
-		var run status.Record
-		if r.Slot.Before(since) && v.ReadJobRecord(ctx, r, &run) == nil && run.Finished.Before(since) {
-			return all[:i+1], nil
-		}
-	}
-	return nil, err
+	return v.OwnJobRecords(ctx, s.cache.ownership(), string(job))
 }
 
 // readOnce reads a store unless another caller has done so meanwhile. The observation reports a failure.
