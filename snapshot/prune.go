@@ -26,6 +26,7 @@ type PrunePlan struct {
 
 	catalog  *Catalog
 	isShared bool                 // another cluster may still use the name
+	forked   time.Time            // when such a cluster left the lineage; zero: none did
 	proven   *Backup              // see newestProven
 	retained []*Backup            // would stay without their locks, too
 	reliedOn map[string][]*Backup // by the id of a backup that goes; see reliedOn
@@ -100,6 +101,7 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 		return fail.WithHint(fmt.Errorf("several clusters use the name %s, and it is not known which one is meant", c.Cluster), lineageHint)
 	}
 	p.Lineage, err = newestLineage(ours, problems, now)
+	p.forked = own.forked(p.Lineage)
 	return err
 }
 
@@ -179,6 +181,9 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	p.retained, p.proven = retained(readable, byID, policy, now), newestProven(plan, byID, now)
 	var needed []int64 // revisions after which the log stays
 	for _, d := range plan {
+		if !d.Keep && d.Started.Before(p.forked) {
+			d.Keep, d.Reasons = true, []string{"may be of another cluster with the same name"}
+		}
 		if d.KeepLog {
 			needed = append(needed, byID[d.ID].Period().Last)
 		}

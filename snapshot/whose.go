@@ -49,6 +49,16 @@ func (o *Ownership) IsOther(lineage string) bool {
 	return slices.ContainsFunc(o.Others, func(other OtherCluster) bool { return other.Newest.Cluster.Lineage == lineage })
 }
 
+// forked returns when another cluster last left a lineage, or zero. That cluster may have written the earlier backups.
+func (o *Ownership) forked(lineage string) (at time.Time) {
+	for _, other := range o.Others {
+		if origin := other.Newest.origin(); !other.Ended && origin.Replaces == lineage && origin.Since.After(at) {
+			at = origin.Since
+		}
+	}
+	return at
+}
+
 // Whose decides which backups are those of the cluster of a member. known has the backups of all lineages, if the caller has read
 // them; Whose then reads no manifest. If m is nil, the cluster is that of the catalog's lineage, or else of the newest backup
 // from this host.

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/retention"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -156,6 +157,23 @@ func TestACloneTakesOverTheLineage(t *testing.T) {
 				t.Errorf("latest: error %v", err)
 			}
 		})
+	}
+}
+
+func TestACloneDoesNotPruneTheLineageThatItTookOver(t *testing.T) {
+	both := newTwins(t)
+	original, clone := both.fork()
+	both.run(clone, "/staging/", 10)
+	both.run(original, "/prod/", 20)
+	both.start(clone)
+	own := both.save(time.Minute)
+	both.save(2 * time.Minute)
+	both.catalog.Connect = func(ctx context.Context) (*snapshot.Cluster, error) {
+		return snapshot.Connect(ctx, both.cluster.Config(), discard)
+	}
+	plan := must1(both.catalog.PlanPrune(t.Context(), retention.Policy{Last: 1, Location: time.UTC}, time.Now().Add(time.Hour)))
+	if removed := plan.Remove(); len(plan.Decisions) != 4 || len(removed) != 1 || removed[0].Backup.ID != own.ID {
+		t.Errorf("decisions: %+v", plan.Decisions)
 	}
 }
 
