@@ -32,8 +32,7 @@ type Query struct {
 
 	// Tolerant is for a caller that judges Choice.Unreadable, Choice.Damage and Choice.Unread itself. Otherwise they are errors.
 	Tolerant bool
-	// Unattended is for a caller that cannot ask the user. It is tolerant. With Standby, it gets the newest of stores with
-	// different lineages.
+	// Unattended is for a caller that cannot ask the user. It is tolerant. Of stores with different lineages, it gets the newest.
 	Unattended bool
 	// AnyLineage gives an unattended caller the newest trusted backup even if several clusters use the name.
 	AnyLineage bool

@@ -70,29 +70,27 @@ func TestASilentStoreIsGivenUpAndASlowOneIsNot(t *testing.T) {
 func TestLineagesInDifferentStores(t *testing.T) {
 	a, old := saveBoth(t, startEtcd(t, 9), "")
 	b, young := saveBoth(t, startEtcd(t, 2), "")
-	for _, isUnattended := range []bool{false, true} {
-		_, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: source.Now, Unattended: isUnattended})
-		if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 {
-			t.Errorf("nothing chooses a lineage, and the error is %v", err)
-		}
+	_, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: source.Now})
+	if several, ok := errors.AsType[*snapshot.LineagesError](err); !ok || len(several.Newest) != 2 {
+		t.Errorf("nothing chooses a lineage, and the error is %v", err)
 	}
 	if _, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: "2"}); !errors.Is(err, fail.ErrUsage) {
 		t.Errorf("a prefix of both ids: error %v", err)
 	}
 	status := &pb.StatusResponse{Header: &pb.ResponseHeader{Revision: young.Revision}, RaftTerm: young.RaftTerm, RaftIndex: young.RaftIndex}
-	_, err := fmt.Sscanf(young.Cluster.ID, "%x", &status.Header.ClusterId)
+	_, err = fmt.Sscanf(young.Cluster.ID, "%x", &status.Header.ClusterId)
 	must(t, err)
 	skipYoung := func(_ source.Store, l snapshot.Listing) bool { return l.ID == young.ID }
 	for name, c := range map[string]struct {
 		source.Query
 		want *snapshot.Backup
 	}{
-		"follower": {source.Query{Ref: source.Now, Unattended: true, Standby: old.Cluster.Lineage}, young},
-		"skipped":  {source.Query{Ref: source.Now, Unattended: true, Skip: skipYoung}, old},
-		"live":     {source.Query{Ref: snapshot.Latest, Live: func(context.Context) *pb.StatusResponse { return status }}, young},
-		"standby":  {source.Query{Ref: source.Now, Standby: young.Cluster.Lineage}, young},
-		"id":       {source.Query{Ref: young.ID}, young},
-		"revision": {source.Query{Ref: source.Now, Revision: 8}, old},
+		"unattended": {source.Query{Ref: source.Now, Unattended: true}, young},
+		"skipped":    {source.Query{Ref: source.Now, Unattended: true, Skip: skipYoung}, old},
+		"live":       {source.Query{Ref: snapshot.Latest, Live: func(context.Context) *pb.StatusResponse { return status }}, young},
+		"standby":    {source.Query{Ref: source.Now, Standby: young.Cluster.Lineage}, young},
+		"id":         {source.Query{Ref: young.ID}, young},
+		"revision":   {source.Query{Ref: source.Now, Revision: 8}, old},
 	} {
 		choice, err := storesOf(a, b).Choose(t.Context(), c.Query)
 		must(t, err)
@@ -105,7 +103,7 @@ func TestLineagesInDifferentStores(t *testing.T) {
 	// The new lineage wins if it is dated a few minutes ahead. Far ahead, it is named.
 	for ahead, want := range map[time.Duration]*snapshot.Backup{5 * time.Minute: young, 5 * time.Hour: old} {
 		b.Now = func() time.Time { return young.Started.Add(-ahead) }
-		choice, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: source.Now, Unattended: true, AnyLineage: true})
+		choice, err := storesOf(a, b).Choose(t.Context(), source.Query{Ref: source.Now, Unattended: true})
 		must(t, err)
 		if choice.Backup.ID != want.ID || (len(choice.Passed) == 1) != (want == old) {
 			t.Errorf("%s ahead: %s, want %s; passed over: %v", ahead, choice.Backup.ID, want.ID, choice.Passed)

@@ -117,8 +117,7 @@ func (s *Stores) ofOneLineage(ctx context.Context, q Query, all []*answer) ([]*a
 // mayTakeNewest reports whether the newest answer is meant although others have other lineages. A store that has those too has
 // already preferred its own.
 func (q Query) mayTakeNewest(newest *answer, found []*answer) bool {
-	followsRestore := q.Unattended && q.Standby != ""
-	if q.AnyLineage || followsRestore || newest.Backup.Cluster.Lineage == q.Standby {
+	if q.Unattended || newest.Backup.Cluster.Lineage == q.Standby {
 		return true
 	}
 	return !q.HasMoment() && !slices.ContainsFunc(found, func(a *answer) bool {
