@@ -335,6 +335,15 @@ func TestTheNextActiveInstanceDoesNotRepeatANotice(t *testing.T) {
 	s.run(time.Minute, "cp2 notice backups")
 }
 
+func TestAnUndeliveredNoticeOutlastsARestart(t *testing.T) {
+	s, cp1, _, _ := newSite(t)
+	cp1.isMuted, s.change = true, func(c *status.Cluster) { c.Stores[0].Namesakes = []status.Namesake{{Lineage: "8d1e-0000beef"}} }
+	s.run(time.Minute)
+	cp1.isMuted = false
+	cp1.restart()
+	s.run(time.Hour, "cp1 notice backups")
+}
+
 func TestAFailedRunOfANamesakeGetsNoEnd(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	began := s.now

@@ -10,7 +10,7 @@ import (
 
 // A notice is recorded like an alert that has ended. Its id follows from its content, so the next active instance does not repeat it.
 func newNotice(content string, e notify.Event) alert {
-	return alert{ID: digest(content), Since: e.Time, Event: e, Delivered: true}
+	return alert{ID: digest(content), Since: e.Time, Event: e}
 }
 
 func hasNamesake(s status.Store) bool { return len(s.Namesakes) > 0 }
@@ -41,6 +41,7 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 func (d *decision) announce(notice alert) {
 	i := slices.IndexFunc(d.next, func(a alert) bool { return a.ID == notice.ID })
 	if i < 0 {
+		notice.Witnesses = []witness{d.self.witness}
 		d.next, d.events = append(d.next, notice), append(d.events, notice.Event)
 	} else if a := &d.next[i]; notice.Event.Time.Sub(a.Event.Time) >= remindAfter {
 		a.Event.Time, a.Version = notice.Event.Time, a.Version+1
