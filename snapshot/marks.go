@@ -100,6 +100,7 @@ func (m Marks) sumModified(kvs []*mvccpb.KeyValue) (sum int64) {
 // likeness counts the live keys from the marked revisions. The backup has the shared keys, and lacks the foreign keys.
 type likeness struct {
 	shared, foreign int
+	ranges          int  // the member has answered for this many of the marked ranges
 	hasOtherChanges bool // see [Marks.Modified]
 }
 
@@ -114,6 +115,7 @@ func (m *Member) compareMarks(ctx context.Context, b *Backup) (l likeness) {
 		if found == nil {
 			continue
 		}
+		l.ranges++
 		l.hasOtherChanges = l.hasOtherChanges || m.hasOtherChanges(ctx, marks)
 		for _, kv := range found.Kvs {
 			if slices.Contains(strings.Fields(marks.Created), markOf(kv)) {

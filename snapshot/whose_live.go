@@ -107,7 +107,7 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 	switch {
 	case common == nil:
 		return false
-	case w.differs(ctx, l.head):
+	case w.differs(ctx, l.head): // a rollback that has caught up looks the same; only the user knows which history counts
 		return true
 	case l.head.RaftTerm == common.RaftTerm: // the writer was never restarted, so it is the original
 		return false

@@ -78,7 +78,9 @@ func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
 	}
 	isReached := func(b *Backup) bool { return b.Revision <= revision }
 	beginsAtHead := inherited <= l.head.Period().Last && isReached(l.head)
-	if beginsAtHead && !w.compare(ctx, l.head).differs() {
+	like := w.compare(ctx, l.head)
+	isCompared := like.ranges > 0 && like.ranges == len(l.head.origin().Marks)
+	if beginsAtHead && isCompared && !like.differs() {
 		return true
 	}
 	return w.lastShared(ctx, l, isReached) != nil
