@@ -105,7 +105,7 @@ func (o *Observation) atLimit(count quorum.Count) string {
 }
 
 // bringBack is the remedy for a member that is down in a cluster with a quorum.
-const bringBack = "to start a member that is down, or to replace it if its data are lost, " + installer.Recover
+const bringBack = "never start a member on an empty disk; to start or replace it safely, " + installer.Recover
 
 // oneMore returns how the cluster can tolerate one more failure.
 func (o *Observation) oneMore(count quorum.Count) string {

@@ -58,9 +58,9 @@ func TestFindings(t *testing.T) {
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
 			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " +
-				"to start a member that is down, or to replace it if its data are lost, run on a host of the cluster: etcdha recover",
+				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover",
 			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " +
-				"to start a member that is down, or to replace it if its data are lost, run on a host of the cluster: etcdha recover\n" +
+				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover\n" +
 				"if its host is gone: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{

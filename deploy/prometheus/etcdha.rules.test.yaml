@@ -626,7 +626,7 @@ tests:
           production has no quorum.
         description: >-
           Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - {alertname: EtcdhaQuorumLost, eval_time: 22m}
   - {alertname: EtcdhaMemberDown, eval_time: 18m}
   - {alertname: EtcdhaNoActiveInstance, eval_time: 18m}
@@ -715,7 +715,7 @@ tests:
           production has no quorum.
         description: >-
           Some members have no emergency backup yet. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - alertname: EtcdhaEmergency
     eval_time: 15m
     exp_alerts:
@@ -725,7 +725,7 @@ tests:
           production has no quorum.
         description: >-
           Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - alertname: EtcdhaQuorumLost
     eval_time: 4m
     exp_alerts:
@@ -735,7 +735,7 @@ tests:
           production has no quorum.
         description: >-
           Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - {alertname: EtcdhaQuorumLost, eval_time: 15m}
 
 - name: 'the cluster was bootstrapped anew on an empty disk, and the members with the data come back'
@@ -755,7 +755,7 @@ tests:
           It lacks the data of its newest trusted backup. If it was restored or created again on purpose, accept a new backup:
           etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk.
           To bring the data back, run on a host of the cluster: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
   - {alertname: EtcdhaDataLost, eval_time: 25m}
 
 - name: 'most objects were deleted, and the backup is accepted later'
@@ -821,7 +821,7 @@ tests:
           A member of production has no leader.
         description: >-
           Emergency backups of the members were saved. If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If not, run on a host of the cluster: etcdha recover
-          (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+          (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
 - name: 'a host is cut off from one member: the others see what is left'
   interval: 1m

@@ -209,7 +209,7 @@ groups:
         {{- else }}Some members have no emergency backup yet.{{ end }}{{ end }}
         If the others have a quorum, the member is cut off from them: check its network and its peer certificates. If
         not, run on a host of the cluster: etcdha recover
-        (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+        (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
   - alert: EtcdhaQuorumLost
     expr: |-
@@ -221,7 +221,7 @@ groups:
       summary: '{{ $labels.cluster }} has no quorum.'
       description: >-
         Nothing can be written. To bring the cluster back, run on one of its hosts: etcdha recover
-        (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+        (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
   - alert: EtcdhaDataLost
     expr: max by (cluster) (etcdha_cluster_data_lost) == 1
@@ -232,7 +232,7 @@ groups:
         It lacks the data of its newest trusted backup. If it was restored or created again on purpose, accept a new backup:
         etcdha snapshot accept ID. If not, an etcd was started with its old flags on an empty disk.
         To bring the data back, run on a host of the cluster: etcdha recover
-        (with k3s, RKE2, k0s, Talos or OpenShift, this names the steps: etcdha status)
+        (with k3s, RKE2, k0s, Talos or OpenShift, run etcdha status for the steps)
 
   - alert: EtcdhaTwoClusters
     expr: max by (cluster) (etcdha_cluster_finding{code=~"two-clusters|other-cluster|histories-differ"}) == 1
