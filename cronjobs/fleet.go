@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -82,4 +84,15 @@ func (j *job) status(now time.Time) status.Job {
 		s.Last = &last
 	}
 	return s
+}
+
+// Expected returns [status.Job.Expected] for each job of a cluster that has it.
+func Expected(c config.Cluster, now time.Time) map[jobname.Name]time.Time {
+	slots := make(map[jobname.Name]time.Time)
+	for _, job := range c.Jobs {
+		if slot := newJob(c.Name, job, now).status(now).Expected; !slot.IsZero() {
+			slots[job.Name] = slot
+		}
+	}
+	return slots
 }

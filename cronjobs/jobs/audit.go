@@ -12,7 +12,6 @@ import (
 
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cronjobs"
-	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -34,7 +33,7 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 	defer members.Close()
 	o := audit.Options{
 		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.cluster.Endpoints, Skip: w.cluster.Audit.Skip,
-		Expected: Expected(w.cluster.Jobs, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
+		Expected: cronjobs.Expected(w.cluster, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
 	}
 	if learned := w.elsewhere.Load(); learned != nil { // the configured ones may be down
 		o.Endpoints = *learned
@@ -57,17 +56,6 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 		run.Audited(seen)
 	}
 	return w.concludeAudit(seen)
-}
-
-// Expected returns the second to last of the past slots of each job, as the page does: see [status.Job].
-func Expected(jobs []config.Job, now time.Time) map[jobname.Name]time.Time {
-	slots := make(map[jobname.Name]time.Time)
-	for _, job := range jobs {
-		if latest := job.Schedule.Latest(now.Add(-job.Jitter)); !latest.IsZero() {
-			slots[job.Name] = job.Schedule.Latest(latest.Add(-time.Second))
-		}
-	}
-	return slots
 }
 
 func auditOf(report *audit.Report) *status.Audit {

@@ -10,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/audit"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
@@ -37,7 +37,7 @@ func (o *auditSources) flags() []cli.Flag {
 func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit.Options, done func(), err error) {
 	options = audit.Options{Kubeconfig: o.kubeconfig, Timeout: o.timeout, Now: cmdline.Now, Log: c.Log}
 	if s := o.store.Settings; s.Live != nil && s.Cluster == s.Live { // as for the verdict
-		options.Expected = jobs.Expected(s.Live.Jobs, cmdline.Now())
+		options.Expected = cronjobs.Expected(*s.Live, cmdline.Now())
 	}
 	for _, url := range o.store.URLs.Value() {
 		store, err := o.openStore(ctx, c, url)
