@@ -58,7 +58,7 @@ func (p *Plan) Unanswered() error {
 	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept that, add:%s%s", flags, p.beforeReturn())
 }
 
-// beforeReturn says what to do before an abandoned host is started instead. An etcd on an empty disk votes under its old id,
+// beforeReturn says how to use an abandoned host instead. An etcd on an empty disk votes under its old id,
 // and would elect that host even if it lacks acknowledged writes.
 func (p *Plan) beforeReturn() string {
 	s := p.view.source()
@@ -66,8 +66,11 @@ func (p *Plan) beforeReturn() string {
 		d := h.Etcd.Data
 		return h.Etcd.Enabled && d != nil && d.Empty && d.sameIDs(s.state)
 	})
-	if len(p.Abandoned) == 0 || len(empty) == 0 {
+	switch {
+	case len(p.Abandoned) == 0:
 		return ""
+	case len(empty) == 0:
+		return "\nif a missing host is only off, start it instead, and run the same line again"
 	}
 	return fmt.Sprintf("\nan empty etcd can elect a member with old data. Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }

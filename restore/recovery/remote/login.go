@@ -162,7 +162,8 @@ func (d Destination) explain(status, said string) error {
 		return fail.WithHint(fmt.Errorf("etcdha cannot be copied there: %s are read-only, or mounted with noexec", copyDirs), "install this version there")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login has ended without a message")),
-		"this has to work without a question: ssh %s true; for another user or port: --hosts USER@%s:PORT", strings.Join(d.arguments(), " "), d.Host)
+		"if the host is off, start it\nthis has to work without a question: ssh %s true; for another user or port: --hosts USER@%s:PORT",
+		strings.Join(d.arguments(), " "), d.Host)
 }
 
 // A process is the ssh of a connection.
