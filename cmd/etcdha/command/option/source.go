@@ -101,7 +101,7 @@ func withLineages(c *cmdline.Call, arg string, err error) error {
 			if arg != snapshot.Latest { // only latest means the newest backup
 				line = Retype(c, arg) + " --cluster " + text.Quote(several.Cluster+"/"+b.Cluster.Lineage)
 			}
-			lines = append(lines, "  "+line)
+			lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
 		}
 		return fail.ReplaceHint(err, "the live cluster does not identify a lineage. "+
 			"Run the command for the lineage that you want; the newest is first:\n%s", strings.Join(lines, "\n"))
