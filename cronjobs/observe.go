@@ -110,7 +110,7 @@ func (c *cluster) unseen(what string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.elector, c.here = nil, false
-	c.observed.Err, c.observed.Hint = err.Error(), fail.Hint(err)
+	c.observed.Err, c.observed.Hint, c.observed.IsDown = err.Error(), fail.Hint(err), false
 }
 
 // stores returns the stores of the configuration, with their observed state.

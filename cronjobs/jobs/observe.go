@@ -109,7 +109,8 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	seen.Remedies = w.remedies()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
-		if etcdclient.Down(err) {
+		seen.IsDown = etcdclient.Down(err)
+		if seen.IsDown {
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 		}
 		seen.Certificates = w.certificates(nil)

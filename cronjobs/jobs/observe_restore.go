@@ -80,6 +80,9 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 		return status.Restore{}, fail.As(storage.ErrUnavailable, stores.Failed[0].Reason)
 	}
 	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup)}
+	if choice.Moment != nil {
+		r.Until = choice.History.Complete()
+	}
 	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
 	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })
 	if r.Backup.Encrypted && w.identities != nil && !isOwn {

@@ -97,8 +97,12 @@ func (c *Cluster) restorable(s *Store, complete, now time.Time) (newest time.Tim
 	if b == nil {
 		return newest
 	}
-	mayBeEmpty := c.Lost != nil || s.Suspicious() != nil // the changes may be those of an empty cluster
-	if mayBeEmpty || c.failedToRestoreChanges(b.Started) {
+	switch {
+	case c.failedToRestoreChanges(b.Started):
+		complete = time.Time{}
+	case c.Lost != nil && c.Restore.Store == s.Name && c.Restore.Backup.ID == b.ID:
+		complete = c.Restore.Until
+	case c.Lost != nil, s.Suspicious() != nil: // the newest changes may be those of an empty cluster
 		complete = time.Time{}
 	}
 	for _, t := range []time.Time{b.Started, complete} {

@@ -152,6 +152,8 @@ func (j *judgement) members() {
 	switch {
 	case j.Offline && j.Err == "":
 		return
+	case j.IsDown:
+		j.addCaused(Danger, j.Hint, j.Err, "etcd does not answer")
 	case j.Err != "":
 		j.addCaused(Danger, lines(checkMembers, j.Hint), j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):

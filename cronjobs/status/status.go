@@ -47,6 +47,7 @@ type Observation struct {
 	Observed time.Time // when the members were last observed, zero: never
 	Err      string    // why the last observation of the members failed, "" if it did not
 	Hint     string
+	IsDown   bool // Err means that no endpoint accepts a connection
 
 	ID       string // etcd's cluster id in hex
 	Members  []Member

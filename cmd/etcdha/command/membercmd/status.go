@@ -17,8 +17,8 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// verdictWait allows for a member that does not answer. A store must not keep an operator waiting for longer.
-const verdictWait = 10 * time.Second
+// verdictWait allows for the timeouts of a cluster without quorum. A store must not keep an operator waiting for longer.
+const verdictWait = 20 * time.Second
 
 // memberStatusOptions are the flags of member status.
 type memberStatusOptions struct {
