@@ -110,6 +110,9 @@ func judgeRecent(o *observation, r *Result) {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
 		}
 	}
+	if len(r.Findings) > 0 && o.newest(status.Failed) == nil { // a store that cannot be read may have backups
+		return
+	}
 	c := *o.cluster(o.stores)
 	c.Lost = o.findLost()
 	for _, reason := range status.JudgeData(c, o.at) {
