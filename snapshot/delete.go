@@ -31,7 +31,8 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 		return nil, fail.WithHint(fail.Unsafef("backup %s stays: its records cannot be read", b.ID), "etcdha snapshot verify %s", b.ID)
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("backup %s stays: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"release its holds, wait for the end of its lock, or take and prove a newer backup")
+			"release its holds, wait for the end of its lock, or take and prove a newer backup: "+
+				"etcdha snapshot save && etcdha snapshot verify latest")
 	}
 	return p, nil
 }

@@ -108,8 +108,7 @@ func (j *judgement) backups() {
 		j.proof()
 	}
 	if ids := j.damaged(); len(ids) > 0 && latest != nil {
-		j.add(Danger, "to see what is wrong: etcdha snapshot verify "+slices.Max(ids),
-			"%s found damaged", english.Plural(len(ids), "backup was", "backups were"))
+		j.add(Danger, damageHint(slices.Max(ids)), "%s found damaged", english.Plural(len(ids), "backup was", "backups were"))
 	}
 }
 

@@ -41,6 +41,8 @@ func (j *judgement) age() {
 	case latest == nil:
 		j.add(Warning, now, "there is no backup yet")
 	case j.Lost != nil: // lost reports it
+	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
+		j.add(Danger, now, "the newest backup was found damaged, and all sound backups are of an earlier cluster")
 	case j.Unsaved():
 		j.add(Danger, now, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
 	case j.overdue():

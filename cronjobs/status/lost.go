@@ -74,7 +74,8 @@ func (o *Observation) names() string {
 
 // Suspicious returns the newest ordinary backup of the store if it is suspicious, or nil.
 func (s *Store) Suspicious() *Backup {
-	if b := s.last(func(b *Backup) bool { return b.Rung > Failed }); b != nil && b.Suspicious != "" {
+	// A trusted backup that is damaged still shows that the cluster has moved on.
+	if b := s.last(func(b *Backup) bool { return b.Rung > Failed || b.Suspicious == "" }); b != nil && b.Suspicious != "" {
 		return b
 	}
 	return nil
