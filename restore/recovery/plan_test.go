@@ -56,11 +56,11 @@ func TestSituations(t *testing.T) {
 		"a client that is refused":       {"whole, empty, empty", func(v *View) { v.Hosts[1].Etcd.ClientErr = &remote.Failure{Message: "bad certificate"} }, "m2: bad certificate"},
 		"a member that runs is not gone": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Answers); v.Gone = []string{"m1"} }, "the etcd of m1 runs"},
 		"one round of questions":         {"whole, empty, empty", func(v *View) { v.loseLogin(0, Blocked); v.LoseAfter = time.Time{} }, "add: --gone m1 --lose-after 2026-02-02T00:00:00Z"},
+		"a join while a voter is off":    {"whole, whole, whole, empty, whole", func(v *View) { v.loseLogin(4, Blocked) }, "m4 cannot join: etcd adds no member while m5 is down"},
 		"a host that is only off": {"whole off, whole off, whole off", func(v *View) {
 			v.loseLogin(2, Blocked)
 			v.loseLogin(1, Blocked)
 		}, "start it instead"},
-		"a join while a voter is off": {"whole, whole, whole, empty, whole", func(v *View) { v.loseLogin(4, Blocked) }, "m4 cannot join: etcd adds no member while m5 is down"},
 		"a named node whose etcd has moved away": {"whole", func(v *View) {
 			v.Hosts = append(v.Hosts, &Host{Name: "m2", Addresses: addressesOf(member(2)), Named: true, Hints: []dbfile.Member{member(2)}})
 		}, "The cluster serves, with 1 voter.\n<nil>"},
