@@ -30,6 +30,7 @@ type Passphrase = func(prompt string) ([]byte, error)
 //   - age identities, AGE-SECRET-KEY-1... or the post-quantum
 //     AGE-SECRET-KEY-PQ-1..., one per line. Empty lines and lines that begin with
 //     # are skipped;
+//   - any other text that contains such identities;
 //   - such a file encrypted by age with a passphrase, binary or armored;
 //   - an ssh private key, ed25519 or rsa, with or without a passphrase. The old PEM
 //     format with a passphrase needs the public key in a file of the same name
@@ -53,6 +54,16 @@ func (ids *Identities) AddFile(name string, passphrase Passphrase) error {
 
 // Len returns the number of identities. An encrypted file counts as one.
 func (ids *Identities) Len() int { return len(ids.all) }
+
+// Recipients returns the public keys of the X25519 identities of age that need no passphrase.
+func (ids *Identities) Recipients() (all []string) {
+	for _, id := range ids.all {
+		if id, ok := id.(*age.X25519Identity); ok {
+			all = append(all, id.Recipient().String())
+		}
+	}
+	return all
+}
 
 func parseIdentities(name string, content []byte, passphrase Passphrase) ([]age.Identity, error) {
 	ask := func() ([]byte, error) {
@@ -79,6 +90,17 @@ func parseIdentities(name string, content []byte, passphrase Passphrase) ([]age.
 }
 
 func parseNativeIdentities(content []byte) ([]age.Identity, error) {
+	all, err := parseIdentityLines(content)
+	if err == nil {
+		return all, nil
+	}
+	if found := findInNote(content); len(found) > 0 {
+		return found, nil
+	}
+	return nil, fail.WithHint(err, "a key of age begins with AGE-SECRET-KEY-1, and has 74 characters on one line")
+}
+
+func parseIdentityLines(content []byte) ([]age.Identity, error) {
 	var all []age.Identity
 	for n, line := range keyLines(content) {
 		id, err := parseNativeIdentity(line)

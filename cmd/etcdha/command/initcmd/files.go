@@ -1,7 +1,6 @@
 package initcmd
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // file is a file that init creates.
@@ -58,21 +57,27 @@ type key struct {
 
 // loadKey returns the key in a file. Without that file, it returns a new key, which is not written yet.
 func loadKey(name string) (key, error) {
-	content, err := os.ReadFile(name)
+	var identities seal.Identities
+	err := identities.AddFile(name, nil)
 	if errors.Is(err, fs.ErrNotExist) {
-		identity, err := age.GenerateX25519Identity()
-		if err != nil {
-			return key{}, err
-		}
-		content = fmt.Appendf(nil, "# Opens backups of etcd: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
-	} else if err != nil {
+		return newKey(name)
+	}
+	if _, isUnreadable := errors.AsType[*fs.PathError](err); isUnreadable {
 		return key{}, err
 	}
-	identities, _ := age.ParseIdentities(bytes.NewReader(textfile.Decode(content))) // its error can quote the key
-	for _, identity := range identities {
-		if identity, ok := identity.(*age.X25519Identity); ok {
-			return key{file{name, string(content)}, identity.Recipient().String()}, nil
-		}
+	recipients := identities.Recipients()
+	if len(recipients) == 0 {
+		return key{}, fail.WithHint(fail.Usagef("%s exists, and is not a key as age-keygen writes it", name), "give another --recovery-key FILE")
 	}
-	return key{}, fail.WithHint(fail.Usagef("%s exists, and is not a key as age-keygen writes it", name), "give another --recovery-key FILE")
+	content, err := os.ReadFile(name)
+	return key{file{name, string(content)}, recipients[0]}, err
+}
+
+func newKey(name string) (key, error) {
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		return key{}, err
+	}
+	content := fmt.Sprintf("# Opens backups of etcd: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
+	return key{file{name, content}, identity.Recipient().String()}, nil
 }
