@@ -22,6 +22,7 @@ type arguments struct {
 	flags []string // with their values
 	rest  []string
 	given map[string][]string // the values of each flag
+	known map[string]bool     // the flags of the command
 	help  *cli.Command        // the command or topic to explain, or nil
 }
 
@@ -74,6 +75,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		}
 		a.rest = append(a.rest, arg)
 	}
+	a.known = flags
 	if help || len(at.Flags) == 0 && len(at.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
 		at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
 		a.help = at

@@ -63,6 +63,9 @@ func Run(ctx context.Context, args []string, version string) error {
 	if len(args) > 1 && args[1] == cmdline.RecoverHost {
 		return remote.Serve(ctx, os.Stdin, os.Stdout)
 	}
+	if err := refuseKeyInArguments(args); err != nil {
+		return err
+	}
 	return explainPasted(runApp(ctx, newApp(version), args), args)
 }
 
@@ -90,6 +93,9 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	}
 	if _, ok := line.given["version"]; ok || len(line.path) == 0 && len(line.given["v"]) > 0 {
 		return printVersion(app)
+	}
+	if err := refuseKeyInVariables(line.known); err != nil {
+		return err
 	}
 	if err := unsetEmpty(); err != nil {
 		return err
