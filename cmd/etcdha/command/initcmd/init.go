@@ -245,8 +245,7 @@ func (s *setup) printEnd(f *config.File) error {
 	case s.wantsService() && len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // instances could not elect one
 		console.PrintNext(s.out, startService)
 	case s.wantsService():
-		console.Printf(s.out, "\nOn each other node of the control plane, install etcdha. Then run here:\n"+
-			"  tar -C / -c etc/etcdha | ssh root@NODE 'tar -C / -x && etcdha init && %s'\n", startService)
+		console.Printf(s.out, "\nOn each other node of the control plane, install etcdha. Then run here:\n  %s\n", joinNode)
 		console.PrintNext(s.out, startService)
 	default:
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))

@@ -47,6 +47,29 @@ func TestEitherKeyOpensTheFirstBackup(t *testing.T) {
 	}
 }
 
+func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
+	t.Chdir(t.TempDir())
+	endpoint := etcdtest.Start(t, nil)
+	configure(t, endpoint, "")
+	_, err := runInit(t)
+	expect.NoError(t, err)
+	first, err := loadKey(recoveryKey)
+	expect.NoError(t, err)
+	write(t, "note", "etcd of the shop: "+strings.ReplaceAll(first.content, "\n", " "))
+	expect.NoError(t, os.Remove(recoveryKey))
+	expect.NoError(t, os.RemoveAll("etc"))
+	before := filesHere(t)
+
+	flags := []string{"--endpoints=" + endpoint, "--store=backups", "--cluster=shop"}
+	_, err = runInit(t, flags...)
+	expect.Contains(t, err, "this cluster has keys already")
+	equal(t, "files", filesHere(t), before)
+
+	expect.NoError(t, os.Rename("note", recoveryKey))
+	configure(t, endpoint, "")
+	expect.Contains(t, read(t, configFile), first.recipient)
+}
+
 func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	endpoints := "--endpoints=" + etcdtest.Start(t, nil)

@@ -32,6 +32,7 @@ const (
 	unitFile     = "/etc/systemd/system/etcdha.service"
 	dropInFile   = unitFile + ".d/init.conf"
 	startService = "systemctl enable --now etcdha"
+	joinNode     = "tar -C / -c etc/etcdha | ssh root@NODE 'tar -C / -x && etcdha init && " + startService + "'"
 )
 
 const dropIn = `# Written by etcdha init. The service reads the certificates, the keys and the db of this host where they are,
