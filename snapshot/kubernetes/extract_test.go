@@ -198,6 +198,27 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
+func TestChosenAddressesStay(t *testing.T) {
+	s := newStore(t)
+	service := &corev1.Service{ObjectMeta: meta("web"), Spec: corev1.ServiceSpec{
+		ClusterIP: "10.96.0.10", ClusterIPs: []string{"10.96.0.10", "fd00::7"},
+		Ports: []corev1.ServicePort{{Port: 53, Protocol: "UDP", NodePort: 30053}, {Port: 53, Protocol: "TCP", NodePort: 31999}},
+	}}
+	const chosen = `{"f:spec":{"f:clusterIP":{},"f:ports":{"k:{\"port\":53,\"protocol\":\"UDP\"}":{"f:nodePort":{}}}}}`
+	fields := new(metav1.FieldsV1)
+	if err := fields.UnmarshalJSON([]byte(chosen)); err != nil {
+		t.Fatal(err)
+	}
+	service.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "helm", FieldsV1: fields}}
+	s.put("services/specs/shop/web", service)
+	manifests, _ := s.extract("svc", "shop", kubernetes.ExtractOptions{})
+	for value, stays := range map[string]bool{"10.96.0.10": true, "30053": true, "fd00::7": false, "31999": false} {
+		if strings.Contains(manifests[0], value) != stays {
+			t.Errorf("%s:\n%s", value, manifests[0])
+		}
+	}
+}
+
 const encryption = `{kind: EncryptionConfiguration, resources: [{resources: [secrets], providers: [{identity: {}},
   {aescbc: {keys: [{name: old, secret: QUFBQUFBQUFBQUFBQUFBQQ==}, {name: key1, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}},
   {aesgcm: {keys: [{name: key1, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}, {kms: {name: vault, endpoint: "unix:///x"}},

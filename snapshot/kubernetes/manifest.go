@@ -88,8 +88,9 @@ func isFinished(o *object) bool {
 }
 
 // clean removes what the server or a controller sets, so that the object can be applied to any cluster. Without
-// keepAddresses, this includes addresses and ports that another object may have by now.
+// keepAddresses, this includes allocated addresses and ports, which another object may have by now.
 func clean(id objects.ID, o *object, keepAddresses bool) {
+	managers := o.GetManagedFields()
 	cleanMetadata(o)
 	delete(o.Object, "status")
 	spec, _ := o.Object["spec"].(map[string]any)
@@ -98,7 +99,7 @@ func clean(id objects.ID, o *object, keepAddresses bool) {
 		delete(o.Object, "spec") // only the finalizer of the server
 	case "services":
 		if !keepAddresses {
-			cleanService(spec)
+			cleanService(spec, managers)
 		}
 	case "jobs.batch":
 		cleanJob(o, spec)
@@ -142,20 +143,6 @@ func cleanMetadata(o *object) {
 	}
 	if len(finalizers) > 0 {
 		o.SetFinalizers(finalizers)
-	}
-}
-
-func cleanService(spec map[string]any) {
-	if spec["clusterIP"] != "None" {
-		delete(spec, "clusterIP")
-		delete(spec, "clusterIPs")
-	}
-	delete(spec, "healthCheckNodePort")
-	ports, _ := spec["ports"].([]any)
-	for _, port := range ports {
-		if port, ok := port.(map[string]any); ok {
-			delete(port, "nodePort")
-		}
 	}
 }
 

@@ -47,7 +47,7 @@ revision or time. Secrets are printed in plain text.`,
 		}, o.state.Flags(), []cli.Flag{
 			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "only objects that the running cluster does not have"},
 			&cli.BoolFlag{Name: "changed", Destination: &o.changed, Usage: "only objects that the running cluster has with another content, for kubectl replace"},
-			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep the cluster addresses and node ports of Services"},
+			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep allocated addresses and node ports of Services"},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
 			&cli.StringFlag{Name: "prefix", Destination: &o.keys, Action: cmdline.NotEmpty("prefix"), Usage: "print the keys of etcd that begin with `KEY`, of any program, as lines for etcdctl txn"},
 			o.encryption.Flag(),
