@@ -174,7 +174,7 @@ func untilServes(flags string) string {
 func (c *Cluster) namespaceDeleted() Disaster {
 	return Disaster{
 		Title: "A namespace was deleted",
-		When:  "Put in your NAMESPACE. Within five minutes, no backup is needed. Later, put a backup in place of now.db, such as @2026-11-20T02:40:00Z. " + encrypted,
+		When:  "Put in your NAMESPACE. Within five minutes, no backup is needed. For an older deletion, " + fromStore + " " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"` + c.storeFlags}},
 			{Note: "Take the revision from the line that says deleted.", On: OneAPIServer, Commands: c.withKubectl(
@@ -191,8 +191,11 @@ const (
 	// Not into the store, where it would not be encrypted.
 	saveNow      = "ETCDHA_STORE= etcdha snapshot save now.db"
 	aRevision    = "REVISION=48213100"
-	jobBeforeLog = `If the job began before the log, use a backup from before the job, such as @2026-11-20T02:40:00Z in place of now.db --before "$REVISION".`
+	jobBeforeLog = "If the job began before the log, " + fromStore
 	encrypted    = "If kube-apiserver encrypts Secrets, first set ETCDHA_ENCRYPTION_CONFIG to the file of its --encryption-provider-config, with export."
+
+	fromStore = `write --at 2026-11-20T02:40:00Z, with a time before it, in place of now.db --before "$REVISION". ` +
+		"Without a capture, @2026-11-20T02:40:00Z takes the last backup before that time."
 )
 
 // withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.
