@@ -59,6 +59,9 @@ func TestLostObjectsComeBack(t *testing.T) {
 	revision, _ = c.recover("A deleted namespace", deleted, "NAMESPACE", "shop")
 	c.must("kubectl", "patch", "pv", "disk", "--type=json", "-p", `[{"op": "remove", "path": "/spec/claimRef/uid"}]`) // as docs/objects.md says
 	c.areBack(before, everything, revision)
+	if got := c.stdout("etcdha", "snapshot", "extract", "--now", "service/web", "-n", "shop"); !onlyChosenPort(got) {
+		t.Errorf("the chosen node port is not back, or an allocated value is printed:\n%s", got)
+	}
 	c.garbageIsCollected()
 	time.Sleep(*backFor) // likewise
 	c.areBack(before, everything, "")
@@ -67,6 +70,10 @@ func TestLostObjectsComeBack(t *testing.T) {
 	}
 	c.editsAreLogged()
 	c.oldVersionsComeBack()
+}
+
+func onlyChosenPort(manifest string) bool {
+	return slices.Equal(regexp.MustCompile(`(nodePort|clusterIP): \S+`).FindAllString(manifest, -1), []string{"nodePort: 30043"})
 }
 
 // editsAreLogged makes edits of which an apiserver notes no time, and finds them in the log. The reports of controllers are not there.

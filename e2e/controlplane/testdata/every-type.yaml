@@ -52,7 +52,7 @@ metadata: {name: web, namespace: shop}
 spec:
   type: NodePort
   selector: {app: web}
-  ports: [{name: http, port: 80, targetPort: http}, {name: https, port: 443, targetPort: 8443, protocol: TCP}]
+  ports: [{name: http, port: 80, targetPort: http}, {name: https, port: 443, targetPort: 8443, protocol: TCP, nodePort: 30043}]
 ---
 apiVersion: v1
 kind: Service
