@@ -57,12 +57,17 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 	expect.NoError(t, err)
 	write(t, "note", "etcd of the shop: "+strings.ReplaceAll(first.content, "\n", " "))
 	expect.NoError(t, os.Remove(recoveryKey))
-	expect.NoError(t, os.RemoveAll("etc"))
+	expect.NoError(t, os.Remove(configFile))
+	other, err := newKey("other")
+	expect.NoError(t, err)
+	write(t, "other", other.content)
+	write(t, "both", other.content+first.content)
 	before := filesHere(t)
 
-	flags := []string{"--endpoints=" + endpoint, "--store=backups", "--cluster=shop"}
-	_, err = runInit(t, flags...)
-	expect.Contains(t, err, "this cluster has keys already")
+	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "not open", "both": "one key"} {
+		_, err = runInit(t, "--endpoints="+endpoint, "--store=backups", "--cluster=shop", "--recovery-key="+file)
+		expect.Contains(t, err, "this cluster has keys already", want)
+	}
 	equal(t, "files", filesHere(t), before)
 
 	expect.NoError(t, os.Rename("note", recoveryKey))

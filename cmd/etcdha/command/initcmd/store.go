@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -16,7 +15,6 @@ import (
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 	"github.com/etcdha/etcdha/storage/probe"
-	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // storeURL returns the store with all settings of flags and variables, which the service will not have.
@@ -111,59 +109,7 @@ func (s *setup) checkName(ctx context.Context, set *settings, store storage.Stor
 	if err != nil {
 		return err
 	}
-	return s.checkRecoveryKey(ctx, catalog, cluster.Newest())
-}
-
-// checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
-func (s *setup) checkRecoveryKey(ctx context.Context, catalog *snapshot.Catalog, m *snapshot.Member) error {
-	newest, err := newestEncrypted(ctx, catalog, m)
-	if err != nil {
-		return err
-	}
-	if newest == nil {
-		s.Log.Warn("the job prune will thin out the backups that the store has of this name", "cluster", catalog.Cluster)
-		return nil
-	}
-	var given seal.Recipients
-	recovery, err := loadKey(s.recoveryKey)
-	if err := cmp.Or(err, given.Add(recovery.recipient)); err != nil {
-		return err
-	}
-	if !slices.Contains(newest.Encryption.Recipients, given.Fingerprints()[0]) {
-		return fail.WithHint(fail.Usagef("this cluster has keys already: backup %s is encrypted, and not for %s", newest.ID, s.recoveryKey),
-			"to add this node, run on a node that has the service: %s\n"+
-				"if no such node is left, add the key from the safe: --recovery-key FILE\n"+
-				"to begin again with new keys, use another name: --cluster NAME", joinNode)
-	}
-	s.Log.Warn("the recovery key stays; other keys of the earlier backups are not kept, and the job prune will thin those out",
-		"hint", "all nodes need the same /etc/etcdha")
-	return nil
-}
-
-// newestEncrypted returns nil if the cluster of m has no encrypted backup.
-func newestEncrypted(ctx context.Context, catalog *snapshot.Catalog, m *snapshot.Member) (*snapshot.Backup, error) {
-	all, problems, err := catalog.List(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range problems {
-		if errors.Is(p.Err, storage.ErrUnavailable) {
-			return nil, p.Err
-		}
-	}
-	own, err := catalog.Whose(ctx, m, all)
-	if err != nil {
-		return nil, err
-	}
-	isOfRival := func(b *snapshot.Backup) bool { // a cluster with new addresses takes its own past for that of another one
-		return own.IsOther(b.Cluster.Lineage) && !own.IsNewcomer
-	}
-	for _, b := range slices.Backward(all) {
-		if b.Encryption != nil && !isOfRival(b) {
-			return b, nil
-		}
-	}
-	return nil, nil
+	return s.checkRecoveryKey(ctx, set, catalog, cluster.Newest())
 }
 
 func (set *settings) addCredentials(c storage.Credentials) {
