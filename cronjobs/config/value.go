@@ -147,7 +147,7 @@ func (r *reader) plainFile(v value) string {
 // a file name in logs, on the page and in webhooks.
 func (r *reader) namesFile(v value) bool {
 	for _, begin := range []string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "-----BEGIN", "http://", "https://"} {
-		if strings.HasPrefix(strings.ToUpper(v.text), strings.ToUpper(begin)) {
+		if strings.HasPrefix(strings.ToUpper(v.text), strings.ToUpper(begin)) || textfile.HasPrivateKey(v.text) {
 			r.wrong(v, "must be the name of a file, not its content", "put the content into a file that only the daemon can read, and write the name of that file")
 			return false
 		}

@@ -1,0 +1,9 @@
+package textfile
+
+import "regexp"
+
+// privateKey matches the beginning of an identity of age, and of a private key in PEM, also after a shell has split it into words.
+var privateKey = regexp.MustCompile(`(?i:AGE-SECRET-KEY-(PQ-)?1[0-9A-Z]{16})|AGE-PLUGIN-\S+-1|PRIVATE KEY-----|^KEY-----`)
+
+// HasPrivateKey reports whether s contains a private key, and so must not be printed.
+func HasPrivateKey(s string) bool { return privateKey.MatchString(s) }
