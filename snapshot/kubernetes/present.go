@@ -94,8 +94,10 @@ func (e *Extracted) compare(ctx context.Context, r dbfile.Record, id objects.ID,
 func cleanForReplace(id objects.ID, o, now *object, createdAgain bool) {
 	owners, noted := now.GetOwnerReferences(), now.GetAnnotations() // copies: now may be o
 	if createdAgain {                                               // with other addresses and a generated selector
-		o.SetManagedFields(nil) // drops a chosen address too: that of a Service cannot be changed
 		clean(id, o, false)
+		if id.Type.String() == "services" {
+			removeImmutable(o)
+		}
 	} else {
 		delete(o.Object, "status")
 		for _, name := range []string{"creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"} {

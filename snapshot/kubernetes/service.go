@@ -36,6 +36,16 @@ func cleanService(spec map[string]any, managers []metav1.ManagedFieldsEntry) {
 	}
 }
 
+// removeImmutable removes the chosen values that a Service keeps for life, so that it can replace another one.
+func removeImmutable(service *object) {
+	spec, _ := service.Object["spec"].(map[string]any)
+	delete(spec, "healthCheckNodePort")
+	if spec["clusterIP"] != "None" {
+		delete(spec, "clusterIP")
+		delete(spec, "clusterIPs")
+	}
+}
+
 // managesInSpec takes a path in the notation of [metav1.FieldsV1].
 func managesInSpec(m metav1.ManagedFieldsEntry, path []string) bool {
 	var fields struct {
