@@ -51,7 +51,7 @@ func (o *Ownership) JobName(job string) string {
 }
 
 // OwnJobRecords is [Catalog.JobRecords] without the runs of other clusters. Until a cluster has a record under [Ownership.JobName],
-// the runs count whose member "finished" is from before the name was shared.
+// it returns the runs that finished before the name was shared. It reads that time from the member "finished".
 func (c *Catalog) OwnJobRecords(ctx context.Context, own *Ownership, job string) ([]JobRecord, error) {
 	all, err := c.JobRecords(ctx, own.JobName(job))
 	since := own.SharedSince

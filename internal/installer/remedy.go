@@ -60,10 +60,9 @@ func (i *Installer) Remedy(code, usual string) string {
 	case "alarm-corrupt", "hash-differs", "two-clusters", "other-cluster", "zone-quorum":
 		usual += "\netcdha does not replace or remove a member here; " + i.Members
 	}
-	stop, restart := "see "+i.Page, "see "+i.Page
+	stop := "see " + i.Page
 	if i.Recovery != nil {
 		stop = strings.Join(i.Recovery.Stop, " && ")
-		restart = stop + " && " + strings.Join(i.Recovery.Start, " && ")
 	}
-	return strings.NewReplacer(ReadLog, i.Log, Restart, restart+"\n"+i.Configure, Stop, stop).Replace(usual)
+	return strings.NewReplacer(ReadLog, i.Log, Restart, i.Configure, Stop, stop).Replace(usual)
 }

@@ -194,7 +194,7 @@ const (
 	jobBeforeLog = "If the job began before the log, " + fromStore
 	encrypted    = "If kube-apiserver encrypts Secrets, first set ETCDHA_ENCRYPTION_CONFIG to the file of its --encryption-provider-config, with export."
 
-	fromStore = `write --at 2026-11-20T02:40:00Z, with a time before it, in place of now.db --before "$REVISION". ` +
+	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
 		"Without a capture, @2026-11-20T02:40:00Z takes the last backup before that time."
 )
 
