@@ -217,6 +217,14 @@ func TestChosenAddressesStay(t *testing.T) {
 			t.Errorf("%s:\n%s", value, manifests[0])
 		}
 	}
+
+	good, again := s.KV.Rev(), service.DeepCopy()
+	again.UID, again.ManagedFields, again.Spec.Ports[0].NodePort = "5678", nil, 31000
+	s.put("services/specs/shop/web", again)
+	manifests, _ = s.extract("svc", "shop", kubernetes.ExtractOptions{Revision: good, Present: s.db(), Changed: true})
+	if all := strings.Join(manifests, ""); !strings.Contains(all, "30053") || strings.Contains(all, "clusterIP") {
+		t.Errorf("to replace a Service that was created again:\n%s", all)
+	}
 }
 
 const encryption = `{kind: EncryptionConfiguration, resources: [{resources: [secrets], providers: [{identity: {}},

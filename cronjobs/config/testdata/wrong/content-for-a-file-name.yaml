@@ -9,5 +9,5 @@ clusters:
   stores: [s3]
   encryption:
     recipients: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
-    identityFiles: [AGE-SECRET-KEY-1hunter2]
+    identityFiles: ["# Opens backups AGE-SECRET-KEY-1hunter2hunter2hunter2"]
   jobs: {snapshot: {schedule: "@hourly"}}
