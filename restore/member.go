@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"syscall"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -120,6 +121,9 @@ func (p *plan) writeLog(t *target) error {
 	if err != nil {
 		return err
 	}
+	// A child process would keep the lock of the WAL between its fork and its exec, and etcd does not wait for that lock.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	w, err := wal.Create(etcdLog, t.walPath(), metadata)
 	if err != nil {
 		return fmt.Errorf("create WAL: %w", err)
