@@ -46,6 +46,7 @@ func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, man
 	}
 	m := *b.Manifest
 	m.Encryption, m.Files = &Encryption{Format: encryptionFormat, Recipients: o.Recipients.Fingerprints()}, nil
+	m.Installation = nil // it is for the old recovery key
 	copied := &Backup{Manifest: &m, prefix: b.prefix}
 	if err := c.encryptData(ctx, b, to, copied, o.Recipients); err != nil {
 		return out, err

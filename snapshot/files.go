@@ -135,21 +135,27 @@ func (f *Files) sum() seal.Sum {
 	return seal.Sum{SHA256: hex.EncodeToString(digest[:]), Size: int64(len(f.archive))}
 }
 
+func (f *Files) seal(ctx context.Context, to *seal.Recipients) ([]byte, seal.Sum, error) {
+	o := seal.Options{Compression: filesFormat.Compression, Recipients: to}
+	reader, err := seal.NewReader(ctx, bytes.NewReader(f.archive), int64(len(f.archive)), o)
+	if err != nil {
+		return nil, seal.Sum{}, err
+	}
+	defer reader.Close()
+	sealed, err := io.ReadAll(reader)
+	return sealed, reader.Sum(), err
+}
+
 // keepFiles puts the files beside the data object.
 func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
 	if s.Files == nil {
 		return nil
 	}
-	reader, err := seal.NewReader(ctx, bytes.NewReader(s.Files.archive), int64(len(s.Files.archive)), seal.Options{Compression: filesFormat.Compression, Recipients: s.Seal.Recipients})
+	sealed, sum, err := s.Files.seal(ctx, s.Seal.Recipients)
 	if err != nil {
 		return err
 	}
-	defer reader.Close()
-	sealed, err := io.ReadAll(reader)
-	if err != nil {
-		return err
-	}
-	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: reader.Sum()}, Archive: s.Files.sum()}
+	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum()}
 	return c.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }
 

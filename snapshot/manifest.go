@@ -70,6 +70,9 @@ type Manifest struct {
 	Files       *KeptFiles       `json:"files,omitempty"` // files of a host, in the store beside the data object
 	Values      dbfile.Values    `json:"values"`
 
+	// Installation is the sealed configuration of the daemon that took the backup, or nil. See [Manifest.OpenInstallation].
+	Installation []byte `json:"installation,omitempty"`
+
 	// Suspicious says why the backup may lack the data of its cluster, compared with earlier backups in the store. It
 	// is "" for most. See [Backup.Trusted].
 	Suspicious string `json:"suspicious,omitempty"`

@@ -53,6 +53,9 @@ type SaveOptions struct {
 	// Waiting is called when only the stores are left. Until stop, it may call state for a text that says how far they are. It may be nil.
 	Waiting func(state func() string) (stop func())
 	Version string // of etcdha, for the manifest
+
+	// Installation is a result of [SealInstallation], or nil. Only an encrypted backup keeps it.
+	Installation []byte
 }
 
 func (o *SaveOptions) fill() error {

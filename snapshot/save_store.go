@@ -323,6 +323,7 @@ func (s *save) manifest(t *target) *Manifest {
 	m.Compression = s.Seal.Format().Compression
 	if s.Seal.Recipients != nil {
 		m.Encryption = &Encryption{Format: encryptionFormat, Recipients: s.Seal.Recipients.Fingerprints()}
+		m.Installation = s.Installation
 	}
 	if !s.Emergency {
 		m.Suspicious = suspicion(m, t.before, t.lost)

@@ -18,7 +18,8 @@ type Encryption struct {
 	SignKeyFile     string
 	VerifyKeyFiles  []string
 
-	// RecoveryRecipient is the recipient whose private key is kept away from the cluster, or "". It is only checked.
+	// RecoveryRecipient is the recipient whose private key is kept away from the cluster, or "". It alone opens the
+	// configuration and the secrets that a backup keeps.
 	RecoveryRecipient string
 }
 

@@ -165,7 +165,7 @@ func (s *Service) open(f *config.File, c config.Cluster) (cronjobs.Worker, error
 
 func (s *Service) worker(f *config.File, c config.Cluster) (*jobs.Worker, error) {
 	o := s.Jobs
-	o.SpoolDir = f.SpoolDir
+	o.Config, o.SpoolDir = f.Path, f.SpoolDir
 	return jobs.New(c, o)
 }
 

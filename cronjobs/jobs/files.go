@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/etcdha/etcdha/cronjobs/installation"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
@@ -53,4 +54,18 @@ func withoutFiles(err error) error {
 		return nil
 	}
 	return fmt.Errorf("the backup lacks the files of this host: %w", err)
+}
+
+// installation returns the sealed configuration and its secrets, or nil. A backup is complete without them, so a failure is only logged.
+func (w *Worker) installation() []byte {
+	if w.Config == "" || w.seal.Recipients == nil {
+		return nil
+	}
+	sealed, err := reading(w, "the installation", func() ([]byte, error) {
+		return installation.Seal(context.Background(), w.Config, w.cluster, w.seal.Recipients)
+	})
+	if err != nil {
+		w.Log.Warn("the backup does not keep the configuration and its secrets", "error", err)
+	}
+	return sealed
 }

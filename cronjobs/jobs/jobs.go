@@ -33,6 +33,7 @@ import (
 // Options are common to all workers of a daemon.
 type Options struct {
 	Instance      string    // name of the daemon, shown to operators who find the membership locked
+	Config        string    // the file of the configuration, which backups keep; "" for none
 	SpoolDir      string    // default: the temporary directory
 	Stores        *Stores   // shared with the other workers; nil: not shared
 	MemberCommand []string  // runs a member of a rehearsal; flags are appended

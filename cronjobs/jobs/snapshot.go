@@ -235,7 +235,7 @@ func (s *slot) save(ctx context.Context, lacking []*vault) error {
 
 func (w *Worker) saveOptions(m *snapshot.Member, into []*vault) snapshot.SaveOptions {
 	o := snapshot.SaveOptions{
-		Member: m, Seal: w.seal, SignKey: w.signKey, SpoolDir: w.SpoolDir,
+		Member: m, Seal: w.seal, SignKey: w.signKey, SpoolDir: w.SpoolDir, Installation: w.installation(),
 		Now: w.Now, Random: w.Random, Log: w.Log, Version: w.Version,
 	}
 	for _, v := range into {

@@ -33,6 +33,9 @@ type Backup struct {
 	Store    Store   `json:"store"`
 	Copies   []Store `json:"copies,omitempty"` // other stores with the same backup and changes
 
+	// Installation is nil if none is known.
+	Installation *Installation `json:"installation,omitempty"`
+
 	// Suspects are the other lineages that the stores of this host mark as suspicious.
 	Suspects []string `json:"suspects,omitempty"`
 	// IsUnjudged means that its store has no other lineage, and so could not see whether this one has lost data.

@@ -107,6 +107,9 @@ func (v *View) serversFor(s *source, h *Host) []string {
 
 func (v *View) save(h *Host) []remote.Command {
 	args := []string{"--cluster=" + v.Backup.Name}
+	for _, recipient := range v.recipients {
+		args = append(args, "--encrypt-to="+recipient)
+	}
 	files := filter(v.WithFiles, func(name string) bool { return !slices.Contains(h.MissingFiles, name) })
 	if len(v.WithFiles) == 0 && v.Backup.Files {
 		files = []string{kubeadm.Word}

@@ -25,6 +25,7 @@ type Host struct {
 	Events    *Events   `json:"events,omitempty"`
 	APIServer APIServer `json:"apiServer"`
 	Kubeadm   Kubeadm   `json:"kubeadm"`
+	Service   Service   `json:"service,omitempty"`
 
 	EtcdCAs       []string        `json:"etcdCAs,omitempty"` // fingerprints of public keys
 	KubernetesCAs []string        `json:"kubernetesCAs,omitempty"`

@@ -68,6 +68,11 @@ func (v *View) saveByHand() string {
 	if v.Backup.Files && len(v.WithFiles) == 0 {
 		line += " --with-files kubeadm"
 	}
+	if !v.ConfigEncrypts {
+		for _, name := range v.WithFiles {
+			line += " --with-files " + text.Quote(name)
+		}
+	}
 	if v.LacksSignKey {
 		line += " --sign-key FILE"
 	}

@@ -31,6 +31,7 @@ type View struct {
 	Salvage     *Salvage // the result of the last [View.SalvageDue], or nil
 	Options
 
+	recipients []string // of a new backup, if only the installation names them
 	progress
 }
 
@@ -44,6 +45,7 @@ type Options struct {
 
 	RestoreID    string // gives a restored cluster ids that no earlier restore had
 	CanEncrypt   bool   // a new backup
+	CanSign      bool   // a new backup
 	LacksSignKey bool   // backups have to be signed, and a new one cannot be
 	LacksKey     bool   // the configuration names a key for new backups that cannot be read
 
@@ -65,6 +67,7 @@ func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }
 // Resolve combines the reports of the hosts. Call it once, before any other method.
 func (v *View) Resolve() {
 	v.describeUnreachable()
+	v.useInstallation()
 	if v.checkIdentity() == nil {
 		v.nameNewHosts()
 	}

@@ -18,7 +18,7 @@ func (c *Cluster) Disasters() []Disaster {
 	}
 	all = append(all, c.quorumLost())
 	if c.Backup != nil {
-		all = append(all, c.dataLost(), c.hostsLost())
+		all = append(all, c.dataLost(), c.withService(c.hostsLost()))
 	}
 	if c.Kubernetes {
 		all = append(all, c.namespaceDeleted(), c.changed())

@@ -66,6 +66,19 @@ func (c *Cluster) hostsLost() Disaster {
 	return d
 }
 
+// withService ends a recovery on new hosts with the service of etcdha. It is a note, because the daemon may run elsewhere.
+func (c *Cluster) withService(d Disaster) Disaster {
+	line := "etcdha init"
+	if len(c.valuesOf("STORE")) > 1 {
+		line += ` --store="$STORE1"`
+	}
+	if len(c.Backup.Recipients) > 0 {
+		line += " --recovery-key=FILE"
+	}
+	d.When += " If the service of etcdha was lost too, end with this on the first new host: " + line + " --hosts=OTHERS"
+	return d
+}
+
 // printJoin prints the command that adds a control-plane node.
 const printJoin = `kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs --config=kubeadm.yaml | tail -n 1)"`
 

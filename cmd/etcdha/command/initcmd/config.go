@@ -5,12 +5,9 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/deploy/systemd"
+	"github.com/etcdha/etcdha/cronjobs/installation"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -59,10 +56,12 @@ type settings struct {
 	ForChart                                  bool
 
 	contents map[string]string // of the files with secrets
+
+	hadKeys bool  // the cluster has encrypted backups
+	kept    *kept // nil if none of them has an installation
 }
 
-// secretsDir is where the chart mounts the Secret etcdha, so that one configuration fits a node and a pod.
-const secretsDir = "secrets/etcdha"
+const secretsDir = installation.SecretsDir
 
 // addSecret returns the name of a file that will have a value.
 func (set *settings) addSecret(name, value string) string {
@@ -75,13 +74,12 @@ func (set *settings) addSecret(name, value string) string {
 func (s *setup) createConfig(ctx context.Context) error {
 	set := &settings{Name: s.store.Cluster, Template: s.template, ForChart: s.print == printValues, NodeKey: filepath.Join(secretsDir, "node-key"),
 		Secrets: map[string]string{}, contents: map[string]string{}}
-	for _, step := range []func(context.Context, *settings) error{s.ask, s.findEtcd, s.checkStore} {
+	for _, step := range []func(context.Context, *settings) error{s.askStore, s.findEtcd, s.checkStore, s.askAlerts} {
 		if err := step(ctx, set); err != nil {
 			return err
 		}
 	}
-	dir := filepath.Dir(s.config)
-	node, nodeErr := loadKey(filepath.Join(dir, set.NodeKey))
+	node, nodeErr := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey))
 	recovery, recoveryErr := loadKey(s.recoveryKey)
 	if err := cmp.Or(nodeErr, recoveryErr); err != nil {
 		return err
@@ -91,13 +89,23 @@ func (s *setup) createConfig(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if set.kept != nil {
+		return s.restoreConfig(set, content)
+	}
+	return s.writeNew(set, content, node, recovery)
+}
+
+func (s *setup) writeNew(set *settings, content string, node, recovery key) error {
+	if set.hadKeys {
+		s.printNotKept(set)
+	}
 	if s.DryRun {
 		_, err := fmt.Fprintf(s.out, "\n%s\n", content)
 		return err
 	}
 	files := []file{recovery.file, node.file}
 	for name, secret := range set.contents {
-		files = append(files, file{filepath.Join(dir, name), secret})
+		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), secret})
 	}
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run it as root, or give --config FILE")
@@ -114,7 +122,7 @@ func (s *setup) write(files []file, content string) error {
 			return err
 		}
 	}
-	if own, _ := hasOwnConfig(s.config); !own {
+	if own, _ := option.HasOwnConfig(s.config); !own {
 		if err := os.Rename(s.config, s.config+".packaged"); err == nil {
 			s.ok("package", "its unchanged configuration is now %s.packaged", s.config)
 		}
@@ -122,15 +130,21 @@ func (s *setup) write(files []file, content string) error {
 	return file{s.config, content}.create(secret)
 }
 
-// ask asks on a terminal for what the flags lack.
-func (s *setup) ask(ctx context.Context, set *settings) error {
+// askStore asks on a terminal if the flags lack the store.
+func (s *setup) askStore(ctx context.Context, _ *settings) error {
 	if len(s.store.URLs.Value()) == 0 && console.CanAsk() {
 		url, err := console.Ask(ctx, "Store for the backups, such as s3://bucket/etcd or /var/backups/etcd: ")
 		if err := cmp.Or(err, cmdline.RefuseEmpty("store", url), s.store.URLs.Set(strings.TrimSpace(url))); err != nil {
 			return err
 		}
 	}
-	mayAsk := s.webhook == "" && console.CanAsk() // a line with --store and --webhook runs without questions
+	_, err := s.store.KeepOne(s.Call)
+	return err
+}
+
+// askAlerts asks on a terminal for the URLs that neither the flags nor a backup have.
+func (s *setup) askAlerts(ctx context.Context, set *settings) error {
+	mayAsk := s.webhook == "" && set.kept == nil && console.CanAsk() // a line with --store and --webhook runs without questions
 	for _, q := range []struct {
 		url, file      *string
 		name, question string
@@ -149,8 +163,7 @@ func (s *setup) ask(ctx context.Context, set *settings) error {
 			*q.file = set.addSecret(q.name, *q.url)
 		}
 	}
-	_, err := s.store.KeepOne(s.Call)
-	return err
+	return nil
 }
 
 func (s *setup) findEtcd(ctx context.Context, set *settings) error {
@@ -245,16 +258,4 @@ func (set *settings) render(path string) (string, error) {
 			"no file was written: correct --store, --cluster, --webhook or --ping-url")
 	}
 	return content.String(), nil
-}
-
-// comments matches lines that say nothing to the daemon.
-var comments = regexp.MustCompile(`(?m)^(#.*)?\n`)
-
-// hasOwnConfig reports whether a configuration exists, and has other settings than that of the package.
-func hasOwnConfig(path string) (bool, error) {
-	content, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
 }

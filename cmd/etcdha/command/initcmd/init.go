@@ -65,9 +65,10 @@ the store come from the usual variables. It overwrites nothing, and can be repea
 				Usage:       "`URL` of a dead man's switch, called after each backup",
 				EnvVars:     []string{"ETCDHA_PING_URL"},
 			},
-			&cli.StringFlag{Name: "recovery-key", Destination: &o.recoveryKey, Value: "etcdha-recovery-key.txt", Action: cmdline.NotEmpty("recovery-key"), Usage: "`FILE` for the key that you take away"},
+			&cli.StringFlag{Name: "recovery-key", Destination: &o.recoveryKey, Value: "etcdha-recovery-key.txt", Action: cmdline.NotEmpty("recovery-key"), Usage: "`FILE` for the key that you take away; the old key brings a lost installation back"},
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
 			&cli.StringFlag{Name: "print", Destination: &o.print, Action: cmdline.OneOf("print", printValues, printPolicy), Usage: "`values` of the chart in place of the service, or only the IAM policy"},
+			o.store.VerifyKeyFlag(),
 			cmdline.DryRunFlag(),
 		}, o.store.PlaceFlags("`URL` or directory that gets the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
@@ -89,7 +90,7 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 	if o.print != "" {
 		s.out = c.Stderr
 	}
-	exists, err := hasOwnConfig(o.config)
+	exists, err := option.HasOwnConfig(o.config)
 	switch {
 	case err != nil:
 		return fail.WithHint(err, "run it as root, or give --config FILE")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
 )
@@ -19,45 +20,71 @@ for keys that init has not made, write the configuration yourself: docs/daemon.m
 to begin again with new keys, use another name: --cluster NAME`
 
 // checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
+// With the right key, it looks for their installation.
 func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *snapshot.Catalog, m *snapshot.Member) error {
-	newest, err := newestEncrypted(ctx, catalog, m)
+	backups, err := encryptedBackups(ctx, catalog, m)
 	if err != nil {
 		return err
 	}
-	if newest == nil {
+	if len(backups) == 0 {
 		s.Log.Warn("the job prune will thin out the backups that the store has of this name", "cluster", catalog.Cluster)
 		return nil
 	}
-	if err := s.checkOpens(newest, set); err != nil {
-		return fail.WithHint(fail.Usagef("this cluster has keys already: %v", err), keptKeysHint)
-	}
-	s.Log.Warn("new backups use only this recovery key and the node key of this host", "before", newest.Encryption.Recipients,
-		"hint", "add other recipients again, and give all nodes the same /etc/etcdha")
-	return nil
-}
-
-// checkOpens returns why the file of --recovery-key cannot be the recovery key of a backup.
-func (s *setup) checkOpens(b *snapshot.Backup, set *settings) error {
-	var identities seal.Identities
-	if err := identities.AddFile(s.recoveryKey, nil); err != nil {
+	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
 		return err
 	}
-	keys := identities.Recipients()
-	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
-	var given seal.Recipients
-	switch {
-	case len(keys) != 1:
-		return fmt.Errorf("%s must have exactly one key as age-keygen writes it", s.recoveryKey)
-	case keys[0] == node.recipient:
-		return fmt.Errorf("%s has the node key, not the recovery key", s.recoveryKey)
-	case given.Add(keys[0]) != nil, !slices.Contains(b.Encryption.Recipients, given.Fingerprints()[0]):
-		return fmt.Errorf("%s does not open backup %s", s.recoveryKey, b.ID)
+	key, err := s.readRecoveryKey(backups[len(backups)-1], set)
+	if err != nil {
+		return hasKeys(err)
 	}
-	return nil
+	set.hadKeys = true
+	set.kept, err = s.findKept(backups, key)
+	return err
 }
 
-// newestEncrypted returns nil if the cluster of m has no encrypted backup.
-func newestEncrypted(ctx context.Context, catalog *snapshot.Catalog, m *snapshot.Member) (*snapshot.Backup, error) {
+func hasKeys(why error) error {
+	return fail.WithHint(fail.Usagef("this cluster has keys already: %v", why), keptKeysHint)
+}
+
+// signed returns the backups that a --verify-key has signed, or all without that flag.
+func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Member, all []*snapshot.Backup) ([]*snapshot.Backup, error) {
+	verifyKeys, err := keys.Verify(s.store.VerifyKeys.Value())
+	if err != nil || len(verifyKeys) == 0 {
+		return all, err
+	}
+	c.VerifyKeys = verifyKeys
+	signed, err := encryptedBackups(ctx, &c, m)
+	if err == nil && len(signed) == 0 {
+		return nil, fail.Usagef("--verify-key has signed no encrypted backup of cluster %s", c.Cluster)
+	}
+	return signed, err
+}
+
+// readRecoveryKey returns the one key of --recovery-key, or why it cannot be the recovery key of a backup.
+func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identities, error) {
+	identities := new(seal.Identities)
+	if err := identities.AddFile(s.recoveryKey, nil); err != nil {
+		return nil, err
+	}
+	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
+	switch public := identities.Recipients(); {
+	case len(public) != 1:
+		return nil, fmt.Errorf("%s must have exactly one key as age-keygen writes it", s.recoveryKey)
+	case public[0] == node.recipient:
+		return nil, fmt.Errorf("%s has the node key, not the recovery key", s.recoveryKey)
+	case !isRecipient(public[0], b):
+		return nil, fmt.Errorf("%s does not open backup %s", s.recoveryKey, b.ID)
+	}
+	return identities, nil
+}
+
+func isRecipient(recipient string, encrypted *snapshot.Backup) bool {
+	var one seal.Recipients
+	return one.Add(recipient) == nil && slices.Contains(encrypted.Encryption.Recipients, one.Fingerprints()[0])
+}
+
+// encryptedBackups returns the encrypted backups of the cluster of m, oldest first.
+func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapshot.Member) ([]*snapshot.Backup, error) {
 	all, problems, err := catalog.List(ctx)
 	if err != nil {
 		return nil, err
@@ -74,10 +101,5 @@ func newestEncrypted(ctx context.Context, catalog *snapshot.Catalog, m *snapshot
 	isOfRival := func(b *snapshot.Backup) bool { // a cluster with new addresses takes its own past for that of another one
 		return own.IsOther(b.Cluster.Lineage) && !own.IsNewcomer
 	}
-	for _, b := range slices.Backward(all) {
-		if b.Encryption != nil && !isOfRival(b) {
-			return b, nil
-		}
-	}
-	return nil, nil
+	return slices.DeleteFunc(slices.Clone(all), func(b *snapshot.Backup) bool { return b.Encryption == nil || isOfRival(b) }), nil
 }

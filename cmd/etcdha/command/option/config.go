@@ -2,12 +2,16 @@ package option
 
 import (
 	"cmp"
+	"errors"
+	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/host"
@@ -53,4 +57,16 @@ func isUnknown(values ...string) bool {
 func hostConnection() etcdclient.Config {
 	found, _ := host.OwnConnection()
 	return found
+}
+
+// comments matches lines that say nothing to the daemon.
+var comments = regexp.MustCompile(`(?m)^(#.*)?\n`)
+
+// HasOwnConfig reports whether a configuration exists, and has other settings than that of the package.
+func HasOwnConfig(path string) (bool, error) {
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
 }

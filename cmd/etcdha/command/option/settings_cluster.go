@@ -122,7 +122,7 @@ func (r *request) chooseBackups(s *Settings, candidates []*config.Cluster) *conf
 	case anyMembersFit && len(candidates) == 1:
 		return candidates[0]
 	case r.givesStores: // all backups under one name have the same keys
-		return only(filter(candidates, func(c *config.Cluster) bool { return c.Name == r.name || c.Name == defaultName }))
+		return only(filter(candidates, func(c *config.Cluster) bool { return c.Name == r.name || c.Name == DefaultName }))
 	case r.name != "" && !r.saves:
 		return only(candidates)
 	}

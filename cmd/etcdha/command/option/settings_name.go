@@ -20,24 +20,24 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 	}
 	s := o.Settings
 	o.Cluster, o.isNamed = s.Cluster.Name, true
-	if !s.IsDefault || saves || o.Cluster == defaultName {
+	if !s.IsDefault || saves || o.Cluster == DefaultName {
 		return
 	}
-	unnamed := o.index(ctx, c, given, defaultName)
+	unnamed := o.index(ctx, c, given, DefaultName)
 	if len(unnamed) == 0 {
 		return
 	}
 	if o.Deletes || meansUnnamed(c.Args, unnamed, o.index(ctx, c, given, o.Cluster)) {
-		o.dropName(c, "using the backups named "+defaultName+" in this store")
+		o.dropName(c, "using the backups named "+DefaultName+" in this store")
 		return
 	}
-	c.Log.Warn("the store also has backups of this cluster that are named "+defaultName, "hint", "to use those: --cluster "+defaultName)
+	c.Log.Warn("the store also has backups of this cluster that are named "+DefaultName, "hint", "to use those: --cluster "+DefaultName)
 }
 
 // dropName goes back to the default name.
 func (o *Store) dropName(c *cmdline.Call, why string) {
 	c.Log.Warn(why, "hint", "for those of "+o.Settings.File+": --cluster "+o.Cluster)
-	o.Cluster, o.isNamed, o.Settings.Cluster = defaultName, false, nil
+	o.Cluster, o.isNamed, o.Settings.Cluster = DefaultName, false, nil
 }
 
 // meansUnnamed reports whether an argument is the id of an unnamed backup, or whether one of them is of another cluster.
@@ -82,12 +82,12 @@ func (o *Store) index(ctx context.Context, c *cmdline.Call, urls []string, name 
 
 // keepApart prevents the default file from giving its name to the data directories of another cluster.
 func (s *Salvage) keepApart(o *Store) {
-	isImplied := o.isNamed && o.Settings.IsDefault && o.Cluster != defaultName
+	isImplied := o.isNamed && o.Settings.IsDefault && o.Cluster != DefaultName
 	if !isImplied || s.Newest == nil || len(s.Members) == 0 {
 		return
 	}
 	if id := s.Members[0].Cluster; id != 0 && fmt.Sprintf("%x", id) != clusterID(s.Newest.Cluster.Lineage) {
-		o.dropName(s.call, "the data are of another cluster than the newest backup: using the backups named "+defaultName)
+		o.dropName(s.call, "the data are of another cluster than the newest backup: using the backups named "+DefaultName)
 		s.Newest = nil
 	}
 }

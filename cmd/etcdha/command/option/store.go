@@ -23,8 +23,8 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// defaultName is that of a cluster which the user has not named.
-const defaultName = "default"
+// DefaultName is that of a cluster which the user has not named.
+const DefaultName = "default"
 
 // Store chooses a store, the backups of one cluster in it, and the keys that open them.
 type Store struct {
@@ -67,7 +67,7 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 		&cli.StringFlag{
 			Name:        "cluster",
 			Destination: &o.Cluster,
-			Value:       defaultName,
+			Value:       DefaultName,
 			Usage:       "your `NAME` for the cluster, or NAME/LINEAGE for one lineage of it",
 			EnvVars:     []string{"ETCDHA_CLUSTER"},
 		},
@@ -88,7 +88,19 @@ func (o *Store) DeletedFlag() cli.Flag {
 func (o *Store) KeyFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "identity", Destination: &o.Identities, Action: cmdline.NoneEmpty("identity"), Usage: "`FILE` with a private key, of age or ssh, that opens encrypted backups; may be repeated", EnvVars: []string{"ETCDHA_IDENTITY"}, Category: CategoryKeys},
-		&cli.StringSliceFlag{Name: "verify-key", Destination: &o.VerifyKeys, Action: cmdline.NoneEmpty("verify-key"), Usage: "`FILE` with an Ed25519 public key (PEM); a backup that none of the keys has signed is an error; may be repeated", EnvVars: []string{"ETCDHA_VERIFY_KEY"}, Category: CategoryKeys},
+		o.VerifyKeyFlag(),
+	}
+}
+
+// VerifyKeyFlag returns --verify-key.
+func (o *Store) VerifyKeyFlag() cli.Flag {
+	return &cli.StringSliceFlag{
+		Name:        "verify-key",
+		Destination: &o.VerifyKeys,
+		Action:      cmdline.NoneEmpty("verify-key"),
+		Usage:       "`FILE` with an Ed25519 public key (PEM); a backup that none of the keys has signed is an error; may be repeated",
+		EnvVars:     []string{"ETCDHA_VERIFY_KEY"},
+		Category:    CategoryKeys,
 	}
 }
 

@@ -31,6 +31,7 @@ func lookCommand() *cli.Command {
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
+			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the Nodes of the control plane"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "what else to observe, as `JSON`"},
 		}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
@@ -41,6 +42,7 @@ func lookCommand() *cli.Command {
 type lookAtHostOptions struct {
 	tried  bool
 	copies bool
+	nodes  bool
 	query  string
 	store  option.Store
 }
@@ -64,6 +66,13 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if o.tried {
 		return recordTried(ctx, c, &o.store)
 	}
+	if o.nodes {
+		nodes, err := observe.Nodes(ctx, o.store.Settings.Client())
+		if err == nil {
+			_, err = option.JSON.Print(c.Stdout, nodes)
+		}
+		return err
+	}
 	var q recovery.Query
 	if err := json.Unmarshal([]byte(o.query), &q); err != nil {
 		return fail.Usagef("--query: %v", err)
@@ -73,6 +82,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if err != nil {
 		return err
 	}
+	h.Service = serviceOfHost(ctx)
 	if h.Backup = backup; backupErr != nil {
 		h.Backup, h.BackupErr = nil, backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
@@ -99,7 +109,11 @@ func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recover
 		if err != nil {
 			return nil, err
 		}
-		return observe.Backup(ctx, stores, o.URLs.Value(), q.Damaged)
+		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q.Damaged)
+		if err == nil {
+			b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
+		}
+		return b, err
 	})
 }
 

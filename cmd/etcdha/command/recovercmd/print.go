@@ -88,7 +88,7 @@ func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *prog
 		printHosts(c, v)
 		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
 		printRemains(c, v)
-	} else if len(v.Tasks()) == 0 && len(v.LeftOut()) == 0 {
+	} else if len(v.Tasks()) == 0 && len(v.LeftOut()) == 0 && v.Services().AreComplete() {
 		console.Printf(c.Stdout, "Nothing to do.\n")
 	}
 	for _, task := range v.Tasks() {

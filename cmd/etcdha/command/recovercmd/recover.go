@@ -97,6 +97,8 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	v, err := r.Run(ctx)
 	if err == nil {
 		o.printOutcome(c, v, p)
+		printDeadNodes(ctx, v, hosts, p)
+		o.printServices(c, v, hosts.IsHere)
 		err = errors.Join(v.LeftOut()...)
 	}
 	if ctx.Err() != nil && p.hadWork {

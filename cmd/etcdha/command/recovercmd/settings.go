@@ -53,7 +53,7 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 		c.Log.Warn("no backup will be taken after a restore: a key of "+o.store.Settings.File+" is missing here", "error", err)
 		f.LacksKey = true
 	}
-	f.CanEncrypt = len(b.Recipients) > 0
+	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
 	if cluster := o.store.Settings.Cluster; cluster != nil {
 		f.ConfigEncrypts = len(cluster.Encryption.Recipients)+len(cluster.Encryption.RecipientsFiles) > 0

@@ -1,0 +1,118 @@
+package initcmd
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/installation"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// kept is an installation from a backup.
+type kept struct {
+	*installation.Installation
+	from    string             // the id of that backup
+	backups []*snapshot.Backup // all encrypted backups of the cluster, oldest first
+}
+
+const unusableHint = "if a newer etcdha took that backup, use that version; otherwise write the configuration yourself: docs/daemon.md"
+
+// findKept opens the newest installation. It returns nil without one, and if the recovery key was replaced after it.
+func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
+	for _, b := range slices.Backward(backups) {
+		if len(b.Installation) == 0 {
+			continue
+		}
+		if !isRecipient(key.Recipients()[0], b) {
+			break
+		}
+		in, err := installation.Open(b.Manifest, key)
+		if errors.Is(err, seal.ErrNoIdentity) {
+			return nil, hasKeys(fmt.Errorf("%s opens backup %s, but is not its recovery key", s.recoveryKey, b.ID))
+		}
+		return &kept{in, b.ID, backups}, fail.WithHint(err, unusableHint)
+	}
+	return nil, nil
+}
+
+// restoreConfig writes the kept installation, with the connection and the credentials of a configuration for this host.
+func (s *setup) restoreConfig(set *settings, forHost string) error {
+	k, here := set.kept, installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte)}
+	here.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
+	for name, content := range set.contents {
+		here.Secrets[name] = []byte(content)
+	}
+	omitted, err := k.Fit(here)
+	if err != nil {
+		return err
+	}
+	content, f, err := k.Config()
+	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
+		err = errors.New("its recipients lack the recovery key")
+	}
+	if err != nil {
+		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.from, err), unusableHint)
+	}
+	s.printKept(k, f, omitted)
+	if s.DryRun { // the text can have secrets
+		return nil
+	}
+	var files []file
+	for name, secret := range k.Secrets {
+		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), string(secret)})
+	}
+	if err := s.write(files, content); err != nil {
+		return fail.WithHint(err, "run it as root, or give --config FILE")
+	}
+	s.ok("configuration", "%s", s.config)
+	return nil
+}
+
+// printKept shows who will get what, since only a signature proves who has written an installation.
+func (s *setup) printKept(k *kept, f *config.File, omitted []string) {
+	c := f.Clusters[0]
+	s.ok("installation", "from backup %s: %s, %s, %s", k.from,
+		text.Count(len(c.Jobs), "job"), text.Count(len(f.Webhooks), "webhook"), text.Count(len(pingURLs(f)), "ping"))
+	for _, store := range c.Stores {
+		s.ok("backups to", "%s", source.Place(store.URL))
+	}
+	if len(c.WithFiles) > 0 {
+		s.ok("files", "%s", strings.Join(c.WithFiles, ", "))
+	}
+	for _, recipient := range k.Recipients() {
+		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 {
+			s.doubt("recipient", "%s does not open backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
+		} else {
+			s.ok("recipient", "%s", recipient)
+		}
+	}
+	for _, setting := range omitted {
+		s.doubt("left out", "%s", setting)
+	}
+}
+
+// printNotKept says what does not come back without an installation.
+func (s *setup) printNotKept(set *settings) {
+	missing := []string{"further stores and recipients", "changed schedules"}
+	if set.Ping == "" {
+		missing = slices.Insert(missing, 0, "pings")
+	}
+	if set.Webhook == "" {
+		missing = slices.Insert(missing, 0, "the webhook")
+	}
+	s.doubt("installation", "no backup keeps it. If you had them, add to %s: %s", s.config, strings.Join(missing, ", "))
+}
+
+func (s *setup) doubt(step, format string, args ...any) {
+	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: fmt.Sprintf(format, args...)})
+}

@@ -1,0 +1,109 @@
+package recovercmd
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/fleet"
+)
+
+// printDeadNodes names the Nodes of the hosts that a recovery has left behind.
+func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
+	if !p.hadWork || len(v.Unreachable)+len(v.Target) == 0 {
+		return
+	}
+	nodes, err := hosts.Nodes(ctx)
+	if err != nil {
+		p.call.Log.Warn("cannot look for dead Nodes", "error", err, "hint", "kubectl get nodes")
+	}
+	line := ""
+	for _, name := range v.DeadNodes(nodes, p.began) {
+		line += " " + text.Quote(name)
+	}
+	if line != "" {
+		console.PrintThen(p.call.Stdout, "Kubernetes still has the Nodes of lost hosts. If they are gone for good:", "kubectl delete node"+line)
+	}
+}
+
+// printServices ends the report with the lines that bring back schedule, capture and alerts.
+func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
+	s := v.Services()
+	if len(s.Stopped) > 0 {
+		console.PrintThen(c.Stdout, "The service of etcdha is stopped on "+namesOf(s.Stopped)+". Run there:", "systemctl enable --now etcdha")
+	}
+	switch installed := slices.Concat(s.Running, s.Stopped); {
+	case len(s.Missing) == 0:
+	case len(installed) > 0:
+		_, where := chooseHost(installed, isHere)
+		console.PrintThen(c.Stdout, "The service of etcdha is missing on "+namesOf(s.Missing)+". Run "+where+":",
+			"etcdha init"+hostsFlag(s.Missing))
+	default:
+		i, where := chooseHost(s.Missing, isHere)
+		console.Printf(c.Stdout, "\nThese hosts lack the service of etcdha. Unless it runs elsewhere, backups, capture and alerts have ended.")
+		console.PrintThen(c.Stdout, "Run "+where+", with the recovery key and the credentials of the store:",
+			o.initLine(c, v.Backup)+hostsFlag(slices.Delete(s.Missing, i, i+1)))
+	}
+}
+
+// chooseHost prefers the host on which the user has typed.
+func chooseHost(hosts []*recovery.Host, isHere func(host string) bool) (index int, where string) {
+	if i := slices.IndexFunc(hosts, func(h *recovery.Host) bool { return isHere(h.Name) }); i >= 0 {
+		return i, "here"
+	}
+	return 0, "on " + hosts[0].Name
+}
+
+// initLine returns the command that sets up the first host. It works in a new shell that has the credentials.
+func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
+	line := "etcdha init --store " + quotePlace(option.WithVariables(o.store.URLElsewhere(o.store.URLs.Value()[b.Store.Index])))
+	if b.Name != option.DefaultName {
+		line += " --cluster " + text.Quote(b.Name)
+	}
+	if len(b.Keys) == 0 {
+		return line
+	}
+	key, given := "FILE", o.store.Identities.Value()
+	isOtherKey := b.Installation != nil && len(b.Installation.Recipients) == 0
+	if c.IsSet("identity") && len(given) == 1 && !isOtherKey {
+		key = quotePlace(given[0])
+	}
+	line += " --recovery-key " + key
+	for _, file := range o.store.VerifyKeys.Value() {
+		line += " --verify-key " + quotePlace(file)
+	}
+	return line
+}
+
+// quotePlace returns a URL or a path for a shell in another directory.
+func quotePlace(place string) string {
+	if path, err := filepath.Abs(place); err == nil && !strings.Contains(place, "://") {
+		place = path
+	}
+	return text.Quote(place)
+}
+
+func hostsFlag(hosts []*recovery.Host) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	var all []string
+	for _, h := range hosts {
+		all = append(all, h.Destination)
+	}
+	return " --hosts " + text.Quote(strings.Join(all, ","))
+}
+
+func namesOf(hosts []*recovery.Host) string {
+	var all []string
+	for _, h := range hosts {
+		all = append(all, h.Name)
+	}
+	return strings.Join(all, ", ")
+}

@@ -1,0 +1,127 @@
+package installation
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// The configuration is edited as a document, so that its comments and its order come back too.
+
+// maxNodes ends aliases that contain themselves, or that multiply.
+const maxNodes = 1 << 18
+
+func parse(content []byte) (*Installation, error) {
+	var document yaml.Node
+	if yaml.Unmarshal(content, &document) != nil || len(document.Content) != 1 { // the error could quote a secret
+		return nil, errors.New("the configuration is not valid YAML")
+	}
+	left := maxNodes
+	in := &Installation{document: withoutAliases(&document, &left)}
+	if left < 0 {
+		return nil, errors.New("the configuration is too large")
+	}
+	return in, nil
+}
+
+func withoutAliases(n *yaml.Node, left *int) *yaml.Node {
+	if n.Kind == yaml.AliasNode {
+		n = n.Alias
+	}
+	copied := *n
+	copied.Anchor, copied.Content = "", nil
+	for _, child := range n.Content {
+		*left--
+		if *left < 0 {
+			break
+		}
+		copied.Content = append(copied.Content, withoutAliases(child, left))
+	}
+	return &copied
+}
+
+func walk(n *yaml.Node, visit func(*yaml.Node)) {
+	visit(n)
+	for _, child := range n.Content {
+		walk(child, visit)
+	}
+}
+
+func isMapping(n *yaml.Node) bool { return n != nil && n.Kind == yaml.MappingNode }
+
+// keys returns the keys of a mapping. Like the other functions here, it accepts nil and nodes of other kinds.
+func keys(n *yaml.Node) (all []string) {
+	for i := 0; isMapping(n) && i < len(n.Content); i += 2 {
+		all = append(all, n.Content[i].Value)
+	}
+	return all
+}
+
+// get returns the value below some keys, or nil.
+func get(n *yaml.Node, path ...string) *yaml.Node {
+	for _, key := range path {
+		i := slices.Index(keys(n), key)
+		if i < 0 {
+			return nil
+		}
+		n = n.Content[2*i+1]
+	}
+	return n
+}
+
+// set replaces or adds a value. It does nothing if the value is nil.
+func set(n *yaml.Node, key string, value *yaml.Node) {
+	switch i := slices.Index(keys(n), key); {
+	case value == nil || !isMapping(n):
+	case i >= 0:
+		n.Content[2*i+1] = value
+	default:
+		n.Content = append(n.Content, scalar(key), value)
+	}
+}
+
+func remove(n *yaml.Node, unwanted ...string) {
+	for i, key := range slices.Backward(keys(n)) {
+		if slices.Contains(unwanted, key) {
+			n.Content = slices.Delete(n.Content, 2*i, 2*i+2)
+		}
+	}
+}
+
+// items returns the items of a list, or a single value.
+func items(n *yaml.Node) []*yaml.Node {
+	switch {
+	case n == nil || isMapping(n):
+		return nil
+	case n.Kind == yaml.SequenceNode:
+		return n.Content
+	}
+	return []*yaml.Node{n}
+}
+
+func list(all ...*yaml.Node) *yaml.Node { return &yaml.Node{Kind: yaml.SequenceNode, Content: all} }
+
+func scalar(text string) *yaml.Node {
+	n := new(yaml.Node)
+	setText(n, text)
+	return n
+}
+
+// setText and textOf write and read a literal $ as the configuration does.
+func setText(n *yaml.Node, text string) { n.SetString(strings.ReplaceAll(text, "$", "$$")) }
+
+func textOf(n *yaml.Node) string {
+	if n == nil {
+		return ""
+	}
+	return strings.ReplaceAll(n.Value, "$$", "$")
+}
+
+func texts(n *yaml.Node) (all []string) {
+	for _, item := range items(n) {
+		all = append(all, textOf(item))
+	}
+	return all
+}

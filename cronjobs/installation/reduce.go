@@ -1,0 +1,107 @@
+package installation
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/etcdha/etcdha/storage/kinds"
+)
+
+// hostKeys are the keys of a cluster that describe its hosts.
+var hostKeys = []string{"endpoints", "local", "dataDir", "tls"}
+
+// reduce leaves one cluster, with the defaults and the stores that it uses.
+func (in *Installation) reduce(name string) error {
+	root := in.root()
+	all := items(get(root, "clusters"))
+	i := slices.IndexFunc(all, func(c *yaml.Node) bool { return textOf(get(c, "name")) == name })
+	if i < 0 {
+		return fmt.Errorf("the configuration has no cluster %s", name)
+	}
+	cluster := all[i]
+	set(root, "clusters", list(cluster))
+	inherit(cluster, get(root, "defaults"))
+	remove(root, "defaults")
+	remove(cluster, hostKeys...)
+	used := append(texts(get(cluster, "stores")), textOf(get(cluster, "foreign", "store")))
+	stores := get(root, "stores")
+	remove(stores, slices.DeleteFunc(keys(stores), func(name string) bool { return slices.Contains(used, name) })...)
+	if len(all) > 1 { // the page shows the other clusters, and a comment can be about them
+		remove(root, "server")
+		walk(in.document, func(n *yaml.Node) { n.HeadComment, n.LineComment, n.FootComment = "", "", "" })
+	}
+	return nil
+}
+
+// inherit adds the defaults that a section does not override. A secret overrides its file, and the other way around.
+func inherit(own, defaults *yaml.Node) {
+	for _, key := range keys(defaults) {
+		plain := strings.TrimSuffix(key, "File")
+		switch {
+		case get(own, plain) == nil && get(own, plain+"File") == nil:
+			set(own, key, get(defaults, key))
+		case key != "zones" && key != "skip": // these are overridden as a whole
+			inherit(get(own, key), get(defaults, key))
+		}
+	}
+}
+
+// renameFiles replaces the name of each file with a secret, a key or a certificate.
+func (in *Installation) renameFiles(rename func(name string) (string, error)) (failed error) {
+	renamed := func(name string) string {
+		name, err := rename(name)
+		failed = errors.Join(failed, err)
+		return name
+	}
+	for _, section := range in.sectionsWithFiles() {
+		for _, key := range keys(section) {
+			for _, n := range items(get(section, key)) {
+				if namesFiles(key) && n.Value != "" {
+					setText(n, renamed(textOf(n)))
+				}
+			}
+		}
+	}
+	for _, store := range values(get(in.root(), "stores")) {
+		url := get(store, "url")
+		if _, u, ok := kinds.Find(textOf(url)); ok && u.Query().Get(caFile) != "" {
+			query := u.Query()
+			query.Set(caFile, renamed(query.Get(caFile)))
+			u.RawQuery = query.Encode()
+			setText(url, u.String())
+		}
+	}
+	return failed
+}
+
+// caFile is a parameter in the URL of a store.
+const caFile = "ca-file"
+
+// sectionsWithFiles omits audit, whose kubeconfig is not kept.
+func (in *Installation) sectionsWithFiles() []*yaml.Node {
+	root, cluster := in.root(), in.cluster()
+	single := []*yaml.Node{get(root, "server"), get(cluster, "auth"), get(cluster, "encryption")}
+	return slices.Concat(single, items(get(root, "webhooks")), values(get(root, "stores")), values(get(cluster, "jobs")))
+}
+
+func values(mapping *yaml.Node) (all []*yaml.Node) {
+	for _, key := range keys(mapping) {
+		all = append(all, get(mapping, key))
+	}
+	return all
+}
+
+func namesFiles(key string) bool {
+	for _, kind := range kinds.All {
+		for _, secret := range kind.Credentials.Secrets {
+			if secret.Name == key {
+				return secret.File
+			}
+		}
+	}
+	return strings.HasSuffix(key, "File") || strings.HasSuffix(key, "Files")
+}

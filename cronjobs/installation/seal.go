@@ -1,0 +1,166 @@
+package installation
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// recoveryMark follows the recovery key in the files that init wrote before recoveryRecipient existed.
+const recoveryMark = "# the recovery key, which is kept elsewhere"
+
+// Seal reads the installation of a cluster, and encrypts it to the recovery key alone. That key has to be among the recipients of
+// the backup. It returns nil if the configuration names no recovery key.
+func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.Recipients) ([]byte, error) {
+	content, err := readRegular(file)
+	recovery := cmp.Or(c.Encryption.RecoveryRecipient, markedRecipient(string(content), c))
+	if recovery == "" || recipients == nil {
+		return nil, nil
+	}
+	to := new(seal.Recipients)
+	if err := cmp.Or(err, to.Add(recovery)); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(recipients.Fingerprints(), to.Fingerprints()[0]) {
+		return nil, errors.New("recoveryRecipient is not among the recipients")
+	}
+	if err := checkOwnKeys(file, content, c, recovery); err != nil {
+		return nil, err
+	}
+	in, err := pack(content, filepath.Dir(file), c)
+	if err != nil {
+		return nil, err
+	}
+	if c.Encryption.RecoveryRecipient == "" {
+		set(get(in.cluster(), "encryption"), "recoveryRecipient", scalar(recovery))
+	}
+	if in.Secrets[configName], err = in.encode(); err != nil {
+		return nil, err
+	}
+	return snapshot.SealInstallation(ctx, in.Secrets, to)
+}
+
+// markedRecipient returns "" unless exactly one recipient has the mark: that of a second site may be on a copied line.
+func markedRecipient(content string, c config.Cluster) string {
+	marked := slices.DeleteFunc(slices.Clone(c.Encryption.Recipients), func(recipient string) bool {
+		return !strings.Contains(content, recipient+"  "+recoveryMark)
+	})
+	if len(marked) != 1 {
+		return ""
+	}
+	return marked[0]
+}
+
+// checkOwnKeys refuses private keys with which the recovery key of a cluster would open or sign the backups of another one. It also
+// refuses a file that has become invalid since the daemon read it.
+func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string) error {
+	o := config.WithoutSecrets()
+	o.ReadConfig = func(string) ([]byte, error) { return content, nil }
+	o.LookupEnv = func(name string) (string, bool) { return cmp.Or(os.Getenv(name), config.Placeholder), true }
+	f, err := config.Read(file, o)
+	if err != nil {
+		return err
+	}
+	private := func(c config.Cluster) []string {
+		return append([]string{c.Encryption.SignKeyFile}, c.Encryption.IdentityFiles...)
+	}
+	isOwn := func(name string) bool { return name != "" && slices.Contains(private(c), name) }
+	for _, other := range f.Clusters {
+		hasSameKey := cmp.Or(other.Encryption.RecoveryRecipient, markedRecipient(string(content), other)) == recovery
+		switch {
+		case hasSameKey:
+		case other.Name == c.Name:
+			return fmt.Errorf("the recovery key in %s has changed", file)
+		case slices.ContainsFunc(private(other), isOwn):
+			return fmt.Errorf("cluster %s has the same private keys, and another recoveryRecipient", other.Name)
+		}
+	}
+	return nil
+}
+
+// pack returns an installation that needs neither the variables nor the directory of this daemon.
+func pack(content []byte, dir string, c config.Cluster) (*Installation, error) {
+	in, err := parse(content)
+	if err != nil {
+		return nil, err
+	}
+	unset := in.expand()
+	if err := in.reduce(c.Name); err != nil {
+		return nil, err
+	}
+	walk(in.document, func(n *yaml.Node) { err = errors.Join(err, unset[n]) })
+	dir, dirErr := filepath.Abs(dir)
+	if err := cmp.Or(err, dirErr); err != nil {
+		return nil, err
+	}
+	absolute := func(name string) string {
+		if filepath.IsAbs(name) {
+			return name
+		}
+		return filepath.Join(dir, name)
+	}
+	for _, n := range in.places() {
+		setText(n, absolute(textOf(n)))
+	}
+	return in, in.collect(nil, func(name string) ([]byte, error) { return readRegular(absolute(name)) })
+}
+
+// places returns the paths that stay on the host: directories of stores, and files to keep.
+func (in *Installation) places() (all []*yaml.Node) {
+	for _, store := range values(get(in.root(), "stores")) {
+		if url := get(store, "url"); !strings.Contains(textOf(url), "://") {
+			all = append(all, url)
+		}
+	}
+	for _, n := range items(get(in.cluster(), "files")) {
+		if n.Value != kubeadm.Word && !installer.IsWord(n.Value) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+var variable = regexp.MustCompile(`\$\$|\$\{\w+\}`)
+
+// expand writes the values of variables into the document. It returns an error for each value that lacks one.
+func (in *Installation) expand() map[*yaml.Node]error {
+	unset := make(map[*yaml.Node]error)
+	walk(in.document, func(n *yaml.Node) {
+		if !strings.Contains(n.Value, "${") {
+			return
+		}
+		setText(n, variable.ReplaceAllStringFunc(n.Value, func(found string) string {
+			name := strings.Trim(found, "${}")
+			if name == "" {
+				return "$"
+			}
+			if os.Getenv(name) == "" {
+				unset[n] = fmt.Errorf("the variable %s is not set", name)
+			}
+			return os.Getenv(name)
+		}))
+	})
+	return unset
+}
+
+// readRegular does not wait at a pipe, which the daemon has read already.
+func readRegular(name string) ([]byte, error) {
+	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", name)
+	}
+	return os.ReadFile(name)
+}
