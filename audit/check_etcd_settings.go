@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -37,7 +36,7 @@ func judgeFounding(o *observation, r *Result) {
 		flags, current := o.nextFlags(m)
 		bootstraps, known := etcdflags.Bootstraps(flags)
 		switch host := o.placeOf(m); {
-		case known && !bootstraps && !knowsOthers(flags, m.Name):
+		case etcdflags.IsGuarded(flags, m.Name):
 		case !known || !current:
 			unseen = append(unseen, m.Label())
 		case bootstraps:
@@ -49,12 +48,6 @@ func judgeFounding(o *observation, r *Result) {
 	if len(unseen) > 0 {
 		r.needs("the settings of %s: run etcdha on each of their hosts, as root", strings.Join(unseen, ", "))
 	}
-}
-
-// knowsOthers reports whether an etcd without data would ask other members for its old id.
-func knowsOthers(flags []string, name string) bool {
-	cluster, set := etcdflags.Value(flags, "initial-cluster")
-	return set && slices.ContainsFunc(strings.Split(cluster, ","), func(member string) bool { return !strings.HasPrefix(member, name+"=") })
 }
 
 // nextFlags returns the flags with which the etcd of a member starts the next time. If current is false, its host may have others by now: kubelet

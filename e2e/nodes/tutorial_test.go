@@ -25,13 +25,16 @@ func TestTutorial(t *testing.T) {
 	if all := strings.FieldsFunc(strings.Join(lines, "\n"), func(r rune) bool { return r == '\n' }); len(all) > 10 {
 		t.Errorf("the tutorial has %d lines", len(all))
 	}
-	install, setUp, start, status, lose, find, getBack := lines[0], filled.Replace(lines[1]), lines[2], lines[3], lines[4], lines[5], lines[6]
+	install, setUp, guard, start := lines[0], filled.Replace(lines[1]), lines[2], strings.Replace(lines[3], "cp2,cp3", "cp1", 1)
+	status, lose, find, getBack := lines[4], lines[5], lines[6], lines[7]
 
 	cp1.buildPackage()
 	cp1.must(install)
 	printed := cp1.must(setUp)
 	c.logf("%s", printed)
 	outside.must("grep 'this is a test of etcdha' events")
+	cp1.must(guard)
+	c.consistsOf(cp1) // the load balancer has to notice that the apiserver is back
 	cp1.must(start)
 	c.until("the cluster is safe", func() error { return cp1.run(status).err() })
 	cp1.must(lose)
@@ -48,8 +51,8 @@ func TestTutorial(t *testing.T) {
 	before := cp1.must(expiry)
 	cp1.must("kubeadm certs renew etcd-healthcheck-client")
 	c.join(c.boot("cp2"), cp1)
-	cp1.must(strings.Replace(regexp.MustCompile(`tar -C / -c .*`).FindString(printed), "NODE", "cp2", 1))
 	c.until("the service has the renewed certificate", func() error { return wait.That(cp1.must(expiry) != before, "%s", before) })
+	cp1.must(strings.Replace(regexp.MustCompile(`etcdha init --hosts .*`).FindString(printed), "NODE", "cp2", 1))
 	cp1.must("systemctl stop etcdha")
 	c.until("the other node takes over", func() error { return c.node("cp2").run("journalctl -u etcdha | grep msg=capturing").err() })
 	cp1.must("etcdha recover --dry-run | grep 'If all disks were lost now'")

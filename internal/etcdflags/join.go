@@ -24,6 +24,14 @@ func Bootstraps(args []string) (bootstraps, known bool) {
 	return state != existing, state != ""
 }
 
+// IsGuarded reports whether the etcd of a member refuses to start without data: it bootstraps no cluster, and knows no other member
+// that it could ask for its old id.
+func IsGuarded(args []string, name string) bool {
+	bootstraps, known := Bootstraps(args)
+	isOther := func(member string) bool { return !strings.HasPrefix(member, name+"=") }
+	return known && !bootstraps && !slices.ContainsFunc(Values(args, initialCluster), isOther)
+}
+
 // Joining returns the file to change on the host, and its new text, so that its etcd joins the members of cluster (NAME=PEER-URL,...) if
 // it has lost its data. The rest of the file stays as it is. path is "" if nothing has to change.
 func (s *Setup) Joining(cluster string) (path, text string, err error) {

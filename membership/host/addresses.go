@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 
@@ -32,6 +33,13 @@ func IsLocal(endpoint string) bool {
 	own, _ := Addresses()
 	isOwn := func(host string) bool { return slices.Contains(own, host) }
 	return etcdclient.OnLoopback(endpoint) || slices.ContainsFunc(etcdclient.Hosts(endpoint), isOwn)
+}
+
+// IsNamed reports whether a name or an address is that of this host.
+func IsNamed(ctx context.Context, name string) bool {
+	own, _ := Addresses()
+	hostname, _ := os.Hostname()
+	return name == hostname || etcdclient.IsLoopback(name) || IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), own)
 }
 
 // IsAt reports whether the host of a URL is one of some addresses.

@@ -8,8 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -113,11 +111,11 @@ func (s *Service) join(cluster string) error {
 // isGuarded reports whether an etcd refuses to start without data, as after [Guarded]: it bootstraps no cluster, and knows no other member.
 func isGuarded(s *etcdflags.Setup) bool {
 	name, _ := etcdflags.Value(s.Flags, "name")
-	bootstraps, known := Bootstraps(s)
-	return known && !bootstraps && !slices.ContainsFunc(etcdflags.Values(s.Flags, "initial-cluster"), func(member string) bool {
-		return !strings.HasPrefix(member, cmp.Or(name, DefaultName)+"=")
-	})
+	return etcdflags.IsGuarded(append([]string{"--name=" + DefaultName}, s.Flags...), cmp.Or(name, DefaultName))
 }
+
+// NeedsGuard reports whether this host has an etcd that is not guarded, and that etcdha may change.
+func NeedsGuard(s *etcdflags.Setup) bool { return s.Path != "" && s.Err == nil && !isGuarded(s) }
 
 // guardNote returns the file that exists while a guarded etcd joins. To join, it has to know the other members.
 func (s *Service) guardNote() string {

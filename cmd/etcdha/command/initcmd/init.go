@@ -18,13 +18,12 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/cronjobs/daemon"
-	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -34,6 +33,9 @@ type initOptions struct {
 	webhook, template   string
 	pingURL             string
 	print               string
+	step                string
+	program             string // the file of this version of etcdha
+	hosts               cli.StringSlice
 	store               option.Store
 	etcd                option.Connection
 }
@@ -44,6 +46,13 @@ const (
 	printPolicy = "policy"
 )
 
+// Values of the hidden --step, with which init runs its parts elsewhere.
+const (
+	stepProof  = "proof"  // as the service
+	stepBackup = "backup" // as the service
+	stepJoin   = "join"   // on another host
+)
+
 // Command returns etcdha init.
 func Command() *cli.Command {
 	o := new(initOptions)
@@ -51,10 +60,12 @@ func Command() *cli.Command {
 		Name:  "init",
 		Usage: "set up scheduled, encrypted and rehearsed backups of the cluster on this host",
 		UsageText: `etcdha init --store s3://backups/etcd
+etcdha init --hosts cp2,cp3
 etcdha init --store s3://backups/etcd --print policy`,
 		Description: `It finds etcd, checks the store, makes two keys, and writes a configuration. Then it takes
-a backup, rehearses it, and prints the lines that start the service. The credentials of
-the store come from the usual variables. It overwrites nothing, and can be repeated.`,
+a backup and rehearses it, as the service. The credentials of the store come from the
+usual variables. It overwrites nothing here, and can be repeated. --hosts copies the
+installation to other nodes, also after a change, and starts the service here and there.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "webhook", Destination: &o.webhook, Action: cmdline.NotEmpty("webhook"), Usage: "`URL` that is told of failures", EnvVars: []string{"ETCDHA_WEBHOOK"}},
 			&cli.StringFlag{Name: "webhook-template", Destination: &o.template, Action: cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"), Usage: "`slack`, teams or alertmanager (default: the event as JSON)"},
@@ -69,6 +80,13 @@ the store come from the usual variables. It overwrites nothing, and can be repea
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
 			&cli.StringFlag{Name: "print", Destination: &o.print, Action: cmdline.OneOf("print", printValues, printPolicy), Usage: "`values` of the chart in place of the service, or only the IAM policy"},
 			o.store.VerifyKeyFlag(),
+			&cli.StringSliceFlag{
+				Name:        "hosts",
+				Destination: &o.hosts,
+				Action:      cmdline.NoneEmpty("hosts"),
+				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated",
+			},
+			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepBackup, stepJoin), Hidden: true},
 			cmdline.DryRunFlag(),
 		}, o.store.PlaceFlags("`URL` or directory that gets the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
@@ -90,28 +108,48 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 	if o.print != "" {
 		s.out = c.Stderr
 	}
-	exists, err := option.HasOwnConfig(o.config)
+	o.program, err = os.Executable()
+	switch {
+	case err != nil:
+		return err
+	case o.step == stepJoin:
+		return s.join(ctx)
+	case o.step != "":
+		return s.printOutcome(ctx)
+	case len(s.namedHosts()) > 0 && !s.wantsService():
+		return fail.WithHint(fail.Usagef("--hosts sets up the service, which needs systemd and %s", option.DefaultConfig),
+			"run it on a node, without --config and --print")
+	}
+	return s.run(ctx)
+}
+
+func (s *setup) run(ctx context.Context) error {
+	exists, err := option.HasOwnConfig(s.config)
 	switch {
 	case err != nil:
 		return fail.WithHint(err, "run it as root, or give --config FILE")
-	case o.print == printPolicy:
+	case s.print == printPolicy:
 		return s.printPolicy(exists)
 	case exists:
 		err = s.keepConfig()
 	default:
 		err = s.createConfig(ctx)
 	}
-	if err != nil || c.Would("check %s, take a backup, and rehearse it", o.config) {
+	then := ""
+	if hosts := s.namedHosts(); len(hosts) > 0 {
+		then = "; then start the service here and on " + strings.Join(hosts, ", ")
+	}
+	if err != nil || s.Would("check %s, take a backup, and rehearse it%s", s.config, then) {
 		return err
 	}
-	return fail.WithHint(s.finish(ctx), "mend that, and run etcdha init%s again", c.Repeat("config", "print"))
+	return fail.WithHint(s.finish(ctx), "fix the error, then run etcdha init%s again", s.Repeat("config", "print", "hosts"))
 }
 
 // keepConfig refuses flags that the existing configuration would silently ignore.
 func (s *setup) keepConfig() error {
-	f, err := config.Read(s.config, config.Options{})
+	f, err := option.ReadConfig(s.config) // only the service may have its variables
 	if err != nil {
-		return fail.As(fail.ErrUsage, daemon.Titled(err))
+		return err
 	}
 	url := ""
 	if s.IsTyped("store") {
@@ -159,65 +197,38 @@ func (s *setup) hasTypedEndpoint(c config.Cluster) bool {
 	})
 }
 
-// finish proves the configuration with the daemon's own code.
 func (s *setup) finish(ctx context.Context) error {
-	service, err := daemoncmd.NewService(s.Call, s.config, nil)
+	f, err := s.proveHost(ctx)
 	if err != nil {
 		return err
 	}
-	if s.wantsService() {
-		if err := s.prepareService(ctx, service.File()); err != nil {
-			return err
-		}
+	if len(s.namedHosts()) > 0 {
+		err = s.setUpHosts(ctx, f)
 	}
-	if err := s.check(ctx, service); err != nil {
-		return err
-	}
-	for _, job := range []jobname.Name{jobname.Snapshot, jobname.Rehearse, jobname.VerifyForeign} {
-		if err := s.runJob(ctx, service.File(), job); err != nil {
-			return err
-		}
-	}
-	if err := service.TestWebhooks(ctx); err != nil {
-		return fail.WithHint(err, "correct the webhook in %s, or its file of secrets, and run etcdha init%s again", s.config, s.Repeat("config"))
-	}
-	if len(service.File().Webhooks) > 0 {
-		s.ok("webhook", "has accepted a test event")
-	}
-	return s.printEnd(service.File())
-}
-
-// check prints only what is wrong or doubtful.
-func (s *setup) check(ctx context.Context, service *daemon.Service) error {
-	things, err := service.Check(ctx)
-	for _, t := range things {
-		for _, check := range t.Checks {
-			if check.Verdict == snapshot.Mismatch || check.Verdict == snapshot.NotComparable {
-				console.PrintCheck(s.out, check)
-			}
-		}
-		if t.Checks.Err() != nil {
-			err = fail.Verificationf("%s is not ready to be used", s.config)
-		}
-	}
-	return err
-}
-
-func (s *setup) runJob(ctx context.Context, f *config.File, job jobname.Name) error {
-	if !slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Has(job) }) {
-		return nil
-	}
-	service, err := daemoncmd.NewService(s.Call, s.config, &config.Run{Job: job})
+	s.printReminders(f)
 	if err != nil {
 		return err
 	}
-	stop := s.Waiting(func() string { return string(job) })
-	defer stop()
-	return service.Once(ctx, func(r daemon.Outcome) {
-		if stop(); r.Err == nil {
-			s.ok(string(job), "%s", r.Summary)
-		}
-	})
+	return s.printNext(ctx, f)
+}
+
+// proveHost prepares the service of this host, and proves the configuration.
+func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
+	f, err := option.ReadConfig(s.config)
+	if err == nil && s.wantsService() {
+		err = s.prepareService(ctx, f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if host.NeedsGuard(etcdflags.OfHost("/")) {
+		s.warn("guard", "the etcd of this host would start on an empty disk, which the audit reports; run on it: etcdha member guard")
+	}
+	return f, s.prove(ctx, stepProof)
+}
+
+func (s *setup) warn(step, format string, args ...any) {
+	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: "warning: " + fmt.Sprintf(format, args...)})
 }
 
 func (s *setup) ok(step, format string, args ...any) {
@@ -230,7 +241,7 @@ func (s *setup) hasRecoveryKey(f *config.File) bool {
 	return err == nil && slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(c.Encryption.Recipients, k.recipient) })
 }
 
-func (s *setup) printEnd(f *config.File) error {
+func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
 		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is told. To hear of that, give a job\n"+
 			"the URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
@@ -240,13 +251,23 @@ func (s *setup) printEnd(f *config.File) error {
 			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
 	}
 	s.printLocal(f)
+}
+
+func (s *setup) printNext(ctx context.Context, f *config.File) error {
 	switch {
 	case s.print == printValues:
 		return s.printValues()
+	case len(s.namedHosts()) > 0:
+		console.PrintNext(s.out, "etcdha status")
 	case s.wantsService() && len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // instances could not elect one
 		console.PrintNext(s.out, startService)
 	case s.wantsService():
-		console.Printf(s.out, "\nOn each other node of the control plane, install etcdha. Then run here:\n  %s\n", joinNode)
+		if others := otherHosts(ctx, f); len(others) > 0 {
+			console.Printf(s.out, "\nThis starts the service here, and sets up the other members over ssh:")
+			console.PrintNext(s.out, "etcdha init --hosts %s", text.Quote(strings.Join(others, ",")))
+			break
+		}
+		console.Printf(s.out, "\nFor each further node of the control plane, run here: %s\n", joinNode)
 		console.PrintNext(s.out, startService)
 	default:
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
@@ -23,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/mountpoint"
 	"github.com/etcdha/etcdha/internal/systemdunit"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -32,7 +35,15 @@ const (
 	unitFile     = "/etc/systemd/system/etcdha.service"
 	dropInFile   = unitFile + ".d/init.conf"
 	startService = "systemctl enable --now etcdha"
-	joinNode     = "tar -C / -c etc/etcdha | ssh root@NODE 'tar -C / -x && etcdha init && " + startService + "'"
+	runtimeUnits = "/run/systemd/system"
+
+	// environmentFile has variables for the service, such as those of a proxy. It is optional.
+	environmentFile = "/etc/etcdha/environment"
+
+	// unitLimit is longer than the TimeoutStopSec= of the service, with a wait for the network.
+	unitLimit = 5 * time.Minute
+	// startWatch is the time in which a daemon ends if it cannot start. It is shorter than RestartSec=.
+	startWatch = 2 * time.Second
 )
 
 const dropIn = `# Written by etcdha init. The service reads the certificates, the keys and the db of this host where they are,
@@ -43,9 +54,11 @@ AmbientCapabilities=CAP_DAC_READ_SEARCH
 PrivateUsers=no
 `
 
+const environmentDropIn = "# Written by etcdha init.\n[Service]\nEnvironmentFile=-" + environmentFile + "\n"
+
 // wantsService reports whether systemd will run the daemon.
 func (s *setup) wantsService() bool {
-	return s.print == "" && s.config == option.DefaultConfig && option.IsDir("/run/systemd/system")
+	return s.print == "" && s.config == option.DefaultConfig && option.IsDir(runtimeUnits)
 }
 
 // prepareService lets the service use the files of a configuration. It restarts the service only if that runs without these rights.
@@ -58,19 +71,72 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 			return err
 		}
 	}
-	var dirs []string
-	for _, store := range f.Stores {
-		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() {
-			if err := giveToService(u.Path); err != nil {
-				return err
-			}
-			dirs = append(dirs, u.Path)
+	dirs := storeDirs(f)
+	for _, dir := range dirs {
+		if err := giveToService(dir); err != nil {
+			return err
+		}
+	}
+	if _, err := os.Stat(environmentFile); err == nil {
+		if err := (file{unitFile + ".d/init-environment.conf", environmentDropIn}).create(public); err != nil {
+			return err
 		}
 	}
 	if changed, err := s.writeDropIn(dirs); err != nil || !changed {
 		return err
 	}
 	return cmdline.RunShell(ctx, "systemctl daemon-reload && systemctl try-restart etcdha", nil, s.Stderr)
+}
+
+// storeDirs returns the directories of the stores, as far as this process has their variables.
+func storeDirs(f *config.File) (dirs []string) {
+	for _, store := range f.Stores {
+		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() && !strings.Contains(store.URL, config.Placeholder) {
+			dirs = append(dirs, u.Path)
+		}
+	}
+	return dirs
+}
+
+// restartService enables the service, and lets it run as it was proved. A reload would miss its variables and its server.
+func (s *setup) restartService(ctx context.Context) error {
+	const hint = "the log has the cause: journalctl -u etcdha -n 20"
+	for _, verb := range []string{"enable", "restart"} { // enable also reloads the units
+		if err := systemctl(ctx, unitLimit, verb, "etcdha"); err != nil {
+			return fail.WithHint(err, hint)
+		}
+	}
+	if err := cmp.Or(timer.Sleep(ctx, startWatch), systemctl(ctx, unitLimit, "is-active", "etcdha")); err != nil {
+		return fail.WithHint(fmt.Errorf("the service has ended after its start: %w", err), hint)
+	}
+	s.ok("service", "is enabled, and runs")
+	return nil
+}
+
+func systemctl(ctx context.Context, limit time.Duration, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if printed, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(printed)))
+	}
+	return nil
+}
+
+// loadUnit returns the unit of the service with its drop-ins, or nil.
+func loadUnit() *systemdunit.Service {
+	return systemdunit.Host{FS: host.Root}.Lookup(filepath.Base(unitFile))
+}
+
+// programOf returns the etcdha that a unit starts. It returns "" for a wrapper, and for a nil unit.
+func programOf(unit *systemdunit.Service) string {
+	if unit == nil {
+		return ""
+	}
+	commands, _ := unit.Commands() // systemd reports a line that it cannot use
+	if len(commands) == 0 || filepath.Base(commands[0].Program) != "etcdha" {
+		return ""
+	}
+	return commands[0].Program
 }
 
 // writeDropIn creates the drop-in, or appends the directories in which the service may not write yet.
@@ -146,8 +212,8 @@ func (s *setup) installUnit(ctx context.Context) error {
 	if exec.CommandContext(ctx, "systemctl", "cat", "etcdha.service").Run() == nil {
 		return nil
 	}
-	self, err := os.Executable()
-	if err := cmp.Or(err, cmdline.RunShell(ctx, systemd.AddUser, nil, s.Stderr)); err != nil {
+	self := s.program
+	if err := cmdline.RunShell(ctx, systemd.AddUser, nil, s.Stderr); err != nil {
 		return err
 	}
 	unit := strings.Replace(systemd.Unit, "=/usr/bin/etcdha ", "="+inUnit(self)+" ", 1)
@@ -166,6 +232,7 @@ func isHidden(path string) bool {
 func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, "%", "%%")) }
 
 // giveToService makes the user of the service the owner of an empty store. Root gives each object to the owner of its directory.
+// A share may refuse that, or map the users. The proof shows whether the service can write there.
 func giveToService(dir string) error {
 	if isHidden(dir) {
 		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", dir), "write a directory such as /var/backups/etcd into %s", option.DefaultConfig)
@@ -181,11 +248,20 @@ func giveToService(dir string) error {
 	gid, gidErr := strconv.Atoi(owner.Gid)
 	info, statErr := os.Stat(dir)
 	entries, readErr := os.ReadDir(dir)
-	if err := cmp.Or(uidErr, gidErr, statErr, readErr); err != nil || int(info.Sys().(*syscall.Stat_t).Uid) == uid {
+	if errors.Is(readErr, fs.ErrPermission) { // root is squashed
+		return nil
+	}
+	if err := cmp.Or(uidErr, gidErr, statErr, readErr); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) }) {
-		return fail.WithHint(fail.Unsafef("%s has files, and does not belong to the user of the service", dir), "if it has only backups: chown -R etcdha: %s && etcdha init", text.Quote(dir))
+	hasFiles := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !clutter.Is(e.Name()) })
+	isOnlyForRoot := info.Sys().(*syscall.Stat_t).Uid == 0 && info.Mode()&0o022 == 0
+	switch {
+	case !hasFiles:
+		_ = os.Chown(dir, uid, gid)
+	case isOnlyForRoot && uid != 0:
+		return fail.WithHint(fail.Unsafef("%s has files, and does not belong to the user of the service", dir),
+			"if it has only backups: chown -R etcdha: %s && etcdha init", text.Quote(dir))
 	}
-	return os.Chown(dir, uid, gid)
+	return nil
 }

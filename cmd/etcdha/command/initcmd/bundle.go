@@ -1,0 +1,168 @@
+package initcmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+const (
+	// installationVariable names the file in which stepJoin gets a [bundle].
+	installationVariable = "ETCDHA_SENT_INSTALLATION"
+	// retiredName is a file beside the configuration. It lists the recipients that were removed on purpose.
+	retiredName = "retired-recipients"
+)
+
+// A bundle has the part of an installation that all nodes have in common.
+type bundle struct {
+	Files    map[string][]byte // by their paths from the directory of the configuration
+	Clusters map[string]sentCluster
+}
+
+// sentCluster is a cluster as the sending host sees it.
+type sentCluster struct {
+	ID         uint64 // 0: not known
+	Stores     []string
+	Recipients []string
+}
+
+// pack reads the configuration, and the files in its directory that it names.
+func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
+	in := &bundle{Files: map[string][]byte{}, Clusters: map[string]sentCluster{}}
+	dir := filepath.Dir(f.Path)
+	refs := slices.Clone(f.References())
+	for _, name := range []string{f.Path, filepath.Join(dir, retiredName), environmentFile} {
+		refs = append(refs, config.Reference{Kind: config.PlainFile, Name: name})
+	}
+	for _, ref := range refs {
+		name, isInside := strings.CutPrefix(filepath.Clean(ref.Name), dir+"/")
+		if !isInside && ref.Kind == config.SecretFile {
+			s.warn("hosts", "%s is outside of %s, and is not copied", ref.Name, dir)
+		}
+		if !isInside || option.IsDir(ref.Name) {
+			continue
+		}
+		if err := refuseRecoveryKey(f, ref.Name); err != nil {
+			return nil, err
+		}
+		if content, err := os.ReadFile(ref.Name); err == nil {
+			in.Files[name] = content
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	for _, c := range f.Clusters {
+		sent := sentCluster{ID: clusterID(ctx, c), Recipients: recipientsOf(c)}
+		for _, store := range slices.Concat(c.Stores, []config.Store{c.Foreign.Store}) {
+			sent.Stores = append(sent.Stores, store.URL)
+		}
+		in.Clusters[c.Name] = sent
+	}
+	return in, nil
+}
+
+func refuseRecoveryKey(f *config.File, name string) error {
+	keys := publicHalves(name)
+	if slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(keys, c.Encryption.RecoveryRecipient) }) {
+		return fail.WithHint(fail.Unsafef("%s has the recovery key, which must not be copied to the nodes", name),
+			"give the nodes a key of their own: docs/keys.md")
+	}
+	return nil
+}
+
+// publicHalves returns the recipients of the private keys in some files.
+func publicHalves(names ...string) []string {
+	var identities seal.Identities
+	for _, name := range names {
+		_ = identities.AddFile(name, nil) // not every file has a key
+	}
+	return identities.Recipients()
+}
+
+func recipientsOf(c config.Cluster) []string {
+	all := slices.Clone(c.Encryption.Recipients)
+	for _, name := range c.Encryption.RecipientsFiles {
+		content, _ := os.ReadFile(name) // without this file, the host takes no backups
+		all = append(all, listed(content)...)
+	}
+	return all
+}
+
+// listed returns the lines of a file of recipients.
+func listed(content []byte) (all []string) {
+	for line := range strings.Lines(string(content)) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			all = append(all, line)
+		}
+	}
+	return all
+}
+
+// continues reports whether the installation is for a cluster of this host. id is that of the running cluster, or 0.
+func (in *bundle) continues(old config.Cluster, id uint64) bool {
+	sent, ok := in.Clusters[old.Name]
+	if id != 0 && sent.ID != 0 {
+		return id == sent.ID
+	}
+	return ok && slices.ContainsFunc(slices.Concat(old.Stores, []config.Store{old.Foreign.Store}), func(store config.Store) bool {
+		return store.URL != "" && slices.ContainsFunc(sent.Stores, func(url string) bool { return option.SamePlace(url, store.URL) })
+	})
+}
+
+// checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
+func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
+	const otherWay = "if that host has the newer keys, run etcdha init --hosts from there"
+	sent := in.Clusters[old.Name].Recipients
+	retired, err := os.ReadFile(filepath.Join(dir, retiredName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, recipient := range listed(retired) {
+		if slices.Contains(sent, recipient) {
+			return fail.WithHint(fail.Unsafef("%s is a recipient, and %s/%s there lists it", recipient, dir, retiredName), otherWay)
+		}
+	}
+	nodeKeys := slices.DeleteFunc(publicHalves(old.Encryption.IdentityFiles...), func(recipient string) bool {
+		return recipient == old.Encryption.RecoveryRecipient
+	})
+	accounted := slices.Concat(sent, listed(in.Files[retiredName]), nodeKeys)
+	for _, recipient := range recipientsOf(old) {
+		if !slices.Contains(accounted, recipient) {
+			return fail.WithHint(fail.Unsafef("its backups would no longer open with the key of %s", recipient),
+				otherWay+"\nif you have removed that key on purpose, run here: echo '%s' >>%s/%s", recipient, dir, retiredName)
+		}
+	}
+	return nil
+}
+
+var privateKeys = regexp.MustCompile(`AGE-SECRET-KEY-[A-Z0-9-]+`)
+
+// keepKeys returns the new content of a file, with the private keys that only its old content has. Old backups may need them.
+func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
+	if bytes.Equal(old, sent) || len(old) == 0 {
+		return sent, nil
+	}
+	keys := privateKeys.FindAll(old, -1)
+	hasKey := isIdentity || len(keys) > 0
+	canMerge := len(keys) > 0 && privateKeys.Match(sent)
+	if hasKey && !canMerge {
+		return nil, fail.WithHint(fail.Unsafef("%s has another private key, which would be lost", name), "give the new key a file of its own")
+	}
+	for _, key := range keys {
+		if !bytes.Contains(sent, key) {
+			sent = slices.Concat(bytes.TrimSpace(sent), []byte("\n"), key, []byte("\n"))
+		}
+	}
+	return sent, nil
+}

@@ -1,0 +1,141 @@
+package initcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+const joinNode = "etcdha init --hosts NODE"
+
+// listLimit is enough for a busy member to list the others.
+const listLimit = 10 * time.Second
+
+func (s *setup) namedHosts() []string { return cmdline.SplitLists(s.hosts.Value()...) }
+
+// setUpHosts starts the service with the proved installation: here, and then on one host after the other.
+func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
+	sent, err := s.pack(ctx, f)
+	if err != nil {
+		return err
+	}
+	if err := s.restartService(ctx); err != nil {
+		return err
+	}
+	var failed, hints []string
+	var errs []error
+	for _, name := range s.namedHosts() {
+		if err := s.setUpHost(ctx, name, sent); ctx.Err() != nil {
+			return ctx.Err()
+		} else if err != nil {
+			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "is not set up"})
+			failed, errs = append(failed, name), append(errs, fmt.Errorf("%s: %w", name, err))
+			if hint := fail.Hint(err); hint != "" {
+				hints = append(hints, name+": "+hint)
+			}
+		}
+	}
+	// Until its restart, a daemon has encrypted changes to its old recipients. A new key can only restore from a later backup.
+	console.Printf(s.out, "\nThis host:\n")
+	err = s.prove(ctx, stepBackup)
+	if len(failed) == 0 {
+		return err
+	}
+	hints = append(hints, "then run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
+	return fail.ReplaceHint(errors.Join(append(errs, err)...), "%s", strings.Join(hints, "\n"))
+}
+
+func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error {
+	d := remote.ParseDestination(name)
+	if d.Port == "" && host.IsNamed(ctx, d.Host) {
+		return nil
+	}
+	console.Printf(s.out, "\n%s:\n", name)
+	data, err := json.Marshal(sent)
+	if err != nil {
+		return err
+	}
+	stop := s.Waiting(func() string { return "set up " + name })
+	defer stop()
+	conn, err := remote.Dial(ctx, d, remote.Program{File: s.program, Argument: cmdline.RecoverHost, Version: "etcdha " + s.Version})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	printed, err := conn.Run(ctx, remote.Request{
+		Commands:    []remote.Command{{Args: []string{"etcdha", "init", "--step", stepJoin}}},
+		Environment: remote.Environment{Files: map[string][]byte{installationVariable: data}},
+		Limit:       proofLimit + 2*unitLimit,
+	}, nil)
+	stop()
+	for line := range strings.Lines(printed) {
+		console.Printf(s.out, "%s\n", strings.TrimSuffix(line, "\n"))
+	}
+	return err
+}
+
+// listMembers returns nil if no endpoint of a cluster answers.
+func listMembers(ctx context.Context, c config.Cluster) *clientv3.MemberListResponse {
+	etcd := option.Settings{Live: &c}.Client()
+	for _, endpoint := range etcd.Endpoints {
+		client, err := etcd.Dial(endpoint)
+		if err != nil {
+			continue
+		}
+		ctx, cancel := context.WithTimeout(ctx, listLimit)
+		list, err := client.MemberList(ctx, clientv3.WithSerializable())
+		cancel()
+		_ = client.Close() // nothing is in flight
+		if err == nil {
+			return list
+		}
+	}
+	return nil
+}
+
+// clusterID returns the id of the cluster that this host reaches with a configuration, or 0.
+func clusterID(ctx context.Context, c config.Cluster) uint64 {
+	if list := listMembers(ctx, c); list != nil {
+		return list.Header.ClusterId
+	}
+	return 0
+}
+
+// otherHosts returns the addresses of the other members in the clusters that have a member on this host.
+func otherHosts(ctx context.Context, f *config.File) (all []string) {
+	for _, c := range f.Clusters {
+		list := listMembers(ctx, c)
+		if list == nil {
+			continue
+		}
+		var others []string
+		for _, m := range list.Members {
+			names := etcdclient.Hosts(m.PeerURLs...)
+			if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return host.IsNamed(ctx, name) }) {
+				others = append(others, names[0])
+			}
+		}
+		if len(others) < len(list.Members) {
+			all = append(all, others...)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}

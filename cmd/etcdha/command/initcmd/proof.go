@@ -1,0 +1,92 @@
+package initcmd
+
+import (
+	"context"
+	"slices"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// A proof tries the configuration in this process, with the daemon's own code.
+type proof struct {
+	*setup
+	report func(snapshot.Check)
+}
+
+// run takes stepProof or stepBackup.
+func (p proof) run(ctx context.Context, step string) error {
+	service, err := daemoncmd.NewService(p.Call, p.config, nil)
+	if err != nil {
+		return err
+	}
+	if step == stepBackup {
+		return p.runJob(ctx, service.File(), jobname.Snapshot)
+	}
+	if err := p.check(ctx, service); err != nil {
+		return err
+	}
+	for _, job := range []jobname.Name{jobname.Snapshot, jobname.Rehearse, jobname.VerifyForeign} {
+		if err := p.runJob(ctx, service.File(), job); err != nil {
+			return err
+		}
+	}
+	if err := service.TestWebhooks(ctx); err != nil {
+		return fail.WithHint(err, "correct the webhook in %s, or its file of secrets, and repeat the command", p.config)
+	}
+	if len(service.File().Webhooks) > 0 {
+		p.report(snapshot.Check{Name: "webhook", Verdict: snapshot.Match, Detail: "has accepted a test event"})
+	}
+	return nil
+}
+
+// check reports only what is wrong or doubtful.
+func (p proof) check(ctx context.Context, service *daemon.Service) error {
+	things, err := service.Check(ctx)
+	for _, t := range things {
+		tolerateMembers(t.Checks)
+		for _, check := range t.Checks {
+			if check.Verdict == snapshot.Mismatch || check.Verdict == snapshot.NotComparable {
+				p.report(check)
+			}
+		}
+		if t.Checks.Err() != nil {
+			err = fail.Verificationf("%s is not ready to be used", p.config)
+		}
+	}
+	return err
+}
+
+// tolerateMembers turns the failures of single members into warnings if the cluster serves, which its lock shows.
+// New credentials have to reach the other nodes while one is down.
+func tolerateMembers(checks snapshot.Checks) {
+	if !slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.Name == "lock" && c.Verdict == snapshot.Match }) {
+		return
+	}
+	for i, c := range checks {
+		if c.Verdict == snapshot.Mismatch && slices.Contains([]string{"endpoints", "members", "local", "emergency"}, c.Name) {
+			checks[i].Verdict, checks[i].Detail = snapshot.NotComparable, "warning: "+c.Detail
+		}
+	}
+}
+
+func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) error {
+	if !slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Has(job) }) {
+		return nil
+	}
+	service, err := daemoncmd.NewService(p.Call, p.config, &config.Run{Job: job})
+	if err != nil {
+		return err
+	}
+	stop := p.Waiting(func() string { return string(job) })
+	defer stop()
+	return service.Once(ctx, func(r daemon.Outcome) {
+		if stop(); r.Err == nil {
+			p.report(snapshot.Check{Name: string(job), Verdict: snapshot.Match, Detail: r.Summary})
+		}
+	})
+}

@@ -1,0 +1,155 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage"
+)
+
+// proofLimit is enough to back up and rehearse the largest db over a slow link.
+const proofLimit = 2 * time.Hour
+
+// proofSettings follow the unit of the service and its drop-ins. With the dash, the copy leaves no failed unit, and triggers no
+// OnFailure=. It shares the runtime directory with a daemon that may be running.
+const proofSettings = `
+[Unit]
+Description=Proof of etcdha init
+[Service]
+Type=oneshot
+Restart=no
+RemainAfterExit=no
+ExecStart=
+ExecStart=-%s init --step %s --config %s --log-level warn --log-format text
+ExecStartPost=
+ExecStop=
+ExecStopPost=
+RuntimeDirectoryPreserve=yes
+TimeoutStartSec=%.0f
+StandardOutput=file:%s
+StandardError=file:%s
+`
+
+// An outcome is what a proof in the sandbox of the service hands back.
+type outcome struct {
+	Checks     snapshot.Checks
+	Failure    *remote.Failure
+	Kind       int      // of the failure, as an index of errorKinds, or -1
+	Variables  []string // the networkVariables that the service has
+	Unwritable []string // directories of stores
+}
+
+var errorKinds = []error{fail.ErrUsage, fail.ErrVerification, fail.ErrUnsafe, storage.ErrUnavailable}
+
+// networkVariables returns the names of the variables that decide how this process reaches a server.
+func networkVariables() []string {
+	return slices.DeleteFunc([]string{
+		"http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "SSL_CERT_FILE", "SSL_CERT_DIR", "AWS_CA_BUNDLE",
+	}, func(name string) bool { return os.Getenv(name) == "" })
+}
+
+// prove takes stepProof or stepBackup as the service, if there will be one.
+func (s *setup) prove(ctx context.Context, step string) error {
+	here := proof{s, func(c snapshot.Check) { console.PrintCheck(s.out, c) }}
+	if !s.wantsService() {
+		return here.run(ctx, step)
+	}
+	unit := loadUnit()
+	if unit == nil {
+		s.warn("service", "its unit is masked or cannot be read, so the proof runs in this shell")
+		return here.run(ctx, step)
+	}
+	o, err := s.runAsService(ctx, unit, step)
+	if err != nil {
+		return err
+	}
+	console.PrintChecks(s.out, o.Checks)
+	return o.err()
+}
+
+// runAsService takes a step in a temporary copy of the unit.
+func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service, step string) (*outcome, error) {
+	dir, err := os.MkdirTemp("/run", "etcdha-proof-")
+	if err != nil {
+		return nil, err
+	}
+	name, stdout, stderr := filepath.Base(dir)+".service", filepath.Join(dir, "stdout"), filepath.Join(dir, "stderr")
+	copied := file{name: filepath.Join(runtimeUnits, name)}
+	defer func() { _, _ = os.Remove(copied.name), os.RemoveAll(dir) }() // at the latest, a reboot removes both
+	for _, f := range unit.Files {
+		copied.content += f.Text + "\n\n"
+	}
+	program := s.program
+	if isHidden(program) {
+		program = cmp.Or(programOf(unit), program)
+	}
+	copied.content += fmt.Sprintf(proofSettings, inUnit(program), step, s.config, proofLimit.Seconds(), stdout, stderr)
+	if err := copied.create(secret); err != nil {
+		return nil, err
+	}
+	stop := s.Waiting(func() string { return step + " as the service" })
+	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
+	stop()
+	if err != nil {
+		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // it may not have started
+	}
+	log, _ := os.ReadFile(stderr) // both are missing if the unit has not started
+	result, _ := os.ReadFile(stdout)
+	fmt.Fprint(s.Stderr, string(log))
+	o := new(outcome)
+	if err == nil && json.Unmarshal(result, o) != nil {
+		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)
+	}
+	return o, fail.WithHint(err, "journalctl -u %s has the cause, and systemctl cat etcdha the settings", name)
+}
+
+// printOutcome is the other end of runAsService.
+func (s *setup) printOutcome(ctx context.Context) error {
+	o := outcome{Variables: networkVariables()}
+	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx, s.step)
+	o.Failure = remote.NewFailure(err)
+	o.Kind = slices.IndexFunc(errorKinds, func(kind error) bool { return errors.Is(err, kind) })
+	if f, err := option.ReadConfig(s.config); err == nil {
+		o.Unwritable = slices.DeleteFunc(storeDirs(f), func(dir string) bool { return unix.Access(dir, unix.W_OK) == nil })
+	}
+	return json.NewEncoder(console.DataWriter(s.Stdout)).Encode(o)
+}
+
+// err returns the failure, with a hint about what this shell has and the service lacks.
+func (o *outcome) err() error {
+	if o.Failure == nil {
+		return nil
+	}
+	err := fmt.Errorf("as the service: %w", o.Failure)
+	if o.Kind >= 0 {
+		err = fail.As(errorKinds[o.Kind], err)
+	}
+	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
+	for _, dir := range o.Unwritable {
+		hints = append(hints, fmt.Sprintf("the service cannot write to %s: chown -R etcdha: %s", dir, text.Quote(dir)),
+			"on a share, such as NFS with root_squash, set the owner on its server, to the ids that this prints: id etcdha")
+	}
+	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
+	if len(missing) > 0 {
+		hints = append(hints, fmt.Sprintf("this shell has %s, and the service does not; to pass them on:", strings.Join(missing, ", ")),
+			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), environmentFile))
+	}
+	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
+}

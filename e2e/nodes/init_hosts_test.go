@@ -1,0 +1,80 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// init sets up three hosts of etcd, and carries changes to them by the lines of keys.md.
+func TestInitOnSeveralHosts(t *testing.T) {
+	t.Parallel()
+	c := newLab(t)
+	cp1, cp2, cp3, outside := c.boot("cp1"), c.boot("cp2"), c.boot("cp3"), c.boot("w1")
+	startPlainEtcd(cp1, cp2, cp3)
+	startPlainEtcd(outside)
+	cp3.must("rm /usr/local/bin/etcdha")
+	initBehindProxy(cp1, outside)
+
+	cp1.prints("etcdha init --hosts w9,cp1,w1,cp2,root@cp3:22", 11, "w1: it belongs to another cluster", "etcdha init --hosts w9,w1")
+	outside.must("test ! -e /etc/etcdha")
+	for _, n := range []*node{cp1, cp2, cp3} {
+		n.must(`systemctl is-enabled etcdha && systemctl is-active etcdha && test -z "$(find /etc/etcdha -perm /077)"`)
+	}
+
+	cp1.must("mv etcdha-recovery-key.txt first-key && etcdctl put /first 1")
+	cp3.powerOff()
+	manual := strings.NewReplacer("cp2,cp3", "cp2", "=KEY", "="+siteWriter, "=SECRET", "="+siteWriterSecret)
+	credentials := blocks(t, "keys.md", "New credentials")[0]
+	cp1.prints(credentials, 10, "as the service")
+	cp2.must("grep -x " + siteWriterSecret + " /etc/etcdha/secrets/etcdha/secretKey")
+	cp1.must(manual.Replace(credentials))
+	cp1.must(manual.Replace(blocks(t, "keys.md", "Replace the node key")[0]))
+	cp1.must(manual.Replace(blocks(t, "keys.md", "Replace the recovery key")[0]))
+	cp3.powerOn()
+	cp3.eventually("etcdctl endpoint health")
+	cp1.must("etcdha init --hosts cp3 && etcdctl put /last 2")
+
+	cp1.eventually(siteShell + "etcdha snapshot extract now --config /dev/null --store $(cat store) --identity etcdha-recovery-key.txt" +
+		" --prefix / | grep /last")
+	cp3.must("etcdha daemon --once verify --leader-elect=false")
+	cp3.eventually("etcdha status")
+
+	cp2.must(`printf '[Service]\nInaccessiblePaths=/etc/etcdha/secrets\n' >/etc/systemd/system/etcdha.service.d/own.conf`)
+	cp1.prints("echo '# edited' >>/etc/etcdha/config.yaml; etcdha init --hosts cp2", 1, "cp2: as the service", "old content again")
+	cp2.must("! grep -r -e edited -e 'Proof of' /etc/etcdha /run/systemd/system")
+}
+
+const siteShell = "export AWS_ACCESS_KEY_ID=" + siteWriter + " AWS_SECRET_ACCESS_KEY=" + siteWriterSecret + "; "
+
+// initBehindProxy has a webhook that only the proxy of the shell reaches. The hint gives that proxy to the service.
+func initBehindProxy(n, outside *node) {
+	n.write("store", startSiteStore(outside))
+	shell := siteShell + "export no_proxy=192.0.2.0/24 http_proxy=" + startWebhook(outside) + "; "
+	r := n.run(shell + "etcdha init --store $(cat store) --webhook http://w1:1/")
+	cure := regexp.MustCompile(`\(umask .*`).FindString(r.stderr)
+	if cure == "" {
+		n.t.Fatalf("init does not name the proxy: %+v", r)
+	}
+	n.must(shell + cure)
+	n.prints("etcdha init", 0, "accepted a test event", "etcdha member guard", "etcdha init --hosts 192.0.2.2,192.0.2.3")
+}
+
+// startPlainEtcd starts a cluster without TLS as units.
+func startPlainEtcd(members ...*node) {
+	for _, n := range members {
+		n.write("/etc/systemd/system/etcd.service", fmt.Sprintf(`[Service]
+ExecStart=/usr/local/bin/etcd --name=%s --data-dir=/var/lib/etcd --initial-cluster=%s --election-timeout=3000 \
+  --listen-client-urls=http://127.0.0.1:2379,http://%[3]s:2379 --advertise-client-urls=http://%[3]s:2379 \
+  --listen-peer-urls=http://%[3]s:2380 --initial-advertise-peer-urls=http://%[3]s:2380
+Restart=always
+[Install]
+WantedBy=multi-user.target
+`, n.name, strings.ReplaceAll(initialCluster(members), "https:", "http:"), n.address))
+		n.must("systemctl enable --now etcd")
+	}
+	members[0].eventually("etcdctl put /key value")
+}
