@@ -5,6 +5,9 @@ package systemd
 
 import _ "embed"
 
+// InitDropIn is the drop-in that etcdha init writes on each host.
+const InitDropIn = "/etc/systemd/system/etcdha.service.d/init.conf"
+
 var (
 	// Unit is etcdha.service.
 	//

@@ -16,36 +16,33 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	cp1, cp2, cp3, outside := c.boot("cp1"), c.boot("cp2"), c.boot("cp3"), c.boot("w1")
 	startPlainEtcd(cp1, cp2, cp3)
 	startPlainEtcd(outside)
-	cp3.must("rm /usr/local/bin/etcdha")
+	cp3.must("rm /usr/bin/etcdha /usr/local/bin/etcdha")
 	initBehindProxy(cp1, outside)
 
-	cp1.prints("etcdha init --hosts w9,cp1,w1,cp2,root@cp3:22", 11, "w1: it belongs to another cluster", "etcdha init --hosts w9,w1")
+	cp1.prints("etcdha init --hosts w9,cp1,w1,cp2,root@cp3:22", 11,
+		"/usr/local/bin/etcdha is installed", "w1: it belongs to another cluster", "etcdha init --hosts w9,w1")
 	outside.must("test ! -e /etc/etcdha")
 	for _, n := range []*node{cp1, cp2, cp3} {
 		n.must(`systemctl is-enabled etcdha && systemctl is-active etcdha && test -z "$(find /etc/etcdha -perm /077)"`)
 	}
 
-	cp1.must("mv etcdha-recovery-key.txt first-key && etcdctl put /first 1")
-	cp3.powerOff()
-	manual := strings.NewReplacer("cp2,cp3", "cp2", "=KEY", "="+siteWriter, "=SECRET", "="+siteWriterSecret)
-	credentials := blocks(t, "keys.md", "New credentials")[0]
-	cp1.prints(credentials, 10, "as the service")
-	cp2.must("grep -x " + siteWriterSecret + " /etc/etcdha/secrets/etcdha/secretKey")
-	cp1.must(manual.Replace(credentials))
-	cp1.must(manual.Replace(blocks(t, "keys.md", "Replace the node key")[0]))
-	cp1.must(manual.Replace(blocks(t, "keys.md", "Replace the recovery key")[0]))
-	cp3.powerOn()
-	cp3.eventually("etcdctl endpoint health")
-	cp1.must("etcdha init --hosts cp3 && etcdctl put /last 2")
+	cp1.must("rm etcdha-recovery-key.txt")
+	cp1.prints(blocks(t, "keys.md", "New credentials")[0], 10, "as the service")
+	cp1.must("for f in /etc/etcdha/secrets/etcdha/*Key; do ssh cp2 cat $f >$f; done") // it has kept the right ones
+
+	cp3.must("systemctl stop etcdha etcd")
+	cp1.prints(strings.ReplaceAll(blocks(t, "keys.md", "Replace the recovery key")[0], "cp2,cp3", "cp2"), 0, "warning: cp3")
+	cp1.must("etcdctl put /last 2")
+	cp1.prints("etcdha member remove cp3", 0, "If 192.0.2.3 leaves", "rm -rf /etc/etcdha")
 
 	cp1.eventually(siteShell + "etcdha snapshot extract now --config /dev/null --store $(cat store) --identity etcdha-recovery-key.txt" +
 		" --prefix / | grep /last")
-	cp3.must("etcdha daemon --once verify --leader-elect=false")
-	cp3.eventually("etcdha status")
+	cp2.must("etcdha daemon --once verify --leader-elect=false")
 
 	cp2.must(`printf '[Service]\nInaccessiblePaths=/etc/etcdha/secrets\n' >/etc/systemd/system/etcdha.service.d/own.conf`)
 	cp1.prints("echo '# edited' >>/etc/etcdha/config.yaml; etcdha init --hosts cp2", 1, "cp2: as the service", "old content again")
 	cp2.must("! grep -r -e edited -e 'Proof of' /etc/etcdha /run/systemd/system")
+	cp1.prints("etcdha member add cp4 --peer-urls http://192.0.2.4:2380", 0, "etcdha init --hosts 192.0.2.4")
 }
 
 const siteShell = "export AWS_ACCESS_KEY_ID=" + siteWriter + " AWS_SECRET_ACCESS_KEY=" + siteWriterSecret + "; "

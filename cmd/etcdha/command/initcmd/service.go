@@ -33,7 +33,7 @@ import (
 
 const (
 	unitFile     = "/etc/systemd/system/etcdha.service"
-	dropInFile   = unitFile + ".d/init.conf"
+	dropInFile   = systemd.InitDropIn
 	startService = "systemctl enable --now etcdha"
 	runtimeUnits = "/run/systemd/system"
 

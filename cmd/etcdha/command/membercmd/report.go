@@ -29,6 +29,7 @@ type stepReporter struct {
 	gone    membership.Step    // the last removal
 	added   quorum.ID          // the new member
 	last    membership.Step    // that was taken
+	taken   []membership.Step  // all of them
 	started map[quorum.ID]bool // new members whose start was explained
 	written map[string]string  // content of --out, by member
 	image   string             // of the other members; "": not known
@@ -163,6 +164,7 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 	leader := r.leader
 	r.seen, r.leader, r.why, r.last = o, o.Leader, "", p.Step
 	clear(r.toDo)
+	r.taken = append(r.taken, p.Step)
 	s := p.Step
 	switch s.Kind {
 	case quorum.AddLearner:

@@ -168,6 +168,7 @@ func (ch *memberChange) run(ctx context.Context) error {
 		}
 		return err
 	}
+	report.printService(ctx, o)
 	return report.finish(o)
 }
 
