@@ -52,14 +52,11 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 			}
 		}
 	}
-	// Until its restart, a daemon has encrypted changes to its old recipients. A new key can only restore from a later backup.
-	console.Printf(s.out, "\nThis host:\n")
-	err = s.prove(ctx, stepBackup)
 	if len(failed) == 0 {
-		return err
+		return nil
 	}
 	hints = append(hints, "then run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
-	return fail.ReplaceHint(errors.Join(append(errs, err)...), "%s", strings.Join(hints, "\n"))
+	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
 func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error {

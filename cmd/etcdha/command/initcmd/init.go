@@ -48,9 +48,8 @@ const (
 
 // Values of the hidden --step, with which init runs its parts elsewhere.
 const (
-	stepProof  = "proof"  // as the service
-	stepBackup = "backup" // as the service
-	stepJoin   = "join"   // on another host
+	stepProof = "proof" // as the service
+	stepJoin  = "join"  // on another host
 )
 
 // Command returns etcdha init.
@@ -86,7 +85,7 @@ installation to other nodes, also after a change, and starts the service here an
 				Action:      cmdline.NoneEmpty("hosts"),
 				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated",
 			},
-			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepBackup, stepJoin), Hidden: true},
+			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin), Hidden: true},
 			cmdline.DryRunFlag(),
 		}, o.store.PlaceFlags("`URL` or directory that gets the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
@@ -114,7 +113,7 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 		return err
 	case o.step == stepJoin:
 		return s.join(ctx)
-	case o.step != "":
+	case o.step == stepProof:
 		return s.printOutcome(ctx)
 	case len(s.namedHosts()) > 0 && !s.wantsService():
 		return fail.WithHint(fail.Usagef("--hosts sets up the service, which needs systemd and %s", option.DefaultConfig),
@@ -224,7 +223,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
 		s.warn("guard", "the etcd of this host would start on an empty disk, which the audit reports; run on it: etcdha member guard")
 	}
-	return f, s.prove(ctx, stepProof)
+	return f, s.prove(ctx)
 }
 
 func (s *setup) warn(step, format string, args ...any) {

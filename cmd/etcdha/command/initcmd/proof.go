@@ -18,14 +18,10 @@ type proof struct {
 	report func(snapshot.Check)
 }
 
-// run takes stepProof or stepBackup.
-func (p proof) run(ctx context.Context, step string) error {
+func (p proof) run(ctx context.Context) error {
 	service, err := daemoncmd.NewService(p.Call, p.config, nil)
 	if err != nil {
 		return err
-	}
-	if step == stepBackup {
-		return p.runJob(ctx, service.File(), jobname.Snapshot)
 	}
 	if err := p.check(ctx, service); err != nil {
 		return err

@@ -65,18 +65,18 @@ func networkVariables() []string {
 	}, func(name string) bool { return os.Getenv(name) == "" })
 }
 
-// prove takes stepProof or stepBackup as the service, if there will be one.
-func (s *setup) prove(ctx context.Context, step string) error {
+// prove runs the proof as the service, if there will be one.
+func (s *setup) prove(ctx context.Context) error {
 	here := proof{s, func(c snapshot.Check) { console.PrintCheck(s.out, c) }}
 	if !s.wantsService() {
-		return here.run(ctx, step)
+		return here.run(ctx)
 	}
 	unit := loadUnit()
 	if unit == nil {
 		s.warn("service", "its unit is masked or cannot be read, so the proof runs in this shell")
-		return here.run(ctx, step)
+		return here.run(ctx)
 	}
-	o, err := s.runAsService(ctx, unit, step)
+	o, err := s.runAsService(ctx, unit)
 	if err != nil {
 		return err
 	}
@@ -84,8 +84,8 @@ func (s *setup) prove(ctx context.Context, step string) error {
 	return o.err()
 }
 
-// runAsService takes a step in a temporary copy of the unit.
-func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service, step string) (*outcome, error) {
+// runAsService runs the proof in a temporary copy of the unit.
+func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*outcome, error) {
 	dir, err := os.MkdirTemp("/run", "etcdha-proof-")
 	if err != nil {
 		return nil, err
@@ -100,11 +100,11 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service, ste
 	if isHidden(program) {
 		program = cmp.Or(programOf(unit), program)
 	}
-	copied.content += fmt.Sprintf(proofSettings, inUnit(program), step, s.config, proofLimit.Seconds(), stdout, stderr)
+	copied.content += fmt.Sprintf(proofSettings, inUnit(program), stepProof, s.config, proofLimit.Seconds(), stdout, stderr)
 	if err := copied.create(secret); err != nil {
 		return nil, err
 	}
-	stop := s.Waiting(func() string { return step + " as the service" })
+	stop := s.Waiting(func() string { return "back up and rehearse as the service" })
 	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
 	stop()
 	if err != nil {
@@ -123,7 +123,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service, ste
 // printOutcome is the other end of runAsService.
 func (s *setup) printOutcome(ctx context.Context) error {
 	o := outcome{Variables: networkVariables()}
-	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx, s.step)
+	err := proof{s, func(c snapshot.Check) { o.Checks = append(o.Checks, c) }}.run(ctx)
 	o.Failure = remote.NewFailure(err)
 	o.Kind = slices.IndexFunc(errorKinds, func(kind error) bool { return errors.Is(err, kind) })
 	if f, err := option.ReadConfig(s.config); err == nil {
