@@ -48,7 +48,7 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 	for _, ref := range refs {
 		name, isInside := strings.CutPrefix(filepath.Clean(ref.Name), dir+"/")
 		if !isInside && ref.Kind == config.SecretFile {
-			s.warn("hosts", "%s is outside of %s, and is not copied", ref.Name, dir)
+			s.doubt("hosts", "%s is outside of %s, and is not copied", ref.Name, dir)
 		}
 		if !isInside || option.IsDir(ref.Name) {
 			continue

@@ -221,13 +221,9 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		return nil, err
 	}
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.warn("guard", "the etcd of this host would start on an empty disk, which the audit reports; run on it: etcdha member guard")
+		s.doubt("guard", "the etcd of this host would start on an empty disk, which the audit reports; run on it: etcdha member guard")
 	}
 	return f, s.prove(ctx)
-}
-
-func (s *setup) warn(step, format string, args ...any) {
-	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.NotComparable, Detail: "warning: " + fmt.Sprintf(format, args...)})
 }
 
 func (s *setup) ok(step, format string, args ...any) {

@@ -169,7 +169,7 @@ func (s *setup) undo(changes []change) (err error) {
 		}
 		failed := replaceFile(c.name, bytes.NewReader(c.old), secret)
 		if err = errors.Join(err, failed); failed == nil {
-			s.warn("configuration", "%s has its old content again", c.name)
+			s.doubt("configuration", "%s has its old content again", c.name)
 		}
 	}
 	return err

@@ -37,7 +37,7 @@ clusters:
 	return s
 }
 
-func (i installed) pack(t *testing.T) (*installation, error) {
+func (i installed) pack(t *testing.T) (*bundle, error) {
 	s := i.create(t)
 	f, err := option.ReadConfig(s.config)
 	expect.NoError(t, err)

@@ -73,7 +73,7 @@ func (s *setup) prove(ctx context.Context) error {
 	}
 	unit := loadUnit()
 	if unit == nil {
-		s.warn("service", "its unit is masked or cannot be read, so the proof runs in this shell")
+		s.doubt("service", "its unit is masked or cannot be read, so the proof runs in this shell")
 		return here.run(ctx)
 	}
 	o, err := s.runAsService(ctx, unit)
