@@ -45,6 +45,8 @@ type Cluster struct {
 	// Files is a hash of the contents of the key files. The caller that watches them sets it,
 	// so that a cluster with a changed key file compares as changed.
 	Files string
+	// OfHost means that the programs of this host use the cluster. The caller that knows the host sets it.
+	OfHost bool
 	// ReadFor is the job of the [Run] for which the cluster was read, without the keys of other jobs; "" if it is complete.
 	ReadFor jobname.Name
 	Line    int

@@ -16,6 +16,8 @@ type File struct {
 	Webhooks    []Webhook
 	Stores      []Store
 	Clusters    []Cluster
+	// HostCluster is the name of the cluster that keeps the files of the installer of this host, or "". A [Run] of any job has it.
+	HostCluster string
 
 	references []Reference
 }
@@ -58,5 +60,6 @@ func (r *reader) file(root entry) *File {
 	}
 	r.checkServer(&f.Server)
 	r.separateForeign(f)
+	f.HostCluster = hostCluster(f.Clusters)
 	return f
 }

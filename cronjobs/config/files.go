@@ -50,3 +50,13 @@ func (r *reader) checkFiles(all []Cluster) {
 		}
 	}
 }
+
+// hostCluster returns [File.HostCluster].
+func hostCluster(all []Cluster) string {
+	for _, c := range all {
+		if slices.ContainsFunc(c.WithFiles, isWord) {
+			return c.Name
+		}
+	}
+	return ""
+}

@@ -65,7 +65,12 @@ func readRun(path string, data []byte, o Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return readPart(path, data, o, s)
+	part, err := readPart(path, data, o, s)
+	if err != nil {
+		return nil, err
+	}
+	part.HostCluster = whole.HostCluster
+	return part, nil
 }
 
 // readOnce remembers the contents of files, since a pipe cannot be read again.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	shown "github.com/etcdha/etcdha/cronjobs/status"
@@ -126,7 +127,12 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 		t.add("tls", "", fail.WithHint(err, "caFile, certFile and keyFile of tls name them"))
 		return
 	}
-	t.add("endpoints", fmt.Sprintf("%d of %[1]d answer", len(cluster.Endpoints)), err)
+	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == endpoints.StaleCode })
+	if stale >= 0 && cluster.OfHost { // this host knows the members
+		t.warn("endpoints", "%s (%s)", seen.Findings[stale].Text, strings.ReplaceAll(seen.Findings[stale].Remedy, "\n", "; "))
+	} else {
+		t.add("endpoints", fmt.Sprintf("%d of %[1]d answer", len(cluster.Endpoints)), err)
+	}
 	t.id = seen.ID
 	t.members(seen)
 	t.capture(cluster)

@@ -5,9 +5,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 )
 
 // configWatch reads the configuration, and reports whether it has changed since. A change of a file that it names counts
@@ -21,6 +23,9 @@ type configWatch struct {
 
 	mu   sync.Mutex
 	sums map[string]contentSum // of each file when it was read
+
+	written config.File
+	fitted  []config.Cluster // its clusters after [endpoints.Fit]
 }
 
 type contentSum [sha256.Size]byte
@@ -49,10 +54,14 @@ func (w *configWatch) read() (*config.File, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.sums = make(map[string]contentSum) // changes from now on lead to a reload
+	w.written, w.fitted = config.File{}, nil
 	f, err := config.Read(w.path, config.Options{LookupEnv: os.LookupEnv, ReadConfig: w.content, ReadFile: w.content, Run: w.run})
 	if err != nil {
 		return nil, err
 	}
+	w.written = *f
+	w.fitted = w.fit()
+	f.Clusters = slices.Clone(w.fitted)
 	var names []string
 	for _, s := range f.Stores {
 		names = append(names, s.Files()...)
@@ -70,6 +79,14 @@ func (w *configWatch) read() (*config.File, error) {
 		f.Clusters[i].Files = w.sumOf(f.Clusters[i].Encryption)
 	}
 	return f, nil
+}
+
+// fit returns the clusters of the file for this host as it is now.
+func (w *configWatch) fit() []config.Cluster {
+	f := w.written
+	f.Clusters = slices.Clone(f.Clusters)
+	endpoints.Fit(&f, w.path == endpoints.ServiceConfig)
+	return f.Clusters
 }
 
 // know reads the files that were not read yet. The worker reports the errors.
@@ -91,7 +108,7 @@ func (w *configWatch) sumOf(e config.Encryption) string {
 	return hex.EncodeToString(all.Sum(nil))
 }
 
-// changed reports whether a file has changed. A file that hangs counts as unchanged.
+// changed reports whether a file, or the member of this host, has changed. A file that hangs counts as unchanged.
 func (w *configWatch) changed() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,5 +118,7 @@ func (w *configWatch) changed() bool {
 			return true
 		}
 	}
-	return false
+	return !slices.EqualFunc(w.fitted, w.fit(), func(a, b config.Cluster) bool {
+		return a.Local == b.Local && a.Cert == b.Cert && slices.Equal(a.Endpoints, b.Endpoints)
+	})
 }

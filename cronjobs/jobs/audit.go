@@ -32,11 +32,8 @@ func (w *Worker) audit(ctx context.Context, run cronjobs.Run) (string, error) {
 	members := membership.Connect(w.etcd, w.Now)
 	defer members.Close()
 	o := audit.Options{
-		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.cluster.Endpoints, Skip: w.cluster.Audit.Skip,
+		Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.finder.Complete(ctx, w.etcd), Skip: w.cluster.Audit.Skip,
 		Expected: cronjobs.Expected(w.cluster, w.Now()), Timeout: auditTimeout, Now: w.Now, Log: w.Log,
-	}
-	if learned := w.elsewhere.Load(); learned != nil { // the configured ones may be down
-		o.Endpoints = *learned
 	}
 	for _, s := range w.shelves {
 		o.Stores = append(o.Stores, audit.Store{URL: s.config.URL, Open: func(ctx context.Context) (*snapshot.Catalog, error) {

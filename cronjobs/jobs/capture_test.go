@@ -187,7 +187,10 @@ func TestCaptureThroughOtherMembers(t *testing.T) {
 	c.write("local")
 
 	c.stop()
-	worker.id.Add(1) // as if another cluster had taken their addresses
+	seen, err := worker.observe(t.Context())
+	w.must(err)
+	seen.ClusterID++ // as if another cluster had taken their addresses
+	worker.finder.Learn(seen)
 	if got := worker.usableEndpoints(t.Context()); !slices.Equal(got, w.config.Endpoints) {
 		t.Errorf("the capture would use %v", got)
 	}

@@ -44,7 +44,7 @@ func (w *Worker) checkKeptFiles() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), keysWait)
 	defer cancel()
-	return controlplane.CheckKeptFiles(ctx, w.cluster.WithFiles, id, w.knownEndpoints())
+	return controlplane.CheckKeptFiles(ctx, w.cluster.WithFiles, id, w.finder.Known())
 }
 
 // withoutFiles is the error of a backup that lacks the files that it should keep. The data of etcd matter more: the backup is

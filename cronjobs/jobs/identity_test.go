@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/membership"
 )
 
 // another starts another cluster with the certificates of the first one, so that only their ids tell them apart.
@@ -67,7 +68,8 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 	w.config.Name = name
 
 	// A member that is gone may have left its address to one of another cluster.
-	running.elsewhere.Store(&[]string{w.config.Endpoints[0], w.config.Local})
+	former := membership.Member{Listed: membership.Listed{ClientURLs: []string{w.config.Local}}}
+	running.finder.Learn(&membership.Observation{ClusterID: running.id.Load(), Members: []membership.Member{former}})
 	if seen := running.ObserveMembers(t.Context()); seen.Err == "" {
 		t.Errorf("observed another cluster: %+v", seen)
 	}

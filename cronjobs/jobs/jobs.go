@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -41,6 +42,7 @@ type Options struct {
 	Version       string    // of etcdha, for records and reports
 	Random        io.Reader // for ids; has to allow concurrent reads
 	AcceptForeign string    // a snapshot of another tool that passes even if it is suspicious
+	SaveMembers   bool      // keep the members in the state directory, for later processes
 	// Now has to be monotonic, as time.Now is.
 	Now func() time.Time
 	Log *slog.Logger
@@ -51,8 +53,7 @@ type Worker struct {
 	Options
 	cluster config.Cluster
 	etcd    etcdclient.Config
-	// elsewhere has the endpoints of the configuration, and the client URLs that the members advertise.
-	elsewhere atomic.Pointer[[]string]
+	finder  *endpoints.Finder
 	// id is etcd's id of the cluster, as its endpoints or its backups say; 0: not known yet.
 	id atomic.Uint64
 
@@ -84,6 +85,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 	o.Stores.log.Store(o.Log)
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
+	w.finder = endpoints.NewFinder(&w.cluster, o.Log)
 	if _, err := reading(w, "keys", func() (struct{}, error) { return struct{}{}, w.readKeys(c.Encryption) }); err != nil {
 		return nil, fmt.Errorf("cluster %s: %w", c.Name, err)
 	}

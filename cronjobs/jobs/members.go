@@ -38,40 +38,15 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 		options.ClusterID = id
 		return membership.Observe(ctx, client, options)
 	})
-	if err == nil {
-		w.id.Store(o.ClusterID)
-		var urls []string
-		for i := range o.Members {
-			urls = append(urls, o.Members[i].ClientURLs...)
-		}
-		learned := etcdclient.Learn(slices.Clone(w.cluster.Endpoints), urls)
-		w.elsewhere.Store(&learned)
+	if err != nil {
+		return nil, err
 	}
-	return o, err
-}
-
-// knownEndpoints returns the endpoints of the configuration, and the client URLs that the members were seen to advertise.
-func (w *Worker) knownEndpoints() []string {
-	if learned := w.elsewhere.Load(); learned != nil {
-		return *learned
+	w.id.Store(o.ClusterID)
+	w.finder.Learn(o)
+	if w.SaveMembers {
+		w.finder.Save()
 	}
-	return w.cluster.Endpoints
-}
-
-// anywhere calls ask with the endpoints of the configuration. If that fails, it calls ask again with the client URLs
-// that the members advertise as well. The configuration may name only the member on each host, and the active
-// instance must still see the cluster when its own member is down. By then, such an address may have a member of another
-// cluster, so the answer has to be that of the cluster with the given id. 0 allows any.
-func anywhere[T any](ctx context.Context, w *Worker, ask func(endpoints []string, id uint64) (T, error)) (T, error) {
-	got, err := ask(w.cluster.Endpoints, 0)
-	learned := w.elsewhere.Load()
-	if err == nil || ctx.Err() != nil || learned == nil || len(*learned) == len(w.cluster.Endpoints) {
-		return got, err
-	}
-	if again, err := ask(*learned, w.id.Load()); err == nil {
-		return again, nil
-	}
-	return got, err // the first error is about the configured endpoints
+	return o, nil
 }
 
 func (w *Worker) connect(ctx context.Context) (*snapshot.Cluster, error) {
@@ -156,6 +131,9 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 			bad = append(bad, f)
 		}
 	}
+	if stale, isAll := w.staleFindings(ctx, o); isAll { // a new node would not find the cluster
+		bad = append(bad, stale...)
+	}
 	if len(bad) == 0 {
 		return o.Summary(), nil
 	}
@@ -184,7 +162,7 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 	defer client.Close()
 	var done, warned []string
 	err := membership.Defrag(ctx, membership.DefragOptions{
-		Client: client, Observe: w.observeOptions(w.cluster.Endpoints), Who: w.who(), Free: worthDefrag, MayAct: run.MayAct,
+		Client: client, Observe: w.observeOptions(w.finder.Complete(ctx, w.etcd)), Who: w.who(), Free: worthDefrag, MayAct: run.MayAct,
 		Progress: func(p membership.DefragProgress) {
 			switch {
 			case p.Warning != "":
@@ -206,7 +184,7 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 // without quorum, the lock is not possible; then the backup is taken without it.
 func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 	client := membership.Connect(w.etcd, w.Now)
-	lock, err := client.Lock(ctx, w.cluster.Endpoints, w.who())
+	lock, err := client.Lock(ctx, w.finder.Complete(ctx, w.etcd), w.who())
 	if _, locked := errors.AsType[*membership.LockedError](err); locked || ctx.Err() != nil {
 		client.Close()
 		return nil, fmt.Errorf("lock the membership: %w", errors.Join(err, ctx.Err()))

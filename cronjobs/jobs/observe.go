@@ -131,7 +131,8 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	for _, a := range o.Alarms {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
-	for _, f := range findings(o) {
+	stale, _ := w.staleFindings(ctx, o)
+	for _, f := range append(findings(o), stale...) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}

@@ -37,7 +37,8 @@ func mayNeedDefrag(m *membership.Member) bool {
 func (w *Worker) hasFixedFinding(ctx context.Context, last *status.Audit) (bool, error) {
 	members := membership.Connect(w.etcd, w.Now)
 	defer members.Close()
-	o := audit.Options{Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: w.knownEndpoints(), Now: w.Now, Log: w.Log}
+	urls := w.finder.Complete(ctx, w.etcd)
+	o := audit.Options{Kubeconfig: w.cluster.Audit.Kubeconfig, Etcd: members, Endpoints: urls, Now: w.Now, Log: w.Log}
 	before := make(map[string]string)
 	for _, r := range last.Results {
 		hasFinding := r.Verdict == audit.Failed.String() || r.Verdict == audit.Warning.String()

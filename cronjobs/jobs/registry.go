@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -46,7 +48,9 @@ type Registry struct {
 	prefix string
 	local  string // endpoint of the member on this host, "" if there is none
 
-	endpoints *etcdclient.Endpoints
+	endpoints   *etcdclient.Endpoints
+	finder      *endpoints.Finder
+	isConnected atomic.Bool // the last request has succeeded
 
 	mu   sync.Mutex
 	self *election.Instance // see [election.Attendance]
@@ -56,7 +60,7 @@ type Registry struct {
 func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
 	etcd := connection(c)
 	r := &Registry{
-		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now),
+		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: endpoints.NewFinder(&c, o.Log),
 		prefix: registryPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
 	}
 	if r.local == "" {
@@ -79,6 +83,7 @@ func (r *Registry) Lead(ctx context.Context) (election.Lock, error) {
 
 // lock takes a lock that outlives ctx.
 func (r *Registry) lock(ctx context.Context, key string, member uint64) (election.Lock, error) {
+	r.findMembers(ctx)
 	kept, drop := context.WithCancel(context.WithoutCancel(ctx))
 	taken := context.AfterFunc(ctx, drop)
 	l, err := r.client.LockAt(kept, membership.LockOptions{

@@ -62,7 +62,10 @@ func (r *Registry) over(ctx context.Context, lease int64) (over bool) {
 
 // do sends a request to the endpoints, one after the other, until one answers.
 func (r *Registry) do(ctx context.Context, request func(context.Context, *grpc.ClientConn) error) error {
-	return r.endpoints.Try(ctx, func(endpoint string) error { return r.once(ctx, endpoint, request) })
+	r.findMembers(ctx)
+	err := r.endpoints.Try(ctx, func(endpoint string) error { return r.once(ctx, endpoint, request) })
+	r.isConnected.Store(err == nil)
+	return err
 }
 
 func (r *Registry) once(ctx context.Context, endpoint string, request func(context.Context, *grpc.ClientConn) error) (err error) {

@@ -43,7 +43,7 @@ func (s *slot) describe(ctx context.Context) (*runbook.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	etcd := controlplane.Open(s.etcd, "", s.observeOptions(s.Worker.cluster.Endpoints))
+	etcd := controlplane.Open(s.etcd, "", s.observeOptions(s.finder.Complete(ctx, s.etcd)))
 	defer etcd.Close()
 	book, err := runbook.Observe(ctx, seen, etcd.Registry)
 	if err != nil {

@@ -60,6 +60,14 @@ func (e *Endpoints) prefer(endpoint string) {
 	}
 }
 
+// Add puts the new ones among some endpoints first.
+func (e *Endpoints) Add(endpoints []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	isKnown := func(endpoint string) bool { return slices.Contains(e.all, endpoint) }
+	e.all = append(slices.DeleteFunc(slices.Clone(endpoints), isKnown), e.all...)
+}
+
 // Learn adds the client URLs that members advertise, as [Learn] does, in case no other endpoint answers.
 func (e *Endpoints) Learn(advertised []string) {
 	e.mu.Lock()

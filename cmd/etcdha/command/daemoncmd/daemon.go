@@ -22,6 +22,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/jobs"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -106,10 +107,14 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 	options.Elect, options.Single, options.Jobs.Log = false, single, slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	options.Load = func() (*config.File, error) {
 		f, err := config.Read(file, config.Options{Run: single})
-		for i := 0; err == nil && single != nil && i < len(f.Clusters); i++ {
+		if err != nil {
+			return nil, err
+		}
+		endpoints.Fit(f, file == option.DefaultConfig)
+		for i := 0; single != nil && i < len(f.Clusters); i++ {
 			f.Clusters[i].Capture = nil // a single run would warn that it does not capture
 		}
-		return f, err
+		return f, nil
 	}
 	return daemon.New(options)
 }
@@ -166,6 +171,7 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return fail.WithHint(fail.Usagef("--accept is for --once verify-foreign"), "for a backup of etcdha: etcdha snapshot accept ID")
 	}
 	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
+	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
 	if once {
 		options.Single = &config.Run{Job: jobname.Name(o.once), Clusters: o.clusters.Value()}
 	}

@@ -45,8 +45,6 @@ type settings struct {
 	Files       string // words for its keys, with commas
 	Audit       bool
 
-	LocalDiffers bool // Local is right only on this host
-
 	URL            string
 	Remote, Locked bool
 	Secrets        map[string]string // files, by the key of the store

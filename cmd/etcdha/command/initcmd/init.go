@@ -245,7 +245,6 @@ func (s *setup) printReminders(f *config.File) {
 		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here.\n"+
 			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
 	}
-	s.printLocal(f)
 }
 
 func (s *setup) printNext(ctx context.Context, f *config.File) error {

@@ -4,15 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
-	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
 // chooseLocal names the member on this host, if it is one of the endpoints. All nodes get the file, so the loopback URL of that
-// member is best. Without one, the endpoints become those of all members. Endpoints that the user has given stay.
+// member is best. Without one, the endpoints become those of all members, and each daemon finds its own.
+// Endpoints that the user has given stay.
 func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapshot.Cluster) {
 	endpoints := set.Etcd.Endpoints
 	if i := slices.IndexFunc(endpoints, etcdclient.OnLoopback); i >= 0 {
@@ -23,20 +22,18 @@ func (s *setup) chooseLocal(ctx context.Context, set *settings, cluster *snapsho
 		url := withScheme(set.Etcd, m.Endpoint)
 		return slices.Contains(endpoints, url) && host.IsLocal(url)
 	})
-	if i < 0 || set.Etcd.User != "" { // a password cannot be checked without quorum
+	if i < 0 {
 		return
 	}
-	own := cluster.Members[i]
-	set.Local = s.loopbackOf(ctx, set.Etcd, cluster.ID, own)
+	if set.Etcd.User == "" { // a password cannot be checked without quorum
+		set.Local = s.loopbackOf(ctx, set.Etcd, cluster.ID, cluster.Members[i])
+	}
 	switch isGiven := len(s.etcd.Endpoints()) > 0 || s.IsSet("discovery-srv"); {
 	case isGiven:
 	case set.Local != "":
 		set.Etcd.Endpoints = []string{set.Local}
 	default:
 		set.Etcd.Endpoints = votersOf(cluster)
-	}
-	if set.Local == "" && !set.ForChart { // all pods share one text
-		set.Local, set.LocalDiffers = withScheme(set.Etcd, own.Endpoint), true
 	}
 }
 
@@ -68,14 +65,4 @@ func votersOf(cluster *snapshot.Cluster) (endpoints []string) {
 	}
 	slices.Sort(endpoints)
 	return endpoints
-}
-
-// printLocal says what to change in a copy of the configuration.
-func (s *setup) printLocal(f *config.File) {
-	for _, c := range f.Clusters {
-		if c.Local != "" && !etcdclient.OnLoopback(c.Local) {
-			console.Printf(s.out, "\nThe key local differs on each host. In %s it is %s.\n"+
-				"On each node, it has to be the client URL of the member on that node.\n", s.config, c.Local)
-		}
-	}
 }

@@ -2,8 +2,10 @@ package option
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
 	"os"
 	"regexp"
 	"slices"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -18,7 +21,7 @@ import (
 )
 
 // DefaultConfig is the configuration of the service.
-const DefaultConfig = "/etc/etcdha/config.yaml"
+const DefaultConfig = endpoints.ServiceConfig
 
 // HasDefaultConfig reports whether this user can see [DefaultConfig].
 func HasDefaultConfig() bool {
@@ -28,7 +31,10 @@ func HasDefaultConfig() bool {
 
 // ReadConfig reads the configuration of the daemon for a person. Variables and files that only the service has are
 // [config.Placeholder], because the lack of a webhook must not stop a recovery. Its certificates are replaced by those of this host.
-func ReadConfig(path string) (*config.File, error) {
+func ReadConfig(path string) (*config.File, error) { return readConfig(path, path == DefaultConfig) }
+
+// readConfig passes isOfService to [endpoints.Fit].
+func readConfig(path string, isOfService bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{
 		LookupEnv: func(name string) (string, bool) { return cmp.Or(os.Getenv(name), config.Placeholder), true },
 		ReadFile: func(name string) ([]byte, error) {
@@ -41,6 +47,7 @@ func ReadConfig(path string) (*config.File, error) {
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, daemon.Titled(err))
 	}
+	endpoints.Fit(f, isOfService)
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; isUnknown(c.CACert, c.Cert, c.Key) {
 			own := hostConnection()
@@ -69,4 +76,13 @@ func HasOwnConfig(path string) (bool, error) {
 		return false, nil
 	}
 	return comments.ReplaceAllString(string(content), "") != comments.ReplaceAllString(systemd.Config, ""), err
+}
+
+// withOtherMembers returns the endpoints of a connection to a configured cluster, after other members if none of them answers.
+func withOtherMembers(ctx context.Context, log *slog.Logger, cluster *config.Cluster, etcd etcdclient.Config) []string {
+	all := endpoints.NewFinder(cluster, log).Complete(ctx, etcd)
+	if others := all[:len(all)-len(etcd.Endpoints)]; len(others) > 0 {
+		log.Warn("no configured endpoint answers: using other members", "endpoints", strings.Join(others, ","))
+	}
+	return all
 }

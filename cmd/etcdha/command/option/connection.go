@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -36,9 +37,10 @@ type Connection struct {
 
 	// These are set from the configuration.
 	zones           map[string]string
-	isOfHost        bool  // its cluster is that of this host
-	hasFileIdentity bool  // Client has its certificates or its user
-	undecided       error // it has several clusters, and nothing else names members
+	cluster         *config.Cluster // nil if the user has given endpoints
+	isOfHost        bool            // its cluster is that of this host
+	hasFileIdentity bool            // Client has its certificates or its user
+	undecided       error           // it has several clusters, and nothing else names members
 }
 
 // A ConnectionFlag is a flag for the connection to etcd. What the commands do with it follows from
@@ -197,7 +199,11 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
-	return config, o.readPassword(ctx, c, &config)
+	err := o.readPassword(ctx, c, &config)
+	if err == nil && o.cluster != nil {
+		config.Endpoints = withOtherMembers(ctx, c.Log, o.cluster, config)
+	}
+	return config, err
 }
 
 // isIdentified reports whether the user has selected a user or a CA.

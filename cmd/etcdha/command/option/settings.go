@@ -132,7 +132,8 @@ func (o options) resolve(ctx context.Context, c *cmdline.Call, named string) (Se
 	}
 	r := o.request(ctx, c)
 	s := Settings{File: cmp.Or(named, DefaultConfig), IsDefault: named == "", isRequired: named != "" || r.lacksStore()}
-	f, err := ReadConfig(s.File)
+	changesHosts := o.store != nil && o.store.NamesHosts != nil // then only addresses show that this host belongs to the cluster
+	f, err := readConfig(s.File, s.File == DefaultConfig && !changesHosts)
 	if err != nil {
 		if o.store != nil {
 			o.store.mayLackKeys = true

@@ -80,6 +80,7 @@ func belong(ctx context.Context, endpoints []string, cluster *config.Cluster) bo
 	if overlap(ctx, known, hostConnection().Endpoints) {
 		client.Endpoints = hostEndpoints(ctx, slog.New(slog.DiscardHandler))
 	}
+	client.Endpoints = withOtherMembers(ctx, slog.New(slog.DiscardHandler), cluster, client)
 	return overlap(ctx, endpoints, slices.Concat(client.Endpoints, client.Advertised(ctx)))
 }
 
@@ -144,6 +145,7 @@ func (o *Connection) use(ctx context.Context, c *cmdline.Call, s Settings) error
 			}
 			o.endpoints = *cli.NewStringSlice(file.Endpoints...)
 		}
+		o.cluster = s.Live
 	}
 	if o.isOfHost {
 		endpoints = []string{own.Endpoints[max(0, slices.IndexFunc(own.Endpoints, host.IsLocal))]}

@@ -1,0 +1,128 @@
+// Package endpoints finds the members of a configured cluster from this host, for the daemon and for the commands.
+//
+// The endpoints of the file come first. If none of them answers, the members that the daemon has seen are next, and then the endpoints
+// that the programs of this host use. A store is never a source: a clone would find the members of its original there.
+//
+// It is not offered to other programs: see docs/testing.md.
+package endpoints
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+const (
+	// defaultTimeout is for a connection without a command timeout.
+	defaultTimeout = 2 * time.Second
+	// stragglerWait is the time for further answers after the first one. A lost host must not delay each request by a whole timeout.
+	stragglerWait = 250 * time.Millisecond
+	// unknownCluster is the id for an answer without one, as etcd's grpc-proxy gives it.
+	unknownCluster = 1
+)
+
+// Finder finds the members of one cluster. It may be used concurrently.
+type Finder struct {
+	cluster *config.Cluster
+	log     *slog.Logger
+
+	mu   sync.Mutex
+	seen record // by this process
+
+	saving    sync.Mutex
+	hasWarned bool // that the record cannot be saved
+}
+
+// NewFinder makes no connection, and reads no file.
+func NewFinder(c *config.Cluster, log *slog.Logger) *Finder { return &Finder{cluster: c, log: log} }
+
+// Known returns the endpoints of the file, and the client URLs of the members that this process has seen last.
+func (f *Finder) Known() []string {
+	return etcdclient.Learn(slices.Clone(f.cluster.Endpoints), f.lastSeen().URLs)
+}
+
+// Complete returns the endpoints of a connection. If none of them answers, [Finder.Others] come before them.
+func (f *Finder) Complete(ctx context.Context, etcd etcdclient.Config) []string {
+	sources := f.sources(etcd)
+	if len(sources) == 0 || len(f.probe(ctx, etcd, record{URLs: etcd.Endpoints}).URLs) > 0 {
+		return etcd.Endpoints
+	}
+	return slices.Concat(f.firstAnswering(ctx, etcd, sources).URLs, etcd.Endpoints)
+}
+
+// Others returns the members that answer at other endpoints than those of a connection, and the id of their cluster.
+func (f *Finder) Others(ctx context.Context, etcd etcdclient.Config) (urls []string, clusterID uint64) {
+	found := f.firstAnswering(ctx, etcd, f.sources(etcd))
+	return found.URLs, found.ClusterID
+}
+
+// sources returns the lists of endpoints that a connection lacks, the best first.
+func (f *Finder) sources(etcd etcdclient.Config) (all []record) {
+	for _, r := range []record{f.recall(etcd), {URLs: hostEndpoints(f.cluster)}} {
+		r.URLs = slices.DeleteFunc(slices.Clone(r.URLs), func(url string) bool { return slices.Contains(etcd.Endpoints, url) })
+		if len(r.URLs) > 0 {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+func (f *Finder) firstAnswering(ctx context.Context, etcd etcdclient.Config, sources []record) record {
+	for _, r := range sources {
+		if found := f.probe(ctx, etcd, r); len(found.URLs) > 0 {
+			return found
+		}
+	}
+	return record{}
+}
+
+// probe returns the URLs of a record at which its cluster answers. If it has no id, the first answer decides.
+func (f *Finder) probe(ctx context.Context, etcd etcdclient.Config, r record) record {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(etcd.CommandTimeout, defaultTimeout))
+	defer cancel()
+	answers := make(chan record, len(r.URLs))
+	for _, url := range r.URLs {
+		go func() {
+			id, _ := f.clusterAt(ctx, etcd, url) // the caller reports the error of the configured endpoints
+			answers <- record{ClusterID: id, URLs: []string{url}}
+		}()
+	}
+	found := record{ClusterID: r.ClusterID}
+	for range r.URLs {
+		select {
+		case <-ctx.Done():
+		case a := <-answers:
+			found.ClusterID = cmp.Or(found.ClusterID, a.ClusterID)
+			if a.ClusterID != 0 && a.ClusterID == found.ClusterID {
+				found.URLs = append(found.URLs, a.URLs...)
+				time.AfterFunc(stragglerWait, cancel)
+			}
+		}
+	}
+	slices.Sort(found.URLs)
+	return found
+}
+
+// clusterAt returns the id of the cluster that answers at a URL, or 0.
+func (f *Finder) clusterAt(ctx context.Context, etcd etcdclient.Config, url string) (id uint64, err error) {
+	defer fail.Recover(f.log, &err)
+	client, err := etcd.Dial(url)
+	if err != nil {
+		return 0, err
+	}
+	defer client.Close()
+	list, err := pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{}) // needs no quorum
+	if err != nil {
+		return 0, err
+	}
+	return cmp.Or(list.GetHeader().GetClusterId(), unknownCluster), nil
+}
