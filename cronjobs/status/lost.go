@@ -83,7 +83,8 @@ func (s *Store) Suspicious() *Backup {
 
 // SuspiciousHint says what to do about a suspicious backup in a store.
 func (s *Store) SuspiciousHint(b *Backup) string {
-	return "find out why data are missing; if it was on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
+	return "find out why data are missing (etcdha recover --at TIME takes the whole cluster back); " +
+		"if it was on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
 // lost judges whether the cluster lacks data, or else the newest backup in a store.

@@ -104,13 +104,8 @@ func (b *book) goBack() {
 		n.eventually(`[[ $(kubectl -n kube-system get leases --no-headers -o custom-columns=:spec.renewTime | LC_ALL=C sort | grep ^2 | tail -n 1) > ` + at + " ]]")
 	}
 	n.eventually("kubectl delete configmap kept --ignore-not-found")
-	const example, id = "2026-11-20T23:52:11Z", `\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}`
-	steps := b.take("The API does not work any more")
-	b.known = strings.NewReplacer(example, at)
-	b.known = strings.NewReplacer(find(n.t, id, steps[1].lines), find(n.t, id, b.typeStep(steps[0], nil)))
-	for _, step := range steps[1:] {
-		b.typeStep(step, nil)
-	}
+	b.known = strings.NewReplacer("2026-11-20T23:52:11Z", at, "etcdha recover", "etcdha recover --yes")
+	b.typeStep(b.take("The API does not work any more")[0], nil)
 }
 
 // loseHosts moves etcd to new hosts.

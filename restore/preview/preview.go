@@ -7,6 +7,7 @@ package preview
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"hash/maphash"
 	"slices"
@@ -20,6 +21,8 @@ type Preview struct {
 	// Back are the objects that come back, and Gone those of the present cluster that the snapshot does not have, by type
 	// and namespace: the ids have no name. Gone is nil if the present cluster is not known.
 	Back, Gone map[objects.ID]int
+	// Missing and Changed are the objects in Back that the present cluster lacks, or has with another value. They are nil if Gone is.
+	Missing, Changed map[objects.ID]int
 
 	Nodes    []string  // that come back and do not exist in the present cluster
 	Blockers []Blocker // that can keep others from being changed
@@ -27,7 +30,7 @@ type Preview struct {
 }
 
 // New reads a snapshot, and one of the present cluster, which may be nil. prefix is kube-apiserver's --etcd-prefix, and without
-// has the keys that the restore leaves out. It remembers 8 bytes for each key, and more for nodes, Pods and volumes.
+// has the keys that the restore leaves out. It remembers 16 bytes for each key, and more for nodes, Pods and volumes.
 func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, without ...[]byte) (*Preview, error) {
 	back, err := read(ctx, prefix, snapshot, nil, without...)
 	if err != nil {
@@ -42,7 +45,12 @@ func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, wit
 	if err != nil {
 		return nil, err
 	}
-	p.Gone = now.counts
+	p.Gone, p.Changed, p.Missing = now.counts, now.changed, make(map[objects.ID]int)
+	for id, n := range back.counts {
+		if missing := n - now.shared[id]; missing > 0 {
+			p.Missing[id] = missing
+		}
+	}
 	p.Blockers = back.blocking(now.pods)
 	p.Volumes = claimedTwice(back.volumes, now.volumes)
 	for node := range back.nodes {
@@ -57,15 +65,22 @@ func New(ctx context.Context, prefix string, snapshot, present *dbfile.File, wit
 // contents is what a db has.
 type contents struct {
 	seed    maphash.Seed
-	keys    []uint64 // hashes, sorted
+	keys    []hashed // sorted by key
 	counts  map[objects.ID]int
 	nodes   map[string]bool
 	pods    map[name]bool // all of them
 	volumes map[string]Volume
 
+	shared, changed map[objects.ID]int // objects that the other db has too, and has with another value
+
 	webhooks []Blocker       // and others like them
 	behind   map[name][]name // Pods of each Service
 }
+
+// hashed has the hashes of a record.
+type hashed struct{ key, value uint64 }
+
+func byKey(a, b hashed) int { return cmp.Compare(a.key, b.key) }
 
 // name is that of an object in a namespace.
 type name struct{ namespace, name string }
@@ -75,28 +90,42 @@ func read(ctx context.Context, prefix string, db *dbfile.File, before *contents,
 	c := &contents{
 		seed: maphash.MakeSeed(), counts: make(map[objects.ID]int), nodes: make(map[string]bool),
 		pods: make(map[name]bool), volumes: make(map[string]Volume), behind: make(map[name][]name),
+		shared: make(map[objects.ID]int), changed: make(map[objects.ID]int),
 	}
 	err := db.ForEachLive(ctx, func(r dbfile.Record) error {
 		id, ok := objects.ParseKey(prefix, r.Key)
 		if !ok || slices.ContainsFunc(without, func(key []byte) bool { return bytes.Equal(key, r.Key) }) {
 			return nil
 		}
-		if before == nil {
-			c.keys = append(c.keys, maphash.Bytes(c.seed, r.Key))
-		}
-		if before == nil || !before.has(r.Key) {
-			c.counts[objects.ID{Type: id.Type, Namespace: id.Namespace}]++
-		}
+		c.count(objects.ID{Type: id.Type, Namespace: id.Namespace}, r, before)
 		c.add(id, r.Value)
 		return nil
 	})
-	slices.Sort(c.keys)
+	slices.SortFunc(c.keys, byKey)
 	return c, err
 }
 
-func (c *contents) has(key []byte) bool {
-	_, found := slices.BinarySearch(c.keys, maphash.Bytes(c.seed, key))
-	return found
+func (c *contents) hash(r dbfile.Record) hashed {
+	return hashed{maphash.Bytes(c.seed, r.Key), maphash.Bytes(c.seed, r.Value)}
+}
+
+// count adds a record to the numbers of its group. before may be nil.
+func (c *contents) count(group objects.ID, r dbfile.Record, before *contents) {
+	if before == nil {
+		c.keys = append(c.keys, c.hash(r))
+		c.counts[group]++
+		return
+	}
+	own := before.hash(r)
+	i, found := slices.BinarySearchFunc(before.keys, own, byKey)
+	if !found {
+		c.counts[group]++
+		return
+	}
+	c.shared[group]++
+	if before.keys[i] != own {
+		c.changed[group]++
+	}
 }
 
 // add remembers an object if others depend on it.

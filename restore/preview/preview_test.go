@@ -128,6 +128,12 @@ func TestPreview(t *testing.T) {
 	if diff := cmp.Diff(gone, p.Gone); diff != "" {
 		t.Errorf("gone (-want +got):\n%s", diff)
 	}
+	if diff := cmp.Diff(map[objects.ID]int{core("persistentvolumes", ""): 1}, p.Changed); diff != "" {
+		t.Errorf("changed (-want +got):\n%s", diff)
+	}
+	if p.Missing[core("nodes", "")] != 1 || p.Missing[core("namespaces", "")] != 0 {
+		t.Errorf("missing: %v", p.Missing)
+	}
 	if p.Back[core("nodes", "")] != 2 || p.Back[core("secrets", "shop")] != 1 || p.Back[core("persistentvolumes", "")] != 3 {
 		t.Errorf("back: %v", p.Back)
 	}

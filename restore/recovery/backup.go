@@ -27,6 +27,7 @@ type Backup struct {
 	Opens    bool             `json:"opens"`          // with the identities that were given
 	Files    bool             `json:"files"`          // it keeps files of a host
 	Log      Log              `json:"log"`
+	Cut      time.Time        `json:"cut,omitzero"` // a rollback ends at this time in its history, and uses no log
 
 	Lineage  string  `json:"lineage"`
 	Misdated bool    `json:"misdated,omitempty"` // Started is in the future
@@ -140,6 +141,9 @@ func (v *View) PassedOver() []string {
 
 // NeedsContent reports whether a plan depends on the content of the backup. It does not if its own cluster only has to go on.
 func (v *View) NeedsContent() bool {
+	if v.Rollback != nil {
+		return true
+	}
 	s := v.sourceOnHosts()
 	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
@@ -151,9 +155,15 @@ func (v *View) Readers() []*Host {
 	return readers
 }
 
+// cutMargin is how much too early a cut can be. Its revision is found by the leases of Kubernetes, which kubelets renew every 10 seconds.
+const cutMargin = 15 * time.Second
+
 // storeEnd returns the moment to which the store is restored.
 func (v *View) storeEnd() Moment {
 	b := v.Backup
+	if !b.Cut.IsZero() {
+		return Moment{b.state().Revision, b.Cut.Add(-cutMargin)}
+	}
 	if v.Revision != 0 && v.Revision != b.Log.Revision {
 		return Moment{v.Revision, b.began()} // the time of a revision is not known here
 	}
@@ -164,6 +174,9 @@ func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, 
 
 // BackupArgs returns the arguments that name the backup with its changes. They mean the same on every host, also if the log grows.
 func (v *View) BackupArgs() []string {
+	if cut := v.Backup.Cut; !cut.IsZero() {
+		return []string{v.Backup.ID, "--at", cut.Format(time.RFC3339Nano)}
+	}
 	if end := v.storeEnd(); end.Revision > v.Backup.Revision {
 		return []string{v.Backup.ID, "--rev", strconv.FormatInt(end.Revision, 10)}
 	}
@@ -178,6 +191,8 @@ func (v *View) Stored() string {
 		backup = "backup " + b.ID + " (dated in the future)"
 	}
 	switch end := v.storeEnd(); {
+	case !b.Cut.IsZero():
+		return fmt.Sprintf("%s (revision %d), from the history in backup %s", clock(b.Cut), end.Revision, b.ID)
 	case end.Revision <= b.Revision:
 		return backup
 	case end.Revision == b.Log.Revision && end.Time.After(unknownTime):

@@ -66,8 +66,14 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 	return etcdha("restore", append(args, "--kubernetes", "--apiserver-stopped", "--restore-id="+v.RestoreID)...)
 }
 
-// highestRevision returns the highest revision on any host, which clients may have seen.
+// highestRevision returns the highest revision on any host and in the store, which clients may have seen.
 func (v *View) highestRevision() (highest int64) {
+	if b := v.Backup; b != nil {
+		highest = max(b.Revision, b.Log.Revision)
+	}
+	if r := v.CurrentRollback(); r != nil {
+		highest = max(highest, r.Above)
+	}
 	for _, h := range v.Hosts {
 		highest = max(highest, cmp.Or(h.state(), new(State)).Revision)
 	}
@@ -106,6 +112,10 @@ func (v *View) serversFor(s *source, h *Host) []string {
 }
 
 func (v *View) save(h *Host) []remote.Command {
+	return []remote.Command{etcdha("snapshot save", v.saveArgs(h)...)}
+}
+
+func (v *View) saveArgs(h *Host) []string {
 	args := []string{"--cluster=" + v.Backup.Name}
 	for _, recipient := range v.recipients {
 		args = append(args, "--encrypt-to="+recipient)
@@ -119,12 +129,13 @@ func (v *View) save(h *Host) []remote.Command {
 			args = append(args, "--with-files="+name)
 		}
 	}
-	return []remote.Command{etcdha("snapshot save", args...)}
+	return args
 }
 
 func (v *View) compare(h *Host) []remote.Command {
 	args := v.BackupArgs()
-	if v.checkBackup() != nil || v.storeEnd().Revision > h.Backup.Log.Revision { // a salvage has needed neither the key nor the log
+	lacksLog := v.Backup.Cut.IsZero() && v.storeEnd().Revision > h.Backup.Log.Revision
+	if v.checkBackup() != nil || lacksLog { // a salvage has needed neither the key nor the log
 		args = args[:1]
 	}
 	return []remote.Command{etcdha("restore check", args...)}

@@ -115,7 +115,7 @@ func (s *State) isMoreThan(servers []string) bool {
 
 // finishStore takes the first backup of a restored cluster, and compares the cluster with the old one.
 func (v *View) finishStore(s *source) *Step {
-	on := filter(v.Readers(), func(h *Host) bool { return h.votes(s.state) || slices.Contains(v.apiServers(s), h) })
+	on := v.savers(s)
 	switch {
 	case len(on) == 0:
 	case v.lacksBackup(s) && v.canSave(s) && !slices.Contains(v.skipped, Save):
@@ -124,6 +124,11 @@ func (v *View) finishStore(s *source) *Step {
 		return newStep(Compare, on[:1], v.compare)
 	}
 	return nil
+}
+
+// savers returns the hosts that reach both the cluster and the store.
+func (v *View) savers(s *source) []*Host {
+	return filter(v.Readers(), func(h *Host) bool { return h.votes(s.state) || slices.Contains(v.apiServers(s), h) })
 }
 
 // lacksBackup reports whether the cluster was restored after its newest backup.
@@ -138,7 +143,10 @@ func (v *View) lacksBackup(s *source) bool {
 func (v *View) canSave(s *source) bool {
 	b := v.Backup
 	continues := v.roster(s).Cluster == b.Cluster || s.state.sameInstallation(b.state()) && s.state.Revision >= b.Revision
-	lacksRecipients := len(b.Keys) > 0 && !v.CanEncrypt
-	lacksKey := v.LacksKey || v.LacksSignKey || lacksRecipients
-	return continues && !lacksKey
+	return (continues || v.RolledBack() != nil) && !v.lacksSaveKey()
+}
+
+func (v *View) lacksSaveKey() bool {
+	lacksRecipients := len(v.Backup.Keys) > 0 && !v.CanEncrypt
+	return v.LacksKey || v.LacksSignKey || lacksRecipients
 }

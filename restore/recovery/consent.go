@@ -26,7 +26,7 @@ var unknownTime = time.Unix(0, 0)
 
 // end returns the moment up to which a restore has every write.
 func (v *View) end(s *source) Moment {
-	if s.way == restores {
+	if s.way != salvages {
 		return v.storeEnd()
 	}
 	end := Moment{v.Salvage.Revision, later(v.Salvage.Time, unknownTime)}
@@ -39,6 +39,10 @@ func (v *View) end(s *source) Moment {
 // risks returns a plan without steps. [View.Next] must not have failed.
 func (v *View) risks() *Plan {
 	p, s := &Plan{view: v}, v.source()
+	if v.Rollback.isPending(&s) {
+		p.Abandoned, p.Loss = v.missing(&s), new(v.storeEnd())
+		return p
+	}
 	if s.way != restores && s.way != salvages {
 		return p
 	}
@@ -81,7 +85,9 @@ func (p *Plan) OpenRisks() (risks []string, flags string) {
 		risks = append(risks, u.Label()+" was not reached, and may have newer data")
 		flags += " --gone " + text.Quote(u.Label())
 	}
-	if accepted := p.view.LoseAfter; p.Loss != nil && (accepted.IsZero() || p.Loss.Time.Before(accepted)) {
+	accepted := p.view.LoseAfter
+	isUnanswered := accepted.IsZero() && !p.view.GoesBack() // the moment of a rollback is an answer
+	if p.Loss != nil && (isUnanswered || p.Loss.Time.Before(accepted)) {
 		risks = append(risks, "writes after "+p.Loss.String()+" may be lost")
 		flags += " --lose-after " + p.Loss.Time.UTC().Format(time.RFC3339)
 	}

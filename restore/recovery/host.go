@@ -37,12 +37,15 @@ type Host struct {
 	Links   map[string]Link   `json:"links,omitempty"`   // by the peer URLs of the query
 	Serving map[string]*State `json:"serving,omitempty"` // by the client URLs of the query
 
-	Backup    *Backup `json:"backup,omitempty"`    // what a restore would give there
-	BackupErr string  `json:"backupErr,omitempty"` // why it can read none
+	Backup     *Backup `json:"backup,omitempty"`     // what a restore would give there
+	BackupErr  string  `json:"backupErr,omitempty"`  // why it can read none
+	BackupHint string  `json:"backupHint,omitempty"` // if its stores lack the moment of a rollback
 	// IsNameShared means that BackupErr lists several clusters with one name, of which the user has to choose.
 	IsNameShared bool `json:"isNameShared,omitempty"`
 
 	MissingFiles []string `json:"missingFiles,omitempty"` // among the kept files of the query
+
+	RolledBack *Rollback `json:"rolledBack,omitempty"` // from [RollbackFile]
 }
 
 // A Query says what a host is to observe besides itself.
@@ -53,6 +56,7 @@ type Query struct {
 	Damaged    []Copy   `json:"damaged,omitempty"`   // backups to skip
 	KeptFiles  []string `json:"keptFiles,omitempty"` // as in [Options.WithFiles]
 	Data       *Data    `json:"data,omitempty"`      // of its last report; unchanged files are not judged again
+	At         string   `json:"at,omitempty"`        // as in [Rollback]; "" for the newest backup
 
 	StoresAreImplied bool `json:"storesAreImplied,omitempty"` // as in [Options]
 }

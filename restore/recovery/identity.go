@@ -138,7 +138,7 @@ func (v *View) checkRivals(s *source) error {
 			continue
 		}
 		isSource := s.way != restores && rival.sameHistory(s.state)
-		couldServe := rival.Cluster != v.roster(s).Cluster && v.canFormQuorum(rival, v.where(func(h *Host) bool { return h.hasSoundData(rival) }))
+		couldServe := !v.roster(s).replaces(rival) && v.canFormQuorum(rival, v.where(func(h *Host) bool { return h.hasSoundData(rival) }))
 		if !isSource && (h.Etcd.Serving != nil || couldServe || rival.otherInstallation(s.state)) {
 			return v.rivalError(s, h)
 		}

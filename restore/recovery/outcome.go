@@ -30,6 +30,7 @@ type Task struct {
 // Tasks returns what remains to be done, in a view without a next step.
 func (v *View) Tasks() (all []Task) {
 	s := v.source()
+	all = v.rollbackTasks()
 	for _, u := range filter(v.missing(&s), func(u *Unreachable) bool { return !u.isUpIn(s.state) }) {
 		hosts := text.Quote(cmp.Or(first(s.hosts), v.Hosts[0]).Destination + "," + u.Addresses[0])
 		all = append(all, Task{"When " + u.Label() + " is back", "etcdha recover --hosts " + hosts, true})

@@ -15,6 +15,9 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkIdentity(); err != nil {
 		return nil, err
 	}
+	if v.Rollback != nil && v.Backup == nil {
+		return nil, ErrNoData
+	}
 	s := v.source()
 	switch s.way {
 	case unclear:
@@ -24,6 +27,12 @@ func (v *View) Next() (*Step, error) {
 	default:
 	}
 	if err := v.checkRivals(&s); err != nil {
+		return nil, err
+	}
+	if v.Rollback.isPending(&s) {
+		return v.goBack(&s)
+	}
+	if err := v.checkNoRollback(&s); err != nil {
 		return nil, err
 	}
 	switch s.way {

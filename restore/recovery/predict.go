@@ -67,6 +67,9 @@ func (v *View) after(step *Step) *View {
 			v.predictEtcd(step.Kind, &s, next.Hosts[i])
 			v.predictNode(step.Kind, &s, next.Hosts[i])
 		}
+		if step.Kind == SavePresent {
+			next.Hosts[i].Roster = v.withSaved(&Saved{Revision: s.state.Revision})
+		}
 		if step.Kind == Renew { // errors of TLS end
 			next.Hosts[i].Links = maps.Clone(h.Links)
 			maps.DeleteFunc(next.Hosts[i].Links, func(_ string, l Link) bool { return l.State == Rejected })
@@ -85,13 +88,14 @@ func (v *View) after(step *Step) *View {
 func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 	switch e := &h.Etcd; k {
 	case StopEtcd:
-		e.Enabled, e.Runs, e.Aside, e.Serving = false, false, false, nil
+		e.Enabled, e.Runs, e.Aside, e.Serving, e.Alarm = false, false, false, nil, ""
 	case SetUpEtcd, StartEtcd:
 		e.Service, e.Enabled, e.Runs, e.Aside = cmp.Or(e.Service, membership.RenderStaticPod), true, true, false
 	case Restore:
 		d := &Data{State: *s.state}
-		d.Cluster, d.Member, d.Members = math.MaxUint64, math.MaxUint64, []dbfile.Member{h.member(math.MaxUint64)}
-		d.Revision, d.Empty, e.Data = math.MaxInt64, false, d
+		d.Revision, d.Empty, e.Data = v.highestRevision()+2*RestoredRevision, false, d
+		id := math.MaxUint64 - uint64(d.Revision) // each restore gives new ids
+		d.Cluster, d.Member, d.Members = id, id, []dbfile.Member{h.member(id)}
 	case Join:
 		e.Data = &Data{State: *s.state}
 		fallthrough

@@ -122,6 +122,8 @@ func (v *View) Diagnosis() string {
 		store = " " + text.Count(v.Salvage.Unverified, "value") + " could not be compared with a second copy." + store
 	}
 	switch {
+	case v.Rollback.isPending(&s):
+		return v.describeRollback(&s)
 	case s.way == serves:
 		return v.describeServing(&s)
 	case s.way == starts:

@@ -17,6 +17,7 @@ type Roster struct {
 	Members    []dbfile.Member `json:"members"`
 	APIServers map[string]bool `json:"apiServers,omitempty"` // as in [State]
 	Loss       *Moment         `json:"loss,omitempty"`       // of the approved restore
+	Rollback   *Rollback       `json:"rollback,omitempty"`
 }
 
 const (
@@ -28,7 +29,7 @@ const (
 
 // roster returns the roster of an unfinished recovery, with the members of the source.
 func (v *View) roster(s *source) *Roster {
-	r := &Roster{APIServers: make(map[string]bool)}
+	r := &Roster{APIServers: make(map[string]bool), Rollback: v.CurrentRollback()}
 	for _, h := range v.Hosts {
 		if h.Roster != nil {
 			r.add(h.Roster.Cluster, h.Roster.Members, h.Roster.APIServers)
@@ -54,6 +55,11 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 
 // isOf reports whether the recovery began with this cluster. r may be nil.
 func (r *Roster) isOf(s *State) bool { return r != nil && r.Cluster == s.Cluster }
+
+// replaces reports whether the recovery, or a rollback during it, began with this cluster.
+func (r *Roster) replaces(s *State) bool {
+	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
+}
 
 // shouldVote reports whether a host is meant to have a voter. A learner is not promoted, and a removed member does not come back.
 func (v *View) shouldVote(h *Host, s *source) bool {
@@ -105,9 +111,10 @@ func (v *View) knownMembers() (all []dbfile.Member) {
 	return append(all, v.ownBackup().Members...)
 }
 
-// ownBackup returns the state of the backup, or an empty one if that is of another cluster.
+// ownBackup returns the state of the backup, or an empty one if that is of another cluster. A rollback keeps the present hosts.
 func (v *View) ownBackup() *State {
-	if v.Backup == nil || v.CheckStore() != nil {
+	keepsHosts := v.Rollback != nil && v.Rollback.From != 0
+	if v.Backup == nil || keepsHosts || v.CheckStore() != nil {
 		return new(State)
 	}
 	return v.Backup.state()

@@ -20,6 +20,8 @@ type Executor interface {
 	Run(ctx context.Context, step *Step, on *Host, limit time.Duration) (string, error)
 	// SetRoster writes [RosterFile] on all hosts, or removes it if the roster is nil.
 	SetRoster(context.Context, *Roster) error
+	// SetRolledBack writes [RollbackFile] on all hosts.
+	SetRolledBack(context.Context, *Rollback) error
 }
 
 // Recovery brings a control plane back.
@@ -100,7 +102,7 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 			v, err = r.take(ctx, v, step)
 			confirmed = false
 		case isDone && len(v.LeftOut()) == 0:
-			return v, r.Executor.SetRoster(ctx, nil)
+			return v, r.finish(ctx, v)
 		case isDone && confirmed: // the next call goes on with the roster
 			return v, nil
 		case !confirmed: // the hosts were not observed at the same instant
@@ -114,6 +116,31 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 		}
 	}
 	return nil, err
+}
+
+// finish records a rollback, so that its command line is not run twice by mistake, and removes the roster.
+func (r *Recovery) finish(ctx context.Context, v *View) error {
+	if rollback := v.RolledBack(); rollback != nil {
+		ended := *rollback
+		ended.Result, ended.Ended = v.source().state.Cluster, r.Now()
+		if err := r.Executor.SetRolledBack(ctx, &ended); err != nil {
+			return err
+		}
+	}
+	return r.Executor.SetRoster(ctx, nil)
+}
+
+// markDone notes a successful step. The hosts keep the id of a backup of the present, for a call that goes on later.
+func (r *Recovery) markDone(ctx context.Context, v *View, k Kind, printed string) error {
+	r.done = append(r.done, k)
+	if k != SavePresent {
+		return nil
+	}
+	saved, err := ParseSaved(printed)
+	if err != nil {
+		return fmt.Errorf("%s: %w", k, err)
+	}
+	return r.Executor.SetRoster(ctx, v.withSaved(saved))
 }
 
 // approve has a plan approved, and returns a new view, because the user may have thought for long.
@@ -155,7 +182,9 @@ func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error)
 		return nil, errors.Join(r.lostSince(ctx, v), fatal)
 	}
 	if all == nil {
-		r.done = append(r.done, step.Kind)
+		if err := r.markDone(ctx, v, step.Kind, printed); err != nil {
+			return nil, err
+		}
 	}
 	return r.observe(ctx)
 }
@@ -176,7 +205,8 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	case errors.Is(err, remote.ErrDisconnected):
 		return true
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
-		isOptional := r.plan.view.StoresAreImplied && r.plan.view.source().way != restores
+		v := r.plan.view
+		isOptional := v.StoresAreImplied && v.source().way != restores && v.CurrentRollback() == nil
 		if k == Compare && !isOptional { // it only reads, and members that have just joined can be slow
 			return r.attempts[attempt{k, h.Destination}] < maxStarts
 		}

@@ -63,6 +63,13 @@ func (m *model) SetRoster(_ context.Context, r *Roster) error {
 	return nil
 }
 
+func (m *model) SetRolledBack(_ context.Context, r *Rollback) error {
+	for _, h := range m.view.Hosts {
+		h.RolledBack = r
+	}
+	return nil
+}
+
 func (m *model) Run(_ context.Context, step *Step, on *Host, _ time.Duration) (string, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -72,6 +79,9 @@ func (m *model) Run(_ context.Context, step *Step, on *Host, _ time.Duration) (s
 	err := m.during(step, on)
 	if err == nil {
 		m.apply(step, on)
+	}
+	if step.Kind == SavePresent {
+		return fmt.Sprintf(`{"id": "present", "revision": %d}`, m.view.source().state.Revision), err
 	}
 	return "", err
 }

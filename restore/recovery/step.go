@@ -31,6 +31,8 @@ const (
 	Rotate         Kind = "let kubelet renew its certificate"
 	Rewire         Kind = "let kube-apiserver use all members"
 	Save           Kind = "take a backup"
+	SavePresent    Kind = "take a backup of the present"
+	Preview        Kind = "compare with the present"
 	Compare        Kind = "compare with the old backup"
 
 	// These have no commands.
@@ -59,7 +61,9 @@ func newStep(k Kind, on []*Host, commands func(*Host) []remote.Command) *Step {
 func (s *Step) Label() string { return names(s.On) + ": " + string(s.Kind) }
 
 // NeedsStore reports whether the commands need the store and its keys.
-func (k Kind) NeedsStore() bool { return slices.Contains([]Kind{Certify, Restore, Save, Compare}, k) }
+func (k Kind) NeedsStore() bool {
+	return slices.Contains([]Kind{Certify, Restore, Save, SavePresent, Preview, Compare}, k)
+}
 
 // Limit returns how long a step may take with a db of this many bytes. It allows for overloaded hosts, and for a link of 30 Mbit/s.
 func (k Kind) Limit(size int64) time.Duration {

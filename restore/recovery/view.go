@@ -7,7 +7,7 @@
 //
 //   - Nothing changes while the hosts, or the hosts and the store, belong to two clusters.
 //   - The cluster comes back with its newest data. An empty cluster does not count, and another one is replaced only on request.
-//   - Only a loss of data leads to a restore. A host that cannot be seen, a partition and an etcd that does not start do not.
+//   - Only a loss of data, or a [Rollback], leads to a restore. An unseen host, a partition and an etcd that does not start do not.
 //   - No etcd starts that could bootstrap a cluster, and no kube-apiserver uses two clusters.
 //   - Only approved steps run, and nothing is deleted: old data get another name.
 //
@@ -42,6 +42,7 @@ type Options struct {
 	Replace   []string                  // clusters that may be replaced, by [State.Fingerprint]
 	Revision  int64                     // up to which the log of the backup is restored; 0: its end
 	Target    []membership.TargetMember // the members that the cluster will have; none: its old ones
+	Rollback  *Rollback                 // from [View.BeginRollback]; View.Backup then ends at its moment
 
 	RestoreID    string // gives a restored cluster ids that no earlier restore had
 	CanEncrypt   bool   // a new backup

@@ -142,7 +142,9 @@ func (c *Cluster) dataLost() Disaster {
 		When:  "The newest backup comes back, with the changes that were captured after it. What was written after that is lost. " + ifDamaged,
 		Steps: slices.Concat(
 			c.chooseLineage(),
-			c.restoreAll(newest),
+			c.stopAll(),
+			[]Step{{On: OneMember, Commands: c.restoreOver(newest)}},
+			c.comeBack(OneMember),
 			[]Step{{On: OneMember, Commands: []string{"etcdha restore check " + newest + c.storeFlags}}},
 		),
 	}
@@ -159,11 +161,6 @@ func (c *Cluster) lineage() string { return "LINEAGE=" + text.Quote(c.Name+"/"+c
 
 // chosen sets the backup for the commands that follow. Its id is clear also if the store has backups of several lives of the cluster.
 func (c *Cluster) chosen() string { return "BACKUP=" + c.Backup.ID }
-
-// restoreAll returns the steps that restore the cluster from the store.
-func (c *Cluster) restoreAll(source string, flags ...string) []Step {
-	return slices.Concat(c.stopAll(), []Step{{On: OneMember, Commands: c.restoreOver(source, flags...)}}, c.comeBack(OneMember))
-}
 
 // untilServes returns a command that waits until etcd has a leader, or fails with the end of its log. It starts no other shell, because etcdha
 // is a function in that of a rehearsal.
@@ -224,25 +221,22 @@ func (c *Cluster) changed() Disaster {
 }
 
 func (c *Cluster) overwritten() Disaster {
-	const at = "AT=2026-11-20T23:52:11Z"
-	when := "The whole cluster goes back to the last good minute, and everything after it is lost. Put that minute into AT, in UTC."
-	save := []string{"etcdha snapshot save" + c.sealFlags + c.storeFlags}
-	if len(c.Backup.Recipients) > 0 && c.sealFlags == "" {
-		request, commands := c.saveWithTypedKeys()
-		when, save = when+" "+request, commands
+	when := "The whole cluster goes back to the last good minute. Put that minute into AT, in UTC. " +
+		"The command needs ssh to the other hosts. It shows what will change, asks, and prints the line that undoes it."
+	commands, seal := []string{"AT=2026-11-20T23:52:11Z"}, c.sealFlags
+	if len(c.Backup.Recipients) > 0 && seal == "" {
+		request, settings, flags := c.typedKeys()
+		when, commands, seal = when+" "+request, then(commands, settings...), flags
 	}
 	return Disaster{
 		Title: "The API does not work any more after bad changes",
 		When:  when,
-		Steps: append([]Step{
-			{On: OneMember, Commands: then(save, at, `etcdha restore --at "$AT" --preview`+c.storeFlags)},
-			{Note: "The preview names the backup that has this minute.", On: OneMember, Commands: []string{c.chosen()}},
-		}, c.restoreAll(`"$BACKUP"`, `--at="$AT"`)...),
+		Steps: []Step{{On: OneMember, Commands: then(commands, `etcdha recover --at "$AT"`+seal+c.storeFlags)}},
 	}
 }
 
-// saveWithTypedKeys asks for each recipient of the backup, whose manifest has only their fingerprints.
-func (c *Cluster) saveWithTypedKeys() (request string, commands []string) {
+// typedKeys asks for each recipient of the backup, whose manifest has only their fingerprints.
+func (c *Cluster) typedKeys() (request string, commands []string, flags string) {
 	request, names := "Put the public key of your backups into RECIPIENT.", []string{"RECIPIENT"}
 	if n := len(c.Backup.Recipients); n > 1 {
 		request, names = fmt.Sprintf("Your backups have %d public keys: put each into one of the RECIPIENT variables.", n), nil
@@ -250,12 +244,11 @@ func (c *Cluster) saveWithTypedKeys() (request string, commands []string) {
 			names = append(names, fmt.Sprint("RECIPIENT", i+1))
 		}
 	}
-	save := "etcdha snapshot save"
 	for _, name := range names {
 		commands = append(commands, name+"=age1...")
-		save += ` --encrypt-to="$` + name + `"`
+		flags += ` --encrypt-to="$` + name + `"`
 	}
-	return request, append(commands, save+c.storeFlags)
+	return request, commands, flags
 }
 
 func then(first []string, more ...string) []string {

@@ -9,8 +9,8 @@ import (
 const join = "etcdha member join --set-aside"
 
 // restoreOver is [Cluster.restore] for a host that can have old data. They stay in place if the restore fails.
-func (c *Cluster) restoreOver(source string, flags ...string) []string {
-	return []string{c.restore(source, append(flags, "--set-aside")...)}
+func (c *Cluster) restoreOver(source string) []string {
+	return []string{c.restore(source, "--set-aside")}
 }
 
 // restore returns the command that restores a cluster of one member.

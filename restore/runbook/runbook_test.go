@@ -131,7 +131,7 @@ func TestASaveHasAllConfiguredRecipients(t *testing.T) {
 	if err := errors.Join(c.AddStores(stores), c.Write(book)); err != nil {
 		t.Fatal(err)
 	}
-	const want = "save --encrypt-to=age1a --encrypt-to=age1b --recipients-file=/keys\n"
+	const want = "AT\" --encrypt-to=age1a --encrypt-to=age1b --recipients-file=/keys\n"
 	if text := book.String(); !strings.Contains(text, want) || strings.Contains(text, "RECIPIENT") {
 		t.Error(text)
 	}
@@ -144,7 +144,7 @@ func TestASaveWithoutAConfigurationAsksForEachRecipient(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(book.String(), `RECIPIENT2=age1...
-    etcdha snapshot save --encrypt-to="$RECIPIENT1" --encrypt-to="$RECIPIENT2"`) {
+    etcdha recover --at "$AT" --encrypt-to="$RECIPIENT1" --encrypt-to="$RECIPIENT2"`) {
 		t.Error(book)
 	}
 }

@@ -45,6 +45,8 @@ type Fleet struct {
 	backup      *recovery.Backup   // once its content was read
 	damaged     []recovery.Copy
 	salvage     *recovery.Salvage
+
+	installation *recovery.Installation // of the newest backup, during a rollback
 }
 
 // connected is a host that is locked.
@@ -97,6 +99,10 @@ func (f *Fleet) view() *recovery.View {
 	}
 	slices.SortStableFunc(v.Hosts, func(a, b *recovery.Host) int { return cmp.Compare(a.Name, b.Name) })
 	v.Backup = cmp.Or(f.backup, v.Backup)
+	if f.Rollback != nil && v.Backup != nil { // the keys of new backups do not go back in time
+		v.Backup = new(*v.Backup)
+		v.Backup.Installation = f.installation
+	}
 	v.Resolve()
 	return v
 }
@@ -126,6 +132,9 @@ const reportLimit = 10 * time.Minute
 func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
 	q.Data, q.Damaged, q.StoresAreImplied = old.Etcd.Data, f.damaged, f.StoresAreImplied
+	if f.Rollback != nil {
+		q.At = f.Rollback.At
+	}
 	query, err := json.Marshal(q)
 	if err != nil {
 		return err
@@ -134,7 +143,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
 	switch {
 	case c.hasReadStores:
-		h.Backup, h.BackupErr, h.IsNameShared = old.Backup, old.BackupErr, old.IsNameShared
+		h.Backup, h.BackupErr, h.BackupHint, h.IsNameShared = old.Backup, old.BackupErr, old.BackupHint, old.IsNameShared
 	case f.mayGetStores(c):
 		r = f.withStores(r, c, f.allStores()...)
 	default:
@@ -172,25 +181,45 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	if step.Kind == recovery.Save {
 		return "", f.save(ctx, r, on, progress)
 	}
+	if step.Kind == recovery.SavePresent {
+		return f.write(ctx, r, on, progress)
+	}
 	if step.NeedsStore() {
 		r = f.withStores(r, c, f.storesOf(on)...)
 	}
 	return c.Run(ctx, r, progress)
 }
 
-// SetRoster implements [recovery.Executor]. One host is enough, because the disks of others can be full.
+// GoBack turns the recovery into a rollback. The hosts read the stores again, for its moment.
+func (f *Fleet) GoBack(r *recovery.Rollback) {
+	f.installation = f.view().Backup.Installation
+	f.Rollback = r
+	f.forgetBackup()
+}
+
+// SetRoster implements [recovery.Executor].
 func (f *Fleet) SetRoster(ctx context.Context, roster *recovery.Roster) error {
-	data, err := json.Marshal(roster)
+	return setFile(ctx, f.hosts, recovery.RosterFile, roster)
+}
+
+// SetRolledBack implements [recovery.Executor].
+func (f *Fleet) SetRolledBack(ctx context.Context, r *recovery.Rollback) error {
+	return setFile(ctx, f.hosts, recovery.RollbackFile, r)
+}
+
+// setFile writes a file as JSON, or removes it for nil. One host is enough, because the disks of others can be full.
+func setFile[T any](ctx context.Context, hosts []*connected, name string, content *T) error {
+	data, err := json.Marshal(content)
 	if err != nil {
 		return err
 	}
-	errs := each(f.hosts, func(c *connected) error {
-		args := []string{"rm", "-f", recovery.RosterFile}
-		if roster != nil {
-			if err := c.WriteFile(ctx, recovery.RosterFile, data); err != nil {
+	errs := each(hosts, func(c *connected) error {
+		args := []string{"rm", "-f", name}
+		if content != nil {
+			if err := c.WriteFile(ctx, name, data); err != nil {
 				return err
 			}
-			args = []string{"sync", recovery.RosterFile}
+			args = []string{"sync", name}
 		}
 		_, err := c.Run(ctx, remote.Request{Commands: []remote.Command{{Args: args}}, Limit: time.Minute}, nil)
 		return err

@@ -43,11 +43,16 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 	if len(f.damaged) == known {
 		return nil
 	}
+	f.forgetBackup()
+	return f.refresh(ctx, v.Query())
+}
+
+// forgetBackup lets the hosts read the stores again in their next report.
+func (f *Fleet) forgetBackup() {
 	f.backup = nil
 	for _, c := range f.hosts {
 		c.hasReadStores = false
 	}
-	return f.refresh(ctx, v.Query())
 }
 
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {

@@ -169,3 +169,17 @@ func TestTheSoundCopyIsRestored(t *testing.T) {
 	expect.NoError(t, err)
 	equal(t, "steps", s.ran(cp1, "step"), []string{"step +storeB +storeA"})
 }
+
+func TestARollbackKeepsTheNewestRecipients(t *testing.T) {
+	s := newSite(t)
+	backupFor := func(key string) []*recovery.Backup {
+		return []*recovery.Backup{{ID: key, Cluster: 7, Installation: &recovery.Installation{Recipients: []string{key}}}}
+	}
+	s.nodes[0].backups = backupFor("new")
+	expect.NoError(t, s.connect("192.0.2.1"))
+	s.observe()
+	s.with(func() { s.nodes[0].backups = backupFor("old") })
+	s.GoBack(&recovery.Rollback{At: "old"})
+	b := s.observe().Backup
+	equal(t, "backup and recipients", append([]string{b.ID}, b.Installation.Recipients...), []string{"old", "new"})
+}

@@ -31,16 +31,16 @@ func (f *Fleet) allStores() (indexes []int) {
 }
 
 // write runs a request with one store after the other until it succeeds, beginning with that of the host.
-func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (all error) {
+func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) (_ string, all error) {
 	c := f.connection(on)
 	for _, store := range slices.Concat(f.storesOf(on), on.Backup.Failed) {
-		_, err := c.Run(ctx, f.withStores(r, c, store), progress)
+		printed, err := c.Run(ctx, f.withStores(r, c, store), progress)
 		if _, isOfCommand := errors.AsType[*remote.Failure](err); !isOfCommand {
-			return err
+			return printed, err
 		}
 		all = errors.Join(all, err)
 	}
-	return all
+	return "", all
 }
 
 // save takes a backup to one store, and copies it to the others.
@@ -48,7 +48,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	for _, name := range on.MissingFiles {
 		f.Log.Warn("the new backup lacks a file of the configuration", "host", on.Name, "file", name)
 	}
-	if err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
+	if _, err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
 		return err
 	}
 	c := f.connection(on)
@@ -61,7 +61,8 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 
 // RecordTried adds the record of a successful dry run to a store.
 func (f *Fleet) RecordTried(ctx context.Context, on *recovery.Host) error {
-	return f.write(ctx, etcdha(time.Minute, "recover", "look", "--tried"), on, nil)
+	_, err := f.write(ctx, etcdha(time.Minute, "recover", "look", "--tried"), on, nil)
+	return err
 }
 
 // dropStores goes on with only the data on the hosts.

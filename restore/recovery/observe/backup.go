@@ -17,14 +17,14 @@ import (
 )
 
 // Backup describes what a restore from the stores would give, without the damaged backups. urls has all stores, by their index.
-func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged []recovery.Copy) (*recovery.Backup, error) {
+func Backup(ctx context.Context, stores *source.Stores, urls []string, q recovery.Query) (*recovery.Backup, error) {
 	identify := func(s source.Store) recovery.Store {
 		return recovery.Store{Index: slices.Index(urls, s.URL), Place: source.Place(s.URL)}
 	}
 	isDamaged := func(s source.Store, l snapshot.Listing) bool {
-		return slices.Contains(damaged, recovery.Copy{Store: identify(s).Index, ID: l.ID})
+		return slices.Contains(q.Damaged, recovery.Copy{Store: identify(s).Index, ID: l.ID})
 	}
-	choice, err := stores.Choose(ctx, source.Query{Ref: source.Now, Unattended: true, Skip: isDamaged})
+	choice, err := choose(ctx, stores, q.At, isDamaged)
 	if err != nil {
 		return nil, err
 	}
@@ -48,6 +48,26 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged [
 	for _, p := range stores.Failed {
 		found.Failed = append(found.Failed, slices.Index(urls, p.URL))
 	}
+	addPassed(found, choice)
+	if q.At != "" {
+		endAt(found, choice, q.At)
+	}
+	return found, nil
+}
+
+// choose returns the newest state, or that at the moment of a rollback.
+func choose(ctx context.Context, s *source.Stores, at string, isDamaged func(source.Store, snapshot.Listing) bool) (*source.Choice, error) {
+	if at == "" {
+		return s.Choose(ctx, source.Query{Ref: source.Now, Unattended: true, Skip: isDamaged})
+	}
+	choice, err := chooseMoment(ctx, s, at)
+	if err == nil && isDamaged(choice.Store, snapshot.Listing{ID: choice.Backup.ID}) {
+		return nil, fail.Verificationf("backup %s is damaged", choice.Backup.ID)
+	}
+	return choice, err
+}
+
+func addPassed(found *recovery.Backup, choice *source.Choice) {
 	for _, p := range choice.Passed {
 		if p.ID == "" {
 			found.FailedStores = append(found.FailedStores, fmt.Sprintf("%s, which may have newer data: %v", source.Place(p.URL), p.Reason))
@@ -59,7 +79,6 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, damaged [
 			found.Unavailable = p.Reason.Error()
 		}
 	}
-	return found, nil
 }
 
 func hasOneLineage(ctx context.Context, catalog snapshot.Catalog) (bool, error) {

@@ -62,7 +62,7 @@ func TestDoubtsAboutALogAreReported(t *testing.T) {
 	store, b := storeWithChanges(t, dir)
 	readLog := func() recovery.Log {
 		stores := &source.Stores{Open: []source.Store{{URL: dir, Catalog: &snapshot.Catalog{Store: store, Cluster: "shop"}}}}
-		found, err := Backup(t.Context(), stores, []string{dir}, nil)
+		found, err := Backup(t.Context(), stores, []string{dir}, recovery.Query{})
 		expect.NoError(t, err)
 		equal(t, "cluster", found.Cluster, 0xc1)
 		return found.Log
@@ -103,7 +103,7 @@ func TestAnUnavailableBackupIsReported(t *testing.T) {
 	store, old := storeWithChanges(t, dir)
 	newer := putManifest(t, dir, old.Cluster.Lineage, 20, "")
 	catalog := &snapshot.Catalog{Store: withoutBackup{store, newer.ID}, Cluster: "shop"}
-	found, err := Backup(t.Context(), &source.Stores{Open: []source.Store{{URL: dir, Catalog: catalog}}}, []string{dir}, nil)
+	found, err := Backup(t.Context(), &source.Stores{Open: []source.Store{{URL: dir, Catalog: catalog}}}, []string{dir}, recovery.Query{})
 	expect.NoError(t, err)
 	equal(t, "backup", found.ID, old.ID)
 	expect.Contains(t, found.Unavailable, newer.ID)

@@ -39,6 +39,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 		return nil, err
 	}
 	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
+	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts have none
 	setup := etcdflags.OfHost("/")
 	client := clientsOf(setup, login)
 	var parts fail.Group

@@ -86,6 +86,9 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	if h.Backup = backup; backupErr != nil {
 		h.Backup, h.BackupErr = nil, backupErr.Error()
 		_, h.IsNameShared = errors.AsType[*snapshot.LineagesError](backupErr)
+		if q.At != "" && errors.Is(backupErr, fail.ErrUsage) {
+			h.BackupHint = fail.Hint(backupErr)
+		}
 	}
 	_, err = option.JSON.Print(c.Stdout, h)
 	return err
@@ -109,7 +112,7 @@ func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recover
 		if err != nil {
 			return nil, err
 		}
-		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q.Damaged)
+		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q)
 		if err == nil {
 			b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
 		}

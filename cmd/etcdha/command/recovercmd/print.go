@@ -44,7 +44,7 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 }
 
 // printPlan prints the commands, and then the risks, so that these are next to the question.
-func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
+func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview string) {
 	console.Printf(c.Stdout, "%s\n", v.Diagnosis())
 	if len(plan.Steps) == 0 {
 		return
@@ -52,7 +52,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
 	for _, step := range plan.Steps {
 		printCommands(c, step)
 	}
-	console.Printf(c.Stdout, "\n")
+	fmt.Fprintln(c.Stdout, preview)
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}

@@ -16,7 +16,8 @@ import (
 
 // printDeadNodes names the Nodes of the hosts that a recovery has left behind.
 func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
-	if !p.hadWork || len(v.Unreachable)+len(v.Target) == 0 {
+	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil
+	if !p.hadWork || hasSameHosts {
 		return
 	}
 	nodes, err := hosts.Nodes(ctx)

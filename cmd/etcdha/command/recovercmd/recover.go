@@ -25,17 +25,19 @@ import (
 type recoverOptions struct {
 	hosts, gone, replace cli.StringSlice
 	target               string // a file
+	at                   string
 	loseAfter            time.Time
 	revision             int64
 	dryRun, yes          bool
 	seal                 option.Seal
 	store                option.Store
 
-	unusable error // why the hosts do not get the stores of the default file
+	wanted   recovery.Rollback // by --at
+	unusable error             // why the hosts do not get the stores of the default file
 }
 
-// Command returns etcdha recover.
-func Command() *cli.Command {
+// Command returns etcdha recover. steps are the hidden commands that other groups have for it.
+func Command(steps ...*cli.Command) *cli.Command {
 	o := new(recoverOptions)
 	o.store.Need = option.Optional
 	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
@@ -43,27 +45,33 @@ func Command() *cli.Command {
 		Name:  "recover",
 		Usage: "bring back a control plane whose etcd is lost, on all of its hosts",
 		UsageText: `etcdha recover --store s3://backups/etcd --identity key.txt
-etcdha recover --hosts cp1,cp2,cp3 --dry-run`,
+etcdha recover --hosts cp1,cp2,cp3 --dry-run
+etcdha recover --at 2026-11-20T02:40:00Z`,
 		Description: `It looks at every host over ssh, says what has happened, shows what it will run on which
 host, and asks once. The newest data win: those of members, also of a minority, or else
 the newest backup with the changes that were captured after it. Nothing is deleted.
-If it is interrupted, run it again.`,
+If it is interrupted, run it again. With --at, the whole cluster goes back in time.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: cmdline.NoneEmpty("hosts"), Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated (default: this one, and those that its data name)"},
 			&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
 			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
 			&cli.StringSliceFlag{Name: "replace", Destination: &o.replace, Action: cmdline.NoneEmpty("replace"), Usage: "replace this other `CLUSTER` on the hosts, named as recover has shown it, and lose its objects"},
+			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
+				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
+				Usage: "take the whole cluster back to `TIME`, or to the backup with this id, even if it serves",
+			},
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the change log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
 			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "ask nothing: --gone and --lose-after have the answers"},
 		}, o.store.Flags(), o.seal.KeyFlags()),
-		Subcommands: []*cli.Command{lookCommand(), inspectCommand()},
+		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
 		Action:      cmdline.Action(recoverAll, o),
 	}
 }
 
-func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+// check refuses an invalid command line, and parses --at.
+func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 	if err := c.NoArgs(); err != nil {
 		return err
 	}
@@ -72,6 +80,14 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	if setup := etcdflags.OfHost("/"); setup.IsManaged() && len(o.hosts.Value()) == 0 {
 		return setup.Err
+	}
+	o.wanted, err = o.parseAt(c)
+	return err
+}
+
+func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+	if err := o.check(c); err != nil {
+		return err
 	}
 	hosts, err := o.newFleet(ctx, c)
 	if err != nil {
@@ -86,22 +102,33 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	r := &recovery.Recovery{
 		Executor: hosts, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: p.waiting, Did: p.did,
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
-			plan, err := o.approve(ctx, c, v, again)
+			plan, err := o.approve(ctx, c, v, hosts, again)
 			p.hadWork = p.hadWork || err == nil && len(plan.Steps) > 0
 			return plan, err
 		},
 	}
+	if o.at != "" {
+		if err := o.beginRollback(ctx, c, r, hosts); err != nil {
+			return err
+		}
+	}
 	if o.dryRun {
 		return o.try(ctx, c, r, hosts)
 	}
+	return o.run(ctx, c, r, hosts, p)
+}
+
+func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet, p *progress) error {
 	v, err := r.Run(ctx)
 	if err == nil {
 		o.printOutcome(c, v, p)
 		printDeadNodes(ctx, v, hosts, p)
 		o.printServices(c, v, hosts.IsHere)
+		o.printUndo(c, v.RolledBack())
 		err = errors.Join(v.LeftOut()...)
 	}
-	if ctx.Err() != nil && p.hadWork {
+	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
+	if hasStopped && p.hadWork {
 		console.PrintThen(c.Stderr, "The recovery has not ended. To go on:", c.Retyped())
 	}
 	return fail.WithHint(err, "fix the cause, and repeat: %s", c.Retyped())
@@ -110,16 +137,14 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 }
 
 // show prints the hosts and the plan, for a dry run as for a real one.
-func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan, error) {
+func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
 	if v.Backup != nil && v.Backup.Hidden != "" {
 		c.Log.Warn(v.Backup.Hidden + ": using the oldest versions")
 	}
 	printStores(c, v, len(o.store.URLs.Value()))
-	for _, h := range v.Hosts {
-		if h.IsNameShared {
-			return nil, fail.WithHint(fail.Usagef("%s", h.BackupErr), "add --cluster NAME/LINEAGE for the cluster of these hosts")
-		}
+	if err := cmp.Or(checkOneName(v), o.checkReadable(v)); err != nil {
+		return nil, err
 	}
 	plan, err := v.Plan()
 	isTrial := o.dryRun && err == nil && len(plan.Steps) == 0
@@ -136,18 +161,34 @@ func (o *recoverOptions) show(c *cmdline.Call, v *recovery.View) (*recovery.Plan
 		hint := "fix that; if only the data on the hosts should count, omit --store, and give --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
 	}
+	if err != nil {
+		return nil, err
+	}
+	preview, err := previewOf(ctx, v, hosts)
 	if err == nil {
-		printPlan(c, v, plan)
+		printPlan(c, v, plan, preview)
 	}
 	return plan, err
 }
 
+// checkOneName refuses stores in which several clusters use the name.
+func checkOneName(v *recovery.View) error {
+	for _, h := range v.Hosts {
+		if h.IsNameShared {
+			return fail.WithHint(fail.Usagef("%s", h.BackupErr), "add --cluster NAME/LINEAGE for the cluster of these hosts")
+		}
+	}
+	return nil
+}
+
 // approve shows a plan, and asks one question for all of it.
-func (o *recoverOptions) approve(ctx context.Context, c *cmdline.Call, v *recovery.View, again bool) (*recovery.Plan, error) {
+func (o *recoverOptions) approve(
+	ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet, again bool,
+) (*recovery.Plan, error) {
 	if again {
 		console.Printf(c.Stdout, "\nThe hosts have changed, and need another plan.\n\n")
 	}
-	switch plan, err := o.show(c, v); {
+	switch plan, err := o.show(ctx, c, v, hosts); {
 	case err != nil || len(plan.Steps) == 0:
 		return plan, err
 	case !o.yes && console.CanAsk():
@@ -168,7 +209,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	if err != nil {
 		return err
 	}
-	switch plan, err := o.show(c, v); {
+	switch plan, err := o.show(ctx, c, v, hosts); {
 	case err != nil:
 		return err
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:

@@ -31,6 +31,8 @@ import (
 type previewOptions struct {
 	wanted  bool
 	against string // FILE or ID
+
+	onlyChanges bool
 }
 
 func (o *previewOptions) flags() []cli.Flag {
@@ -67,6 +69,10 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 	p, err := preview.New(ctx, prefix, back.DB, presentDB, without...)
 	if err != nil {
 		return fmt.Errorf("preview %s: %w", src.Name, err)
+	}
+	if o.preview.onlyChanges {
+		printChanges(c.Stdout, p, back, present)
+		return nil
 	}
 	if len(p.Back) == 0 && len(p.Gone) == 0 {
 		return fail.Usagef("--preview: no Kubernetes objects found below %s", prefix)
@@ -165,11 +171,16 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	default:
 		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
 	}
+	printHazards(w, p, ". --without TYPE/NAME, or --without "+webhooks+", leaves them out")
+}
+
+// printHazards prints what can keep the restored cluster from working. remedy is appended to the sentence about blockers.
+func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	if len(p.Nodes) > 0 {
 		console.Printf(w, "\nNodes that do not exist any more come back: %s\n", strings.Join(p.Nodes, ", "))
 	}
 	if len(p.Blockers) > 0 {
-		fmt.Fprintf(w, "\n%s until a Pod of their Service runs. --without TYPE/NAME, or --without %s, leaves them out:\n", console.Paint(w, console.Yellow, "These block requests"), webhooks)
+		fmt.Fprintf(w, "\n%s until a Pod of their Service runs%s:\n", console.Paint(w, console.Yellow, "These block requests"), remedy)
 		tab := console.NewColumns(w)
 		for _, b := range p.Blockers {
 			console.PrintRow(tab, "  "+b.ID.String(), "Service "+b.Service, "blocks "+b.Blocks)

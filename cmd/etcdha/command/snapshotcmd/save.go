@@ -30,10 +30,21 @@ type saveOptions struct {
 	seal                 option.Seal
 	store                option.Store
 	etcd                 option.Connection
+
+	printsManifest bool // in place of the text for people
 }
 
-func saveCommand() *cli.Command {
-	o := new(saveOptions)
+// RecoverSaveCommand returns what recover --at runs on a host, because it has to know the backup.
+func RecoverSaveCommand() *cli.Command {
+	command := newSaveCommand(&saveOptions{printsManifest: true})
+	command.Hidden, command.Usage = true, "take a backup, and print its manifest, for recover"
+	command.UsageText, command.Description = "", ""
+	return command
+}
+
+func saveCommand() *cli.Command { return newSaveCommand(new(saveOptions)) }
+
+func newSaveCommand(o *saveOptions) *cli.Command {
 	o.store.Need = func(c *cmdline.Call) option.Need {
 		if len(c.Args) > 0 { // as in etcdctl, a FILE is the only target
 			return option.WantsNoStore
@@ -128,14 +139,23 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 	saved, err := snapshot.Save(ctx, s)
 	if saved != nil {
-		w := c.Stdout
-		if s.Out != nil {
-			w = c.Stderr
-		}
-		printSaved(w, c.Args, s, saved)
-		printAfterSave(w, c, o, s, saved, urls)
+		err = errors.Join(err, o.print(c, s, saved, urls))
 	}
 	return errors.Join(err, lost)
+}
+
+func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
+	w := c.Stdout
+	if s.Out != nil {
+		w = c.Stderr
+	}
+	if o.printsManifest && len(saved.Stores) > 0 && saved.Stores[0].Err == nil {
+		_, err := option.JSON.Print(w, saved.Stores[0].Backup.Manifest)
+		return err
+	}
+	printSaved(w, c.Args, s, saved)
+	printAfterSave(w, c, o, s, saved, urls)
+	return nil
 }
 
 // chooseTarget sets where the snapshot goes beside the stores, and how it is sealed.

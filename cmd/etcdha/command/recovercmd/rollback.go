@@ -1,0 +1,132 @@
+package recovercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/duration"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/fleet"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// parseAt returns the rollback that --at asks for.
+func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ error) {
+	switch {
+	case o.at == "":
+		return wanted, nil
+	case c.IsSet("rev"):
+		return wanted, fail.Usagef("--at and --rev are two ways to choose a moment: give one")
+	case !o.hasStore():
+		return wanted, fail.WithHint(fail.Usagef("--at needs the store of the backups"), "give --store, or set ETCDHA_STORE")
+	}
+	if _, isID := (snapshot.Listing{ID: o.at}).Began(); isID {
+		return recovery.Rollback{At: o.at}, nil
+	}
+	at, err := cmdline.ParseTime("at", o.at)
+	switch {
+	case err != nil:
+		return wanted, err
+	case at.IsZero(): // it would mean no moment
+		return wanted, fail.Usagef("--at %s is before any backup", o.at)
+	case at.After(cmdline.Now()):
+		return wanted, fail.WithHint(fail.Usagef("--at %s is in the future", o.at), "a time without a zone is in UTC")
+	}
+	if _, isAbsolute := duration.ParseTime(o.at, time.Time{}); !isAbsolute {
+		wanted.Relative, at = o.at, at.Truncate(time.Second)
+	}
+	wanted.At = at.UTC().Format(time.RFC3339Nano)
+	return wanted, nil
+}
+
+// beginRollback takes a backup of the present, and turns the recovery into a rollback.
+func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet) error {
+	v, err := r.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(checkOneName(v), o.checkReadable(v)); err != nil {
+		return err
+	}
+	rollback, save, err := v.BeginRollback(o.wanted, cmdline.Now())
+	if err != nil {
+		return err
+	}
+	c.Typed["at"] = []string{rollback.At} // in a printed line, a duration would mean a later time
+	if save != nil && !o.dryRun {
+		printed, err := hosts.Run(ctx, save, save.On[0], save.Limit(v.Backup.Size))
+		saved, parseErr := recovery.ParseSaved(printed)
+		if err := cmp.Or(err, parseErr); err != nil {
+			return fmt.Errorf("%s: %w", save.Label(), err)
+		}
+		console.Printf(c.Stdout, "Saved the present as backup %s.\n\n", saved.ID)
+	}
+	hosts.GoBack(rollback)
+	return awaitCapture(ctx, rollback, v.Backup.Log)
+}
+
+// captureDelay is how long a change can take to reach the store, with the interval that init writes for a bucket.
+const captureDelay = 15 * time.Second
+
+// awaitCapture gives the change log time to reach a moment of the last seconds. It is more exact than the history in a backup.
+func awaitCapture(ctx context.Context, r *recovery.Rollback, log recovery.Log) error {
+	at, isTime := duration.ParseTime(r.At, time.Time{})
+	if !isTime || log.Until.After(at) {
+		return nil
+	}
+	return timer.Sleep(ctx, min(captureDelay, at.Add(captureDelay).Sub(cmdline.Now())))
+}
+
+// checkReadable returns why no host has found a backup for a rollback. A host without the store knows the least.
+func (o *recoverOptions) checkReadable(v *recovery.View) error {
+	if o.at == "" || v.Backup != nil {
+		return nil
+	}
+	h := v.Hosts[max(0, slices.IndexFunc(v.Hosts, func(h *recovery.Host) bool { return h.BackupHint != "" }))]
+	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.unusable, errors.New(h.BackupErr)))
+	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "this lists all moments: etcdha snapshot list --history"))
+}
+
+// previewOf returns the text that says which objects a rollback changes, or "" for another recovery.
+func previewOf(ctx context.Context, v *recovery.View, hosts recovery.Executor) (string, error) {
+	if !v.GoesBack() {
+		return "", nil
+	}
+	step := v.PreviewStep()
+	printed, err := hosts.Run(ctx, step, step.On[0], step.Limit(v.Backup.Size))
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", step.Label(), err)
+	}
+	return printed, nil
+}
+
+// printUndo prints the line that undoes a finished rollback, which may be nil.
+func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
+	if r == nil {
+		return
+	}
+	console.Printf(c.Stdout, "\nThe cluster has gone back to %s.\n", r.At)
+	if r.Saved == nil {
+		return
+	}
+	console.Printf(c.Stdout, "Backup %s has the replaced cluster up to revision %d, when no kube-apiserver ran any more.\n",
+		r.Saved.ID, r.Saved.Revision)
+	console.Printf(c.Stdout, "If other clients wrote to etcd after that, their writes are only in the old data.\n")
+	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}
+	if name, _, hasLineage := strings.Cut(o.store.Cluster, "/"); hasLineage {
+		line += " --cluster " + text.Quote(name+"/"+r.Saved.Cluster.Lineage)
+		omitted = append(omitted, "cluster")
+	}
+	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return slices.Contains(omitted, flag) })
+	console.PrintThen(c.Stdout, "To undo this:", line+c.Repeat(kept...))
+}

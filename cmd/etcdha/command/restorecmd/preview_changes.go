@@ -1,0 +1,51 @@
+package restorecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/preview"
+	"github.com/etcdha/etcdha/restore/source"
+)
+
+// RecoverPreviewCommand returns what recover --at runs on a host. Unlike restore --preview, it omits the objects that stay as they are.
+func RecoverPreviewCommand() *cli.Command {
+	o := &restoreOptions{preview: previewOptions{wanted: true, onlyChanges: true}}
+	return &cli.Command{
+		Name: "preview", Hidden: true, Usage: "print which objects a restore changes, for recover", ArgsUsage: option.FileOrID,
+		Flags:  slices.Concat(o.moment.Flags(), o.source.Flags()),
+		Action: cmdline.Action(previewChanges, o),
+	}
+}
+
+func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) error {
+	src, err := o.moment.OpenOnly(ctx, c, &o.source)
+	if err != nil {
+		return err
+	}
+	return previewRestore(ctx, c, o, src)
+}
+
+// printChanges compares a snapshot with the present, which may be nil.
+func printChanges(w io.Writer, p *preview.Preview, back, present *source.Opened) {
+	keys := text.Count(back.Report.TotalKeys, "key")
+	if present == nil {
+		fmt.Fprintf(w, "\nThe cluster will have %s. It does not answer, so it is not known which objects change.\n", keys)
+	} else {
+		fmt.Fprintf(w, "\nThe cluster will have %s, and has %d now.\n", keys, present.Report.TotalKeys)
+	}
+	if present != nil && len(p.Back)+len(p.Gone) > 0 {
+		printCounts(w, "Will come back", p.Missing)
+		printCounts(w, "Will be changed back", p.Changed)
+		printCounts(w, console.Paint(w, console.Red, "Will be gone"), p.Gone)
+	}
+	printHazards(w, p, "")
+}

@@ -1,0 +1,48 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/source"
+)
+
+// chooseMoment returns the state for [recovery.Rollback.At], in whichever lineage has it.
+func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*source.Choice, error) {
+	when, isTime := timeOf(at)
+	if !isTime {
+		return stores.Choose(ctx, source.Query{Ref: at})
+	}
+	choice, err := stores.Choose(ctx, source.Query{Ref: source.Now, Time: when})
+	isInHole := err == nil && choice.Moment == nil && when.Before(choice.Backup.Period().Since)
+	if !isInHole && !errors.Is(err, source.ErrNoMoment) {
+		return choice, err
+	}
+	hint := "this lists all moments: etcdha snapshot list --history"
+	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
+		hint = "for the last backup before that time, give: --at " + before.Backup.ID + "\n" + hint
+	}
+	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup has that moment"), "%s", hint)
+}
+
+func timeOf(at string) (_ time.Time, ok bool) {
+	when, err := time.Parse(time.RFC3339, at)
+	return when, err == nil
+}
+
+// endAt lets a backup end at the moment of a rollback. Later backups and changes do not matter.
+func endAt(b *recovery.Backup, choice *source.Choice, at string) {
+	b.Log, b.Suspects = recovery.Log{Revision: choice.Revision}, nil
+	switch when, isTime := timeOf(at); {
+	case !isTime:
+	case choice.Moment == nil:
+		b.Cut, b.Log.Revision = when, 0 // a host with the change log is more exact, and is preferred
+	case choice.Moment.Uncaptured.IsZero():
+		b.Log.Until = when
+	default:
+		b.Passed = append(b.Passed, "the last writes before "+at+": the capture did not run then, so their times are not known")
+	}
+}

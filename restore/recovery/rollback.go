@@ -1,0 +1,223 @@
+package recovery
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// A Rollback replaces a cluster with its own past. It differs from other recoveries only until the data are restored: they then have the
+// highest revision, and so count as the newest. The [Roster] keeps it until it has ended, and [RollbackFile] afterwards.
+type Rollback struct {
+	At       string `json:"at"`                 // a time in RFC 3339, or the id of a backup
+	Relative string `json:"relative,omitempty"` // what the user typed, if that was a duration
+
+	From  uint64 `json:"from"`            // id of the cluster that is replaced; 0: its data were lost
+	Above int64  `json:"above"`           // a revision that it had not reached at the beginning; later rollbacks have higher ones
+	Saved *Saved `json:"saved,omitempty"` // its last backup, taken without kube-apiservers
+
+	Result uint64    `json:"result,omitempty"` // id of the restored cluster
+	Ended  time.Time `json:"ended,omitzero"`
+}
+
+// Saved is the output of [SavePresent]: a part of the manifest of the backup.
+type Saved struct {
+	ID       string `json:"id"`
+	Revision int64  `json:"revision"`
+	Cluster  struct {
+		Lineage string `json:"lineage"`
+	} `json:"cluster"`
+}
+
+// ParseSaved parses the output of [SavePresent].
+func ParseSaved(printed string) (*Saved, error) {
+	saved := new(Saved)
+	return saved, json.Unmarshal([]byte(printed), saved)
+}
+
+// RollbackFile has the last finished [Rollback] in JSON.
+const RollbackFile = "/var/lib/etcdha-rollback.json"
+
+// isSame reports whether two command lines ask for the same. A duration means another time in each call.
+func (r *Rollback) isSame(other Rollback) bool {
+	return r.At == other.At || r.Relative != "" && r.Relative == other.Relative
+}
+
+// isPending reports whether the data still have to be restored. r may be nil.
+func (r *Rollback) isPending(s *source) bool {
+	return r != nil && s.state.Revision-r.Above < RestoredRevision
+}
+
+// CurrentRollback returns the rollback of this call, or else an unfinished one, or nil.
+func (v *View) CurrentRollback() *Rollback {
+	all := []*Rollback{v.Rollback}
+	for _, h := range v.Hosts {
+		all = append(all, cmp.Or(h.Roster, new(Roster)).Rollback)
+	}
+	all = filter(all, func(r *Rollback) bool { return r != nil && !v.hasEnded(r) })
+	if len(all) == 0 {
+		return nil
+	}
+	savedAt := func(r *Rollback) int64 { return cmp.Or(r.Saved, new(Saved)).Revision }
+	return slices.MaxFunc(all, func(a, b *Rollback) int {
+		return cmp.Or(cmp.Compare(a.Above, b.Above), cmp.Compare(savedAt(a), savedAt(b)))
+	})
+}
+
+// hasEnded reports whether a rollback is from the roster of a host that has missed its end.
+func (v *View) hasEnded(r *Rollback) bool {
+	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
+		return h.RolledBack != nil && h.RolledBack.Above == r.Above && h.RolledBack.From == r.From
+	})
+}
+
+// GoesBack reports whether the user has asked for a rollback whose data are not restored yet.
+func (v *View) GoesBack() bool { return v.Rollback.isPending(new(v.source())) }
+
+// RolledBack returns the rollback whose data the hosts have now, or nil.
+func (v *View) RolledBack() *Rollback {
+	if r := v.CurrentRollback(); !r.isPending(new(v.source())) {
+		return r
+	}
+	return nil
+}
+
+// BeginRollback returns the value for [Options.Rollback]: an interrupted rollback to the same moment, or a new one. It needs a view
+// with the newest backup. The step, which may be nil, takes a backup at once: only the live cluster may still have the moment.
+func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, error) {
+	s, unfinished := v.source(), v.CurrentRollback()
+	if err := cmp.Or(v.checkIdentity(), v.checkRivals(&s), v.checkCanSave()); err != nil {
+		return nil, nil, err
+	}
+	if unfinished != nil && unfinished.isSame(wanted) {
+		return unfinished, nil, nil
+	}
+	if err := cmp.Or(v.checkNotRepeated(&s, wanted, now), v.checkAllSeen()); err != nil {
+		return nil, nil, err
+	}
+	wanted.Above = v.highestRevision() + 1
+	if s.way > restores {
+		wanted.From = s.state.Cluster
+	}
+	if unfinished.isPending(&s) {
+		wanted.Saved = unfinished.Saved
+	}
+	if s.way != serves {
+		return &wanted, nil, nil
+	}
+	step, err := v.savePresent(&s)
+	return &wanted, step, err
+}
+
+// checkCanSave refuses a rollback without new backups. It could not be undone, and the store would still end with the replaced data.
+func (v *View) checkCanSave() error {
+	if !v.lacksSaveKey() {
+		return nil
+	}
+	return fail.WithHint(fail.Usagef("--at takes new backups, and lacks a key that protects the old ones"),
+		"give --encrypt-to and --sign-key as for a backup, or run this on a host with the configuration and its keys")
+}
+
+// checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
+func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
+	for _, h := range v.where(func(h *Host) bool { return h.RolledBack != nil && h.RolledBack.Result == s.state.Cluster }) {
+		last := h.RolledBack
+		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
+		if isRepeated && !v.replaces(s.state) {
+			return fail.WithHint(fail.Unsafef("the cluster has already gone back to %s, at %s", last.At, clock(last.Ended)),
+				"nothing was changed; to go back again, and lose the writes since then, add: --replace %s", s.state.Fingerprint())
+		}
+	}
+	return nil
+}
+
+// checkNoRollback keeps a plain recovery from starting the data that an interrupted rollback may have replaced already. The host with
+// the restored data may be lost, or only not seen.
+func (v *View) checkNoRollback(s *source) error {
+	r := v.CurrentRollback()
+	if !r.isPending(s) || s.way == serves {
+		return nil
+	}
+	if r.Saved == nil && r.From != 0 { // it has not stopped etcd
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("the cluster was going back to %s, and that has not ended", r.At),
+		"to go on, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
+}
+
+// goBack returns the next step of a rollback, up to the restore. s is the present, whose members stay.
+func (v *View) goBack(s *source) (*Step, error) {
+	if err := cmp.Or(v.checkRestore(s), v.checkBackup(), v.checkCanSave()); err != nil {
+		return nil, err
+	}
+	isSaved := v.CurrentRollback().Saved != nil
+	stopped := newStep(StopAPIServer, v.where(func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer)
+	switch {
+	case s.way == serves && !v.hasDone(SavePresent):
+		step, err := v.savePresent(s)
+		return cmp.Or(stopped, step), err
+	case s.way == starts && !isSaved:
+		step, err := v.start(s)
+		return cmp.Or(stopped, step), err
+	case s.way == salvages && !isSaved:
+		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so no backup of the present can be taken"),
+			"first run this command without --at, and then with it")
+	}
+	past := source{way: s.way, state: new(*s.state)}
+	past.state.Size = v.Backup.state().Size
+	if s.way == salvages { // the salvage is not used
+		past.way = starts
+	}
+	return v.restore(&past)
+}
+
+func (v *View) savePresent(s *source) (*Step, error) {
+	on := v.savers(s)
+	if len(on) == 0 {
+		return nil, fail.WithHint(fail.Unsafef("no host with a serving etcd reads the store, so no backup of the present can be taken"),
+			"first run this command without --at, and then with it")
+	}
+	return newStep(SavePresent, on[:1], func(h *Host) []remote.Command {
+		return []remote.Command{etcdha("recover save", v.saveArgs(h)...)}
+	}), nil
+}
+
+// PreviewStep returns the step that prints which objects a rollback changes. It changes nothing.
+func (v *View) PreviewStep() *Step {
+	on := slices.Concat(v.savers(new(v.source())), v.Readers())
+	return newStep(Preview, on[:1], always(etcdha("recover preview", v.BackupArgs()...)))
+}
+
+// withSaved returns the roster after [SavePresent].
+func (v *View) withSaved(saved *Saved) *Roster {
+	roster := v.approvedRoster()
+	roster.Rollback = new(*roster.Rollback)
+	roster.Rollback.Saved = saved
+	return roster
+}
+
+func (v *View) describeRollback(s *source) string {
+	what := "The cluster goes back to " + v.Stored() + "."
+	if s.way == restores {
+		return what + " No host has its present data, so no backup of them is taken."
+	}
+	return what
+}
+
+// rollbackTasks names the control-plane nodes that have joined after the moment of a rollback.
+func (v *View) rollbackTasks() (all []Task) {
+	if v.RolledBack() == nil {
+		return nil
+	}
+	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Unmarked && h.Kubeadm.Kubelet && h.APIServer.File != "" }) {
+		all = append(all, Task{
+			Why:     h.Name + " was not a control-plane Node at that time. On that host",
+			Command: "systemctl restart kubelet && kubeadm init phase mark-control-plane",
+		})
+	}
+	return all
+}
