@@ -59,6 +59,10 @@ type cluster struct {
 	failed    time.Time // first of the latest failed snapshots in a row of this instance; zero: the last one passed
 	unfit     time.Time // until then another instance should take snapshots
 	jobs      []*job    // in the order of the configuration
+
+	impaired   lapse  // the members or a store cannot be reached
+	cutOff     lapse  // no backup is possible for that reason
+	failedPeer string // the other instance on which the last snapshot has failed
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
@@ -195,15 +199,10 @@ func (c *cluster) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Now()
+	if c.impaired.isLasting(now) {
+		return true
+	}
 	return (c.trying == 0 || now.Before(c.unfit)) && !slices.ContainsFunc(c.jobs, func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) })
-}
-
-// fit reports whether this instance is expected to take backups successfully. If not, such as with a mount
-// that is broken on its host only, it leaves the cluster to another instance.
-func (c *cluster) fit() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return !c.o.Now().Before(c.unfit)
 }
 
 // standIn is longer than it takes until other instances see a new backup.

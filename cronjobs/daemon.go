@@ -52,10 +52,11 @@ type Options struct {
 // Candidate is what an [Elector] may ask this instance, and report to it.
 type Candidate struct {
 	Idle    func() bool      // no job runs that a handover would interrupt
-	Fit     func() bool      // its backups do not keep failing
+	Fit     func() bool      // it reaches the members and all stores, and its backups do not keep failing
 	Due     func() int       // see [election.Options]
 	Taken   func(who string) // called each time that another instance is seen to be active
 	Alarmed func()           // called each time that the lock is free, and an alarm forbids it; may be nil
+	CutOff  func() bool      // see [election.Options]; may be nil
 }
 
 // Elector decides when this instance is active for one cluster. An [election.Elector] is one.

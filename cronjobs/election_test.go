@@ -129,7 +129,7 @@ type table struct {
 func (t *table) seat(n *node) {
 	n.o.Elect = func(c config.Cluster, of Candidate) Elector {
 		return election.New(election.Options{Cluster: c.Name, Self: n.name, Registry: &seat{t, n}, Idle: of.Idle, Fit: of.Fit, Due: of.Due, Taken: of.Taken,
-			Now: time.Now, Log: slog.New(slog.DiscardHandler)})
+			CutOff: of.CutOff, Now: time.Now, Log: slog.New(slog.DiscardHandler)})
 	}
 }
 

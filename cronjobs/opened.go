@@ -27,7 +27,7 @@ func (o *opened) run() {
 	c := o.cluster
 	var e Elector = always{c.o.Instance}
 	if !c.config.IsOffline() { // the lock is in etcd
-		e = c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, Due: c.due, Taken: func(string) {}})
+		e = c.o.Elect(c.config, Candidate{Idle: c.idle, Fit: c.fit, CutOff: c.isCutOff, Due: c.due, Taken: func(string) {}})
 	}
 	c.mu.Lock()
 	c.elector = e
@@ -51,6 +51,10 @@ func (o *opened) run() {
 	part(func() { o.observe(ctx) })
 	if o.survivor != nil {
 		part(func() { (&watcher{cluster: c, survivor: o.survivor, vigil: &c.vigil}).watch(ctx) })
+	}
+	_, isAlone := e.(always)
+	if w, ok := o.worker.(reacher); ok && !isAlone {
+		part(func() { c.watchReach(ctx, w) })
 	}
 	part(func() { e.Run(ctx, o.lead) })
 	wg.Wait()

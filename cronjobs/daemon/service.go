@@ -175,7 +175,7 @@ func (s *Service) elect(c config.Cluster, of cronjobs.Candidate) cronjobs.Electo
 		self += election.OnceSuffix
 	}
 	return election.New(election.Options{
-		Cluster: c.Name, Self: self, Idle: of.Idle, Fit: of.Fit, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
+		Cluster: c.Name, Self: self, Idle: of.Idle, Fit: of.Fit, CutOff: of.CutOff, Due: of.Due, Taken: of.Taken, Alarmed: of.Alarmed,
 		Registry: jobs.NewRegistry(c, jobs.RegistryOptions{
 			Instance: self, LeaseDuration: s.Election.Lease, RetryPeriod: s.Election.Retry, Now: s.Jobs.Now, Log: s.log,
 		}),

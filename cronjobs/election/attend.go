@@ -73,14 +73,17 @@ func (e *Elector) attend(ctx context.Context) {
 	}
 }
 
-// standsAside reports whether this instance should leave the list, since it is not fit and there are others. Under
+// standsAside reports whether this instance should leave the list, since it is cut off, or not fit and there are others. Under
 // an alarm it stays, because the list cannot be changed then.
 func (e *Elector) standsAside(ctx context.Context) bool {
 	if e.o.Fit() {
 		return false
 	}
 	a, err := e.o.Registry.Attending(ctx)
-	return err == nil && !a.Alarmed && a.others(e.o.Self)
+	if err != nil || a.Alarmed {
+		return false
+	}
+	return e.o.CutOff() || a.others(e.o.Self)
 }
 
 // release releases a lock, also if ctx has ended. It gives up when the lease would be over: then the

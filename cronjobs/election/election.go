@@ -91,7 +91,7 @@ type TakenError struct {
 
 func (e *TakenError) Error() string { return e.Who + " is active" }
 
-// Options configure an [Elector]. Fit, Due, Taken, Alarmed and the durations are optional.
+// Options configure an [Elector]. Fit, CutOff, Due, Taken, Alarmed and the durations are optional.
 type Options struct {
 	Cluster  string
 	Self     string // name of this instance
@@ -101,6 +101,9 @@ type Options struct {
 	// Fit reports that this instance can do its work. An instance that is not fit leaves the cluster to the
 	// others, if there are any. Default: always true.
 	Fit func() bool
+	// CutOff reports that an instance that is not fit can do nothing at all. It then leaves the attendance list even as the last
+	// one, so that no instance hands over to it. Default: always false.
+	CutOff func() bool
 	// Due returns how many instances, one after the other, had enough time to take the backup that is due and that
 	// none has taken. Default: always 0.
 	Due func() int

@@ -46,6 +46,9 @@ func New(o Options) *Elector {
 	if o.Fit == nil {
 		o.Fit = func() bool { return true }
 	}
+	if o.CutOff == nil {
+		o.CutOff = func() bool { return false }
+	}
 	if o.Due == nil {
 		o.Due = func() int { return 0 }
 	}
@@ -163,10 +166,15 @@ func (e *Elector) failed(ctx context.Context, err error) {
 
 // letPreferred waits half a retry period if the cluster prefers another instance, so that this one gets the lock
 // first. The last holder of the lock does not count: it is dead or has released the lock, but may still be on the
-// list. A whole retry period would delay the takeover for too long if the preferred instance is dead as well.
+// list. A whole retry period would delay the takeover for too long if the preferred instance is dead as well. An instance that
+// is not fit waits until all others had their turn.
 func (e *Elector) letPreferred(ctx context.Context) {
 	a, err := e.attendance(ctx)
-	if err == nil && Prefer(e.o.Cluster, a.names(e.o.Self, e.holder)) != e.o.Self {
+	switch names := a.names(e.o.Self, e.holder); {
+	case err != nil:
+	case len(names) > 1 && !e.o.Fit():
+		_ = timer.Sleep(ctx, 2*e.o.RetryPeriod)
+	case Prefer(e.o.Cluster, names) != e.o.Self:
 		_ = timer.Sleep(ctx, e.o.RetryPeriod/2)
 	}
 }

@@ -14,7 +14,7 @@ import (
 var (
 	errReturned = errors.New("its work is done")
 	errGaveWay  = errors.New("another instance is preferred")
-	errUnfit    = errors.New("its backups fail, and another instance may succeed")
+	errUnfit    = errors.New("it cannot take backups, and another instance may succeed")
 	errLocked   = errors.New("the lock can be taken again")
 	errNotFirst = errors.New("another instance comes first")
 )
@@ -112,7 +112,7 @@ func (e *Elector) guard(ctx context.Context, by holds) error {
 // until no alarm forbids a new lock.
 func (e *Elector) giveWay(ctx context.Context) error {
 	for before := e.o.Self; ; {
-		if err := timer.Sleep(ctx, e.o.LeaseDuration); err != nil {
+		if err := e.sleepWhileFit(ctx, e.o.LeaseDuration); err != nil {
 			return err
 		}
 		a, err := e.attendance(ctx)
@@ -128,4 +128,14 @@ func (e *Elector) giveWay(ctx context.Context) error {
 		}
 		before = preferred
 	}
+}
+
+// sleepWhileFit waits for d, or only for a retry period if this instance is not fit.
+func (e *Elector) sleepWhileFit(ctx context.Context, d time.Duration) error {
+	for ; d > 0; d -= e.o.RetryPeriod {
+		if err := timer.Sleep(ctx, min(d, e.o.RetryPeriod)); err != nil || !e.o.Fit() {
+			return err
+		}
+	}
+	return nil
 }

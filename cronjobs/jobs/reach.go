@@ -1,0 +1,62 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"io"
+	"path"
+
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+)
+
+// Reach returns an error if no member answers on a new connection, or if a store cannot be read. canSave means that a member
+// and a store are left.
+func (w *Worker) Reach(ctx context.Context) (canSave bool, err error) {
+	var asking fail.Group
+	asking.Go(func() {
+		_, err = within(ctx, w.Log, 0, func() (struct{}, error) { return struct{}{}, w.reachMember(ctx) })
+	})
+	reached, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
+		return struct{}{}, w.reachStore(ctx, s)
+	}))
+	asking.Wait()
+	hasStore := len(reached) > 0 || len(failed) == 0
+	return err == nil && hasStore, errors.Join(append(failed, err)...)
+}
+
+func (w *Worker) reachMember(ctx context.Context) error {
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	_, err := anywhere(ctx, w, func(endpoints []string, _ uint64) (struct{}, error) {
+		return struct{}{}, etcdclient.NewEndpoints(endpoints).Try(ctx, func(endpoint string) error {
+			ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+			defer cancel()
+			_, err := client.Members(ctx, endpoint, false)
+			return err
+		})
+	})
+	return err
+}
+
+// reachStore reads the newest manifest, which costs less than a tenth of a listing.
+func (w *Worker) reachStore(ctx context.Context, s *shelf) error {
+	v, err := w.vault(ctx, s)
+	if err != nil {
+		return err
+	}
+	_, all := s.cache.last()
+	if len(all) == 0 {
+		_, err := v.JobRecords(ctx, string(jobname.Snapshot))
+		return err
+	}
+	newest := all[len(all)-1]
+	r, err := v.Store.Open(ctx, path.Join(v.Cluster, newest.lineage, "snapshots", newest.id, "manifest.json"))
+	if err != nil { // it may have been removed
+		return v.checkMount(ctx)
+	}
+	_, err = io.Copy(io.Discard, r)
+	return errors.Join(err, r.Close())
+}

@@ -1,0 +1,111 @@
+package cronjobs
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// What an instance reaches.
+const (
+	everything = iota
+	oneOfTwoStores
+	nothing
+)
+
+type reachingNode struct {
+	*node
+	reaches atomic.Int32
+}
+
+type reachingWorker struct {
+	Worker
+	node *reachingNode
+}
+
+func (w reachingWorker) Reach(ctx context.Context) (bool, error) {
+	reaches := w.node.reaches.Load()
+	if reaches == everything {
+		return true, nil
+	}
+	_, _ = takes(8*time.Second)(ctx, "", Run{})
+	return reaches == oneOfTwoStores, errors.New("no answer")
+}
+
+// withTwo runs a story with the preferred instance and a standby, at each phase between their checks.
+func withTwo(t *testing.T, story func(w *world, first, second *reachingNode)) {
+	for phase := time.Second / 2; phase < reachPeriod; phase += time.Second {
+		tell(t, "2026-03-10T08:50:00Z", func(w *world) {
+			names, table := []string{"a", "b"}, &table{}
+			if election.Prefer("c", names) == "b" {
+				names = []string{"b", "a"}
+			}
+			start := func(name string) *reachingNode {
+				n := &reachingNode{node: w.node(name, named("c", w.job(jobname.Snapshot, "* * * * *")))}
+				n.o.Open = func(f *config.File, c config.Cluster) (Worker, error) {
+					worker, err := n.open(f, c)
+					return reachingWorker{worker, n}, err
+				}
+				table.seat(n.node)
+				n.run()
+				time.Sleep(time.Minute + phase)
+				return n
+			}
+			first, second := start(names[0]), start(names[1])
+			defer first.stop()
+			defer second.stop()
+			story(w, first, second)
+		})
+	}
+}
+
+func (n *reachingNode) staysActive() {
+	n.w.t.Helper()
+	for i := range 300 {
+		if !n.of("c").Here {
+			n.w.t.Fatalf("%s is not active after %d s", n.name, i)
+		}
+		time.Sleep(time.Second)
+	}
+}
+
+func TestHandoverWithinAMinute(t *testing.T) {
+	for _, reach := range [][2]int32{{nothing, everything}, {oneOfTwoStores, everything}, {nothing, oneOfTwoStores}} {
+		withTwo(t, func(_ *world, first, second *reachingNode) {
+			first.reaches.Store(reach[0])
+			second.reaches.Store(reach[1])
+			time.Sleep(time.Minute)
+			second.staysActive()
+		})
+	}
+}
+
+func TestNoHandoverInAnOutageForAll(t *testing.T) {
+	withTwo(t, func(_ *world, first, second *reachingNode) {
+		for _, reach := range []int32{nothing, everything, oneOfTwoStores, everything} {
+			first.reaches.Store(reach)
+			second.reaches.Store(reach)
+			first.staysActive()
+		}
+	})
+}
+
+func TestAllAreFitAfterACommonFailure(t *testing.T) {
+	withTwo(t, func(w *world, first, second *reachingNode) {
+		w.change(func() {
+			w.do = func(context.Context, string, Run) (string, error) { return "", fail.Usagef("no room") }
+		})
+		time.Sleep(10 * time.Minute)
+		second.staysActive()
+		w.change(func() { w.do = nil })
+		time.Sleep(5 * time.Minute)
+		first.staysActive()
+	})
+}
