@@ -554,6 +554,9 @@ var troubles = []trouble{
 		o.schedules, o.stores[0].saved = nil, status.Record{Instance: "cp-1", Slot: now.Add(-2 * time.Hour)}
 		o.stores[0].Backups[0].Verified, o.stores[0].Backups[0].Rehearsed = now.Add(-80*time.Minute), now.Add(-90*time.Minute)
 	}},
+	{"only one host has a daemon", func(_ *testing.T, o *observation) {
+		o.schedules, o.daemons = nil, status.Daemons{{Name: "cp-1", Host: "cp-1"}}
+	}},
 	{"nobody knows what takes the backups", func(_ *testing.T, o *observation) { o.schedules = nil }},
 	{"no backup", func(_ *testing.T, o *observation) { o.stores[0].Backups, o.stores[0].files = nil, false }},
 	{"a store that cannot be read", func(_ *testing.T, o *observation) {

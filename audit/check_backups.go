@@ -76,7 +76,7 @@ func (o *observation) cluster(stores []store) *status.Cluster {
 	if o.etcd != nil {
 		c.Observation = observed.Identity(o.etcd)
 	}
-	c.Observed, c.Remedies = o.at, o.remedies()
+	c.Observed, c.Remedies, c.Daemons = o.at, o.remedies(), o.daemons
 	c.Jobs = []status.Job{
 		{Name: jobname.Snapshot, Expected: o.expectedBackup()},
 		{Name: jobname.Verify, Expected: o.expected[jobname.Verify]},

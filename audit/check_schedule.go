@@ -9,6 +9,9 @@ import (
 // judgeScheduled passes if anything is seen that takes backups regularly. Only its absence cannot be seen: any other host may
 // have it. A DaemonSet without a Pod never passes: the records in the store can be from before it lost its Pods.
 func judgeScheduled(o *observation, r *Result) {
+	for _, reason := range status.JudgeDaemons(*o.cluster(o.stores), o.at) {
+		r.warn(reason.Hint, "%s", reason.Text)
+	}
 	all := slices.Concat(o.schedules, o.recorded())
 	if slices.ContainsFunc(all, func(s schedule) bool { return s.paused == "" }) {
 		if len(o.idle) == 0 {
@@ -20,7 +23,7 @@ func judgeScheduled(o *observation, r *Result) {
 	for _, s := range all {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
-	if len(all) == 0 && !o.lacks(r, backups) {
+	if len(r.Findings) == 0 && !o.lacks(r, backups) {
 		r.needs("the schedule of the backups: the store has no records of the daemon, and no CronJob, cron job or systemd timer for them was seen; run etcdha on the host that has it")
 	}
 }

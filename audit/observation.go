@@ -32,6 +32,7 @@ type observation struct {
 	webhooks   []webhook
 	schedules  []schedule // of backups
 	idle       []schedule // DaemonSets of the daemon without a Pod that runs
+	daemons    status.Daemons
 
 	virtual map[string][]string // hosts that take an IP address over from each other, by this address
 

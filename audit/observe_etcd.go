@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -30,6 +31,9 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 		for _, u := range m.PeerURLs {
 			o.etcdPorts = append(o.etcdPorts, port{member: m.Label(), url: u, peer: true})
 		}
+	}
+	if client, ok := options.Etcd.(observed.Connector); ok {
+		o.daemons = observed.Daemons(ctx, client, o.etcd, "")
 	}
 	o.knockEtcd(ctx)
 	o.measureWrites(ctx, options)

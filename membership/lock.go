@@ -46,6 +46,7 @@ type lockValue struct {
 	ClusterID uint64 `json:"clusterID"`
 	Owner     string `json:"owner,omitempty"`
 	Member    uint64 `json:"member,omitempty"`
+	Host      string `json:"host,omitempty"`
 }
 
 // LockOptions describe a lock and its holder.
@@ -63,6 +64,8 @@ type LockOptions struct {
 	TTL time.Duration
 	// Renewal is the time between two renewals. Default: a quarter of LockTTL.
 	Renewal time.Duration
+	// Host is the name of the holder's host, for others. It may be "".
+	Host string
 }
 
 // etcdLock is a key with a lease. It is created only if it does not exist, so that only one holder is possible until
@@ -96,7 +99,7 @@ func (c *EtcdClient) Lock(ctx context.Context, endpoints []string, who string) (
 func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 	l := &etcdLock{
 		client: c, key: o.Key, ttl: o.TTL, renewal: cmp.Or(o.Renewal, lockRenewal), limit: lockRequest, endpoints: etcdclient.NewEndpoints(o.Endpoints),
-		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member},
+		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host},
 	}
 	// Read first: waiting for a lock must not cause writes, and a holder from before an alarm
 	// is still active.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -138,8 +139,14 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		}
 		seen.Findings = append(seen.Findings, status.Finding{Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy})
 	}
-	seen.Certificates = w.certificates(o)
+	seen.Certificates, seen.Daemons = w.certificates(o), w.seeDaemons(ctx, o)
 	return seen
+}
+
+func (w *Worker) seeDaemons(ctx context.Context, o *membership.Observation) status.Daemons {
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	return observed.Daemons(ctx, client, o, w.cluster.Name)
 }
 
 func seeMember(o *membership.Observation, m *membership.Member) status.Member {

@@ -2,10 +2,10 @@ package jobs
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -19,13 +19,10 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 )
-
-// registryPrefix starts the keys of the elections in etcd. It is followed by the name of the cluster in the
-// configuration, and then by "active" or "instances/" with the name of an instance.
-const registryPrefix = "etcdha/daemon/"
 
 // registryRequest limits a request to one endpoint, so that there is time to ask the next one.
 const registryRequest = 2 * time.Second
@@ -61,7 +58,7 @@ func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
 	etcd := connection(c)
 	r := &Registry{
 		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: endpoints.NewFinder(&c, o.Log),
-		prefix: registryPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
+		prefix: observed.ElectionPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
 	}
 	if r.local == "" {
 		r.self = &election.Instance{Name: o.Instance}
@@ -87,7 +84,7 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 	kept, drop := context.WithCancel(context.WithoutCancel(ctx))
 	taken := context.AfterFunc(ctx, drop)
 	l, err := r.client.LockAt(kept, membership.LockOptions{
-		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member,
+		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member, Host: boundHost(member),
 		TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
 	})
 	taken()
@@ -103,11 +100,13 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 	return l, nil
 }
 
-// entry is the value of a lock's key.
-type entry struct {
-	Who       string `json:"who"`
-	Member    uint64 `json:"member"`
-	ClusterID uint64 `json:"clusterID"`
+// boundHost returns the name of the host that this process depends on. A pod without a member beside it is rescheduled, and has none.
+func boundHost(member uint64) string {
+	if member == 0 && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		return ""
+	}
+	name, _ := os.Hostname() // "" means not known
+	return name
 }
 
 // Attending implements [election.Registry].
@@ -130,7 +129,7 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	if err != nil {
 		return election.Attendance{}, err
 	}
-	a := r.read(found)
+	a := attendanceOf(found)
 	for _, m := range members.Members {
 		r.endpoints.Learn(m.ClientURLs)
 		if !m.IsLearner {
@@ -144,19 +143,11 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 	return a, nil
 }
 
-// read returns the locks in found. It omits those of another cluster, which came with a restored backup.
-func (r *Registry) read(found *pb.RangeResponse) election.Attendance {
-	var a election.Attendance
-	for _, kv := range found.Kvs {
-		var e entry
-		if json.Unmarshal(kv.Value, &e) != nil || e.ClusterID != found.GetHeader().GetClusterId() {
-			continue
-		}
-		if strings.HasPrefix(string(kv.Key), r.prefix+"instances/") {
-			a.Instances = append(a.Instances, election.Instance{Name: e.Who, Member: e.Member})
-		} else {
-			a.Active = e.Who
-		}
+func attendanceOf(found *pb.RangeResponse) election.Attendance {
+	active, attending := observed.Election(found)
+	a := election.Attendance{Active: active}
+	for _, d := range attending {
+		a.Instances = append(a.Instances, election.Instance{Name: d.Name, Member: d.Member})
 	}
 	return a
 }

@@ -93,7 +93,7 @@ func TestRegistryUnderCorruption_long(t *testing.T) {
 		return errors.Join(expect(err, election.ErrAlarmed), expect(err, membership.ErrAlarmed))
 	})
 	w.must(<-freed)
-	found, err := w.client.Get(t.Context(), registryPrefix, clientv3.WithPrefix())
+	found, err := w.client.Get(t.Context(), "etcdha/daemon/", clientv3.WithPrefix())
 	if err != nil || found.Count != 2 {
 		t.Errorf("%d keys are left, %v", found.Count, err)
 	}

@@ -68,6 +68,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j.sizes()
 	j.certificates()
 	j.jobs()
+	j.daemons()
 	// Within a level, the order is the one in which to solve the problems.
 	slices.SortStableFunc(j.reasons, func(a, b Reason) int { return cmp.Compare(b.Level, a.Level) })
 	v := Verdict{Reasons: j.reasons}

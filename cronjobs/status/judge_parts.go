@@ -16,6 +16,13 @@ func JudgeData(c Cluster, now time.Time) []Reason {
 	return j.reasons
 }
 
+// JudgeDaemons returns the reasons of [Judge] about the hosts on which daemons run.
+func JudgeDaemons(c Cluster, now time.Time) []Reason {
+	j := &judgement{Cluster: &c, now: now}
+	j.daemons()
+	return j.reasons
+}
+
 // JudgeJob returns the reasons of [Judge] about results of snapshot, verify or rehearse that are missing or overdue in the stores.
 func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}

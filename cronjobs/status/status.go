@@ -58,6 +58,7 @@ type Observation struct {
 	Alarms   []string // such as "NOSPACE on m1"
 	Findings []Finding
 	Remedies Remedies
+	Daemons  Daemons // see [Cluster.KnownDaemons]
 
 	Stores       []Store // all stores of the configuration, in its order
 	ForeignStore ForeignStore

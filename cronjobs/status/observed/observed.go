@@ -36,11 +36,11 @@ func Backup(b *snapshot.Backup) status.Backup {
 	return seen
 }
 
-// Identity returns the part of an observation that [status.FindLost] compares with backups.
+// Identity returns the part of an observation that [status.FindLost] and [status.JudgeDaemons] need of the members.
 func Identity(o *membership.Observation) status.Observation {
 	seen := status.Observation{ID: fmt.Sprintf("%x", o.ClusterID), Revision: o.Revision()}
 	for _, m := range o.Listed() {
-		seen.Members = append(seen.Members, status.Member{ID: m.ID.String(), Name: m.Name})
+		seen.Members = append(seen.Members, status.Member{ID: m.ID.String(), Name: m.Name, Learner: m.Learner, Healthy: o.Health(m).IsUp()})
 	}
 	return seen
 }

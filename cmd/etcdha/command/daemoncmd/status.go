@@ -47,8 +47,26 @@ type verdictJSON struct {
 	Active   string        `json:"active"` // instance of the daemon; "" if none is known
 	Reasons  []reasonJSON  `json:"reasons"`
 	Earlier  []lineageJSON `json:"earlierLineages"`
+	Daemons  []daemonJSON  `json:"daemons"` // that can work; null if they are not known
 
 	offline bool // no election shows the daemon
+	daemons status.Daemons
+}
+
+type daemonJSON struct {
+	Name string `json:"name"`
+	Host string `json:"host,omitempty"`
+}
+
+func daemonsJSON(daemons status.Daemons) []daemonJSON {
+	if daemons == nil {
+		return nil
+	}
+	all := []daemonJSON{}
+	for _, d := range daemons {
+		all = append(all, daemonJSON{d.Name, d.Host})
+	}
+	return all
 }
 
 type reasonJSON struct {
@@ -101,7 +119,8 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 			reasons = append(reasons, reasonJSON{r.Level.String(), r.Text, r.Hint})
 		}
 		verdicts = append(verdicts, verdictJSON{
-			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster), cluster.Offline,
+			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
+			daemonsJSON(cluster.KnownDaemons()), cluster.Offline, cluster.KnownDaemons(),
 		})
 		if v.Level != status.Safe {
 			unsafe = append(unsafe, cluster.Name)
@@ -126,6 +145,9 @@ func (v verdictJSON) print(w io.Writer) {
 		for line := range strings.Lines(r.Hint) {
 			console.Printf(w, "           %s\n", strings.TrimSpace(line))
 		}
+	}
+	if len(v.daemons) > 0 {
+		console.Printf(w, "  daemons  %s\n", v.daemons.String())
 	}
 	printLineages(w, v.Earlier)
 }

@@ -1,0 +1,27 @@
+package jobs
+
+import (
+	"os"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/cronjobs/election"
+	"github.com/etcdha/etcdha/cronjobs/status"
+)
+
+func TestObservedDaemons(t *testing.T) {
+	w := newWorld(t, 1)
+	host, err := os.Hostname()
+	w.must(err)
+	w.put("etcdha/daemon/production/instances/restored", `{"who":"restored","clusterID":7}`)
+	for name, api := range map[string]string{"cp-1": "", "pod": "127.0.0.1", "cron" + election.OnceSuffix: ""} {
+		t.Setenv("KUBERNETES_SERVICE_HOST", api)
+		entry := acquire(w, w.registry(name).Attend)
+		defer func() { w.must(entry.Release(t.Context())) }()
+	}
+	want := status.Daemons{{Name: "cp-1", Host: host}, {Name: "pod"}}
+	if diff := cmp.Diff(want, w.worker().ObserveMembers(t.Context()).Daemons); diff != "" {
+		t.Errorf("daemons (-want +got):\n%s", diff)
+	}
+}

@@ -1,0 +1,63 @@
+package status
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Daemon is an instance that is active for a cluster, or ready to take over.
+type Daemon struct {
+	Name   string
+	Host   string // "" if it is not known, or if Kubernetes would start the daemon on another host
+	Member uint64 // id of the member on its host; 0: none, or not known
+}
+
+// Daemons are sorted by name. nil means that they are not known.
+type Daemons []Daemon
+
+// String lists the daemons for people.
+func (all Daemons) String() string {
+	var names []string
+	for _, d := range all {
+		if d.Host != d.Name {
+			d.Name += after(" on ", d.Host)
+		}
+		names = append(names, d.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// onlyHost returns the host whose failure would stop all daemons, or "". Two hosts may have the same name, but not the same member.
+func (all Daemons) onlyHost() string {
+	if len(all) == 0 || slices.ContainsFunc(all, func(d Daemon) bool { return d.Host != all[0].Host || d.Member != all[0].Member }) {
+		return ""
+	}
+	return all[0].Host
+}
+
+// attendDelay is longer than a daemon needs after its start to replace its entry on the attendance list.
+const attendDelay = 20 * time.Second
+
+// KnownDaemons returns nil if the last observation may lack the instance that has made it.
+func (c *Cluster) KnownDaemons() Daemons {
+	if c.Observed.Sub(c.Since) < attendDelay {
+		return nil
+	}
+	return c.Daemons
+}
+
+// daemons warns if the cluster would survive the failure of a host, and its backups would not. A member that is down, or a store
+// that fails, explains missing daemons and has its own reason.
+func (j *judgement) daemons() {
+	isExplained := slices.ContainsFunc(j.Members, func(m Member) bool { return !m.Healthy }) ||
+		slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Err != "" })
+	if isExplained || j.voters() < 2 || !j.InSight(j.now) {
+		return
+	}
+	if host := j.KnownDaemons().onlyHost(); host != "" {
+		hint := "to set up or update the daemon of another node, run on " + host + ": etcdha init --hosts HOST\n" +
+			"if another node already has a daemon, " + daemonLog
+		j.add(Warning, hint, "only %s has a working daemon: backups end if that host fails", host)
+	}
+}

@@ -1,0 +1,71 @@
+package observed
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/membership"
+)
+
+// ElectionPrefix starts the keys of the elections in etcd. It is followed by the name of the cluster in the
+// configuration, and then by "active" or "instances/" with the name of an instance.
+const ElectionPrefix = "etcdha/daemon/"
+
+// Election returns the holder of the lock, and the attendance list. It omits keys that came with a restored backup.
+func Election(found *pb.RangeResponse) (active string, attending []status.Daemon) {
+	for _, kv := range found.Kvs {
+		var e struct {
+			Who       string `json:"who"`
+			Host      string `json:"host"`
+			Member    uint64 `json:"member"`
+			ClusterID uint64 `json:"clusterID"`
+		}
+		if json.Unmarshal(kv.Value, &e) != nil || e.ClusterID != found.GetHeader().GetClusterId() {
+			continue
+		}
+		if e.Host == "" && e.Member != 0 { // an earlier version, beside a member
+			e.Host = e.Who
+		}
+		if _, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/"); strings.HasPrefix(key, "instances/") {
+			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member})
+		} else {
+			active = e.Who
+		}
+	}
+	return active, attending
+}
+
+// Connector is a [membership.EtcdClient], which closes its connections itself.
+type Connector interface {
+	ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error)
+}
+
+// Daemons reads the working daemons of a cluster name, or with "" of all names. It returns nil if they cannot be read, and under an
+// alarm, which keeps daemons off the list.
+func Daemons(ctx context.Context, client Connector, o *membership.Observation, cluster string) status.Daemons {
+	i := slices.IndexFunc(o.Members, func(m membership.Member) bool { return m.ID == o.Leader })
+	if i < 0 || !o.HasQuorum || len(o.Alarms) > 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	conn, err := client.ConnWithin(ctx, o.Members[i].Endpoint)
+	if err != nil {
+		return nil
+	}
+	prefix := strings.TrimSuffix(ElectionPrefix+cluster, "/") + "/"
+	found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
+	if err != nil {
+		return nil
+	}
+	_, attending := Election(found)
+	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, "/once") } // see election.OnceSuffix
+	return append(status.Daemons{}, slices.DeleteFunc(attending, isSingleRun)...)
+}
