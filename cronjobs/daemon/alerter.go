@@ -20,7 +20,7 @@ const (
 	judgePeriod = 10 * time.Second
 	// readPeriod is the time between two reads of the record of alerts. It is also read before each change.
 	readPeriod = 5 * time.Minute
-	// dangerReadPeriod takes its place while the alert of a danger is open.
+	// dangerReadPeriod takes its place while this daemon may have to confirm or end an alert, and after a change of the nodes.
 	dangerReadPeriod = 2 * judgePeriod
 	// writeAttempts lets each of the other daemons of a usual cluster write first.
 	writeAttempts = 5
@@ -50,6 +50,7 @@ type alerter struct {
 	notices  []alert
 	problems []problem
 	since    map[problemKey]time.Time // of the problems that are not symptoms
+	changed  time.Time                // when a member or a daemon last came or went; it may have left an alert
 
 	alerts           []alert // also those of other clusters with this name
 	lastRead         time.Time
@@ -93,6 +94,9 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 	if t.view.Cluster == nil || t.view.Here != c.Here {
 		t.lastRead = time.Time{}
 	}
+	if t.view.Cluster != nil && !hasSameNodes(t.view.Cluster, c) {
+		t.changed = now
+	}
 	t.view.Cluster, t.view.now = c, now
 	t.self.see(c)
 	t.problems = t.view.problems(t.findOpen(t.alerts, topic{subject: notify.Member}) != nil)
@@ -111,6 +115,11 @@ func (t *alerter) see(c *status.Cluster, now time.Time) {
 			t.view.excused[job.Name] = now
 		}
 	}
+}
+
+func hasSameNodes(a, b *status.Cluster) bool {
+	isSame := func(x, y status.Member) bool { return x.ID == y.ID && x.Healthy == y.Healthy }
+	return slices.Equal(a.Daemons, b.Daemons) && slices.EqualFunc(a.Members, b.Members, isSame)
 }
 
 // agree decides on the newest state of the record, and writes the result before its events are sent.
@@ -135,7 +144,11 @@ func (t *alerter) agree(ctx context.Context, record sharedAlerts) (d *decision) 
 
 func (t *alerter) isReadDue() bool {
 	period := readPeriod
-	if slices.ContainsFunc(t.alerts, func(a alert) bool { return a.isOpen() && !a.topic().isOfActive() && t.self.owns(&a) }) {
+	isConcerned := slices.ContainsFunc(t.alerts, func(a alert) bool {
+		mayDecide := a.isOpen() && (t.view.Here || !a.topic().isOfActive())
+		return mayDecide && (t.self.owns(&a) || t.view.succeeds(&a))
+	})
+	if isConcerned || t.view.now.Sub(t.changed) < readPeriod {
 		period = dangerReadPeriod
 	}
 	return t.view.now.Sub(t.lastRead).Abs() >= period

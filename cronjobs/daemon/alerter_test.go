@@ -204,7 +204,7 @@ func TestAProblemOfOneHostStaysOpen(t *testing.T) {
 	s, _, cp2, _ := newSite(t)
 	cp2.local = in("wrong identity")
 	s.run(4*time.Hour, "cp2 failure danger")
-	if s.writes > 20 {
+	if s.writes > 60 {
 		t.Errorf("%d writes", s.writes)
 	}
 	s.now = s.now.Add(remindAfter)
@@ -260,8 +260,8 @@ func TestACloneNeitherSilencesNorEndsAnAlert(t *testing.T) {
 		}
 		s.change = in("alarm")
 		s.run(time.Minute, "cp1 failure danger", name+" failure danger")
-		cp1.isDead, s.change = true, healthy
-		s.run(10*time.Minute, name+" recovery danger")
+		cp1.local, s.change = in("alarm"), healthy
+		s.run(time.Hour, name+" recovery danger")
 	}
 }
 

@@ -14,7 +14,7 @@ const (
 	// doubtWait is how long other instances have to confirm an alert. They read the record twice in that time.
 	doubtWait = 2*dangerReadPeriod + judgePeriod/2
 	// maxDoubtPause limits the pause between two doubts, which doubles. Each costs two writes.
-	maxDoubtPause = time.Hour
+	maxDoubtPause = 10 * time.Minute
 	// deliveryWait is how long an event may be undelivered before other instances send it, too.
 	deliveryWait = time.Minute
 )
@@ -31,9 +31,13 @@ type decision struct {
 func (t *alerter) decide(isShared bool) *decision {
 	d := &decision{alerter: t, next: slices.Clone(t.alerts), isShared: isShared}
 	for i := range d.next {
-		if a := &d.next[i]; a.isOpen() && t.self.owns(a) {
+		switch a := &d.next[i]; {
+		case !a.isOpen():
+		case t.self.owns(a):
 			t.self.sign(a)
 			d.review(a)
+		case t.view.succeeds(a):
+			d.reviewInherited(a)
 		}
 	}
 	for _, p := range t.problems {
@@ -69,9 +73,30 @@ func (d *decision) review(a *alert) {
 	case now.Sub(d.view.Since) < 2*judgePeriod: // the records of the jobs may not be known yet
 	case isKeeper:
 		d.end(a, text)
+	default:
+		d.doubt(a, text)
+	}
+}
+
+// reviewInherited doubts or ends an open alert of a predecessor. If the problem has lasted, it ends together with the new alert.
+func (d *decision) reviewInherited(a *alert) {
+	text, isKnown := d.view.ending(a)
+	if !isKnown || d.hasProblem(a.topic()) {
+		return
+	}
+	d.doubt(a, text)
+	if !a.isOpen() { // the delivery is up to this cluster
+		a.Witnesses = []witness{d.self.witness}
+	}
+}
+
+// doubt asks other daemons to confirm an alert, and ends it if none does.
+func (d *decision) doubt(a *alert, text string) {
+	switch now := d.view.now; {
 	case !d.isShared:
 	case a.Doubted.IsZero():
-		if now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
+		mayBeGone := a.Confirmed.Before(d.changed) || a.Confirmed.Before(d.view.Since)
+		if mayBeGone || now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
 			a.Doubted, a.Version = now, a.Version+1
 		}
 	case now.Sub(a.Doubted) >= doubtWait:
@@ -99,6 +124,8 @@ func (d *decision) raise(p problem) {
 	case now.Sub(a.Event.Time).Abs() >= remindAfter:
 		a.Reasons = nil
 	case p.reason == status.ReasonTampered && !d.hasSentTampering: // the attacker can write the record, too
+	case !about.isOfActive() && d.isOfOtherHost(a, p):
+		a.Confirmed = time.Time{}
 	case about.isOfActive() || slices.Contains(a.Reasons, p.reason):
 		return
 	}
@@ -115,10 +142,16 @@ func (d *decision) raise(p problem) {
 func (d *decision) isCovered(p problem) bool {
 	hasCommonCause := p.reason == reasonEtcd || p.reason == reasonStore && topicOf(p.Event).isOfActive()
 	return hasCommonCause && slices.ContainsFunc(d.next, func(a alert) bool {
-		isOfOtherTrouble := p.reason == reasonEtcd && len(a.Reasons) > 1
+		isOfOtherTrouble := p.reason == reasonEtcd && len(a.Reasons) > 1 || d.isOfOtherHost(&a, p)
 		isOursAndOpen := a.isOpen() && d.self.owns(&a)
 		return isOursAndOpen && slices.Contains(a.Reasons, p.reason) && !isOfOtherTrouble
 	})
+}
+
+// isOfOtherHost reports whether another daemon has confirmed an alert while this one ran without the problem. Such an alert, as of a
+// node that was reset, must not hide an outage of the cluster.
+func (d *decision) isOfOtherHost(a *alert, p problem) bool {
+	return a.Keeper != d.self.Instance && a.Confirmed.After(d.view.Since) && a.Confirmed.Before(d.since[keyOf(p)])
 }
 
 // send makes e the last event of an alert.

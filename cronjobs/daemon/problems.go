@@ -127,6 +127,9 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 	if v.QuorumLost(v.now) && isQuorumTheCause { // its finding is for a recovery by hand
 		r.Summary, r.Hint = "quorum is lost"+v.silentMembers(), v.Remedies.Quorum()
 	}
+	if v.Err != "" && !v.IsDown {
+		r.Hint += "\nif " + v.instance + " has left the cluster, run there: systemctl disable --now etcdha"
+	}
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
 	case v.Lost != nil && v.Emergency == nil:

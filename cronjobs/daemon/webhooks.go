@@ -79,7 +79,15 @@ func (s *Service) updateAlerts(ctx context.Context) {
 	var all fail.Group
 	for _, c := range fleet.Clusters {
 		if record := s.alertRecord(c.Name); record != nil {
-			all.Go(func() { s.alerter(record.cluster).update(ctx, &c, fleet.Now, record, reported) })
+			all.Go(func() {
+				var shared sharedAlerts = record
+				if s.Elect && c.Quorum { // without an election, a daemon writes nothing to etcd
+					etcd := s.checkingRegistry(record.cluster)
+					defer etcd.Close()
+					shared = &fallbackRecord{stores: record, etcd: etcd, now: fleet.Now}
+				}
+				s.alerter(record.cluster).update(ctx, &c, fleet.Now, shared, reported)
+			})
 		}
 	}
 	all.Wait()

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 )
@@ -58,6 +59,29 @@ func (id *identity) owns(a *alert) bool {
 		return isSelf || id.lineages[w.Lineage]
 	}
 	return slices.ContainsFunc(a.Witnesses, isOurs) && !slices.ContainsFunc(a.Witnesses, isTwin)
+}
+
+// succeeds reports whether the cluster continues the cluster of an alert that this daemon does not own, as after a recovery or on a
+// replaced node. A restored copy looks the same at first, so the daemons of the original get time to confirm the alert.
+func (v view) succeeds(a *alert) bool {
+	latest := v.Latest(status.Failed)
+	if latest == nil || v.isDown() || !strings.HasPrefix(latest.Lineage, v.ID+"-") {
+		return false
+	}
+	isPast := false
+	for _, s := range v.Stores {
+		if slices.ContainsFunc(s.Namesakes, func(n status.Namesake) bool { return a.isAbout(n.Lineage) }) {
+			return false
+		}
+		isPast = isPast || slices.ContainsFunc(s.Backups, func(b status.Backup) bool { return a.isAbout(b.Lineage) })
+	}
+	return isPast
+}
+
+// isAbout reports whether a witness has seen a lineage, or only the id of its cluster.
+func (a *alert) isAbout(lineage string) bool {
+	id, _, _ := strings.Cut(lineage, "-")
+	return slices.ContainsFunc(a.Witnesses, func(w witness) bool { return w.Lineage == lineage || w.Lineage == id })
 }
 
 // sign adds this daemon to the witnesses of an alert. Its earlier entries stay, for daemons that have not seen a new lineage yet.

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -103,13 +104,15 @@ func (h *hook) pop() (waiting, bool) {
 	return w, true
 }
 
-// ended counts a completed event, and logs one that was not sent. An event that was late has been counted before.
+// ended counts and logs a completed event. An event that was late has been counted before.
 func (h *hook) ended(w *waiting, err error) {
 	if err != nil && w.late {
 		return
 	}
 	h.o.Done(h.name, err)
 	if err == nil {
+		h.o.Log.Info("sent an event", "webhook", h.name, "event", w.Kind, "cluster", w.Cluster,
+			"about", cmp.Or(w.Job, string(w.Subject)), "text", w.Text)
 		h.o.Accepted(w.Event)
 	}
 	if err != nil {
