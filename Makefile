@@ -276,10 +276,15 @@ soak: build packages tools ## let a daemon back up for 15 minutes while everythi
 # BENCH='-keys 50000 -rounds 1' is a quick trial.
 BENCH :=
 
+# Only root on Linux can run the part with real nodes.
+ifeq ($(shell uname -s) $(shell id -u),Linux 0)
+bench: lab-programs
+endif
+
 .PHONY: bench
-bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the stock tools, in about half an hour
+bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the stock tools, in about an hour
 	$(say) bench './e2e/bench'
-	$(Q)go run ./e2e/bench $(BENCH)
+	$(Q)$(static) go run ./e2e/bench $(BENCH)
 
 .PHONY: check
 check: format lint layers density tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works

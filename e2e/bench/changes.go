@@ -14,7 +14,7 @@ const (
 var base = shape{keys: 2000, valueSize: changeSize}
 
 // changedKey returns the key of change i, which base does not have.
-func changedKey(i int) []byte { return key(2*base.keys + i%changedKeys) }
+func changedKey(i int) []byte { return key("", 2*base.keys+i%changedKeys) }
 
 // changedValues are made once, to leave the cores to what is measured. They repeat at a distance far greater than a frame of zstd.
 var changedValues = sync.OnceValue(func() (values [][]byte) {

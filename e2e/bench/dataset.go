@@ -15,8 +15,9 @@ import (
 
 // shape describes a data set.
 type shape struct {
-	keys      int // live keys
-	valueSize int // bytes of each value
+	keys      int    // live keys
+	valueSize int    // bytes of each value
+	group     string // API group in the keys, with a slash; "" for the core group
 
 	size int64 // of its snapshot in bytes, when there is one
 }
@@ -44,16 +45,16 @@ func (s shape) write(ctx context.Context, file string) error {
 	live, share := s.keys, s.keys/sharePart
 	put := func(from, to int, generation uint64) {
 		for i := from; i < to && ctx.Err() == nil; i++ {
-			kv.Put(key(i), value(generation, i, s.valueSize), lease.NoLease)
+			kv.Put(key(s.group, i), value(generation, i, s.valueSize), lease.NoLease)
 		}
 	}
 	remove := func(from, to int) {
 		for i := from; i < to && ctx.Err() == nil; i++ {
-			kv.DeleteRange(key(i), nil)
+			kv.DeleteRange(key(s.group, i), nil)
 		}
 	}
 	put(0, live+2*share, 0)
-	put(0, share, 1)
+	put(0, share/2*2, 1)
 	remove(live, live+share)
 	compacted, err := kv.Compact(traceutil.TODO(), kv.Rev())
 	if err != nil {
@@ -68,6 +69,17 @@ func (s shape) write(ctx context.Context, file string) error {
 	return ctx.Err()
 }
 
+// lastValue returns the value that write leaves in live key i.
+func (s shape) lastValue(i int) []byte {
+	switch half := s.keys / sharePart / 2; {
+	case i < half:
+		return value(1, i, s.valueSize)
+	case i < 3*half:
+		return value(2, i, s.valueSize)
+	}
+	return value(0, i, s.valueSize)
+}
+
 // kinds are objects of which large clusters have many.
 var kinds = []struct{ kind, resource string }{
 	{"Pod", "pods"},
@@ -79,8 +91,8 @@ var kinds = []struct{ kind, resource string }{
 }
 
 // key returns the key under which Kubernetes would store object i.
-func key(i int) []byte {
-	return fmt.Appendf(nil, "/registry/%s/team-%03d/web-%08x-%07d", kinds[i%len(kinds)].resource, i%500, uint32(i)*2654435761, i)
+func key(group string, i int) []byte {
+	return fmt.Appendf(nil, "/registry/%s%s/team-%03d/web-%08x-%07d", group, kinds[i%len(kinds)].resource, i%500, uint32(i)*2654435761, i)
 }
 
 // phrases repeat from object to object. The text between them does not.

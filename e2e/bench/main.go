@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"syscall"
 	"time"
@@ -33,6 +34,13 @@ const (
 func main() { os.Exit(run()) }
 
 func run() int {
+	switch isPart, err := runPartOfLab(); {
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		return exitFailed
+	case isPart:
+		return 0
+	}
 	o, err := parseFlags(os.Args[1:])
 	if errors.Is(err, flag.ErrHelp) {
 		return 0
@@ -66,18 +74,19 @@ type options struct {
 	dir    string        // parent of the working directory
 	bin    string        // where make puts programs
 
-	started time.Time
+	started   time.Time
+	canRunLab bool
 }
 
 func parseFlags(args []string) (*options, error) {
-	o := &options{started: time.Now()}
+	o := &options{started: time.Now(), canRunLab: runtime.GOOS == "linux" && os.Geteuid() == 0}
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	keys := flags.Int("keys", 1_000_000, "live keys; the dbs, the log of the replay and the number of backups are scaled alike")
 	flags.IntVar(&o.usual.valueSize, "value-size", 1100, "bytes of each value: a million make a db of 1.5 GiB")
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
-	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status or bill")
+	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill or outage")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	if err := flags.Parse(args); err != nil {
@@ -100,6 +109,8 @@ func (o *options) check(rest []string) (err error) {
 		return fmt.Errorf("-keys must be at least %d, and the other numbers at least 1", 4*sharePart)
 	case o.turn < time.Second:
 		return errors.New("-turn must be at least 1s")
+	case o.only == outagePart.name && !o.canRunLab:
+		return errNoLab
 	case !slices.ContainsFunc(parts, o.wants):
 		return fmt.Errorf("unknown part %q", o.only)
 	}
@@ -123,13 +134,19 @@ type part struct {
 
 var (
 	backupPart = part{"backup", (*tools).measureBackup}
+	outagePart = part{"outage", (*tools).measureOutage}
 	parts      = []part{
 		backupPart, {"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
-		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill},
+		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, outagePart,
 	}
 )
 
-func (o *options) wants(p part) bool { return o.only == "" || o.only == p.name }
+var errNoLab = errors.New("the part outage runs real nodes, and needs root on Linux: see docs/lab.md")
+
+func (o *options) wants(p part) bool {
+	isPossible := p.name != outagePart.name || o.canRunLab
+	return isPossible && (o.only == "" || o.only == p.name)
+}
 
 // copies is how often the db exists at most, with some room: in a snapshot and three members of a rehearsal, or in the
 // member, a snapshot, the spool and a store.
@@ -137,6 +154,9 @@ const copies = 5
 
 // bench does everything in one directory, which it removes. If it is killed, the next run removes the directory.
 func bench(ctx context.Context, o *options) (err error) {
+	if o.only == "" && !o.canRunLab {
+		o.progress("skipped: %v", errNoLab)
+	}
 	throwaway.Sweep(o.dir)
 	largest := o.usual.estimate()
 	if o.wants(backupPart) {

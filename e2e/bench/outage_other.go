@@ -1,0 +1,13 @@
+//go:build !linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+func runPartOfLab() (bool, error) { return false, nil }
+
+func (*tools) measureOutage(context.Context, io.Writer) error { return errors.ErrUnsupported }

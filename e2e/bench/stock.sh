@@ -1,0 +1,87 @@
+#!/bin/bash
+# Recovers three kubeadm nodes with the stock tools: stock.sh FUNCTION [ARGUMENT...]
+#
+# It is written for speed: it works on all nodes at once, waits for conditions, and kills the containers that serve no data.
+# The bench limits its time.
+set -euo pipefail
+. /share/env
+cd /etc/kubernetes
+
+declare -A peer=([cp1]=https://192.0.2.1:2380 [cp2]=https://192.0.2.2:2380 [cp3]=https://192.0.2.3:2380)
+control_plane=(kube-apiserver kube-controller-manager kube-scheduler)
+
+# all_at_once restores each member, as the manual of etcd does.
+all_at_once() {
+  on "cp1 cp2 cp3" replace_data "cp1=${peer[cp1]},cp2=${peer[cp2]},cp3=${peer[cp3]}"
+  on "cp1 cp2 cp3" start
+}
+
+# one_first restores one member and lets the others join, as etcdha does.
+one_first() {
+  on "cp2 cp3" stop &
+  local stopping=$! node id
+  replace_data "cp1=${peer[cp1]}"
+  wait $stopping
+  start
+  retry curl -fsk https://127.0.0.1:6443/readyz
+  for node in cp2 cp3; do
+    retry ctl member add $node --learner --peer-urls="${peer[$node]}"
+    id=$(ctl member list | grep -F "${peer[$node]}" | cut -d , -f 1)
+    on $node put_back etcd
+    until ctl member promote "$id" 2>/dev/null; do sleep 1; done
+  done
+  on "cp2 cp3" start_control_plane
+}
+
+replace_data() {
+  stop &
+  /share/s5cmd cat s3://bench/stock.db.zst.age | age -d -i /share/key.txt | zstd -qdf -o /root/snapshot.db
+  wait $!
+  etcdutl snapshot restore /root/snapshot.db --data-dir=/var/lib/etcd --bump-revision=1000000000 --mark-compacted \
+    --name="$HOSTNAME" --initial-advertise-peer-urls="${peer[$HOSTNAME]}" --initial-cluster="$1"
+}
+
+# A kubelet without an apiserver ends no pod, and only a restart clears its back-off.
+stop() {
+  local name id
+  systemctl stop kubelet
+  for name in "${control_plane[@]}" etcd; do
+    mv "manifests/$name.yaml" .
+    for id in $(ctr -n k8s.io containers list -q "labels.\"io.kubernetes.container.name\"==$name"); do
+      ctr -n k8s.io tasks kill -s KILL "$id" 2>/dev/null || true # most have ended
+    done
+  done
+  systemctl start kubelet
+  rm -rf /var/lib/etcd/member
+}
+
+start() {
+  start_etcd
+  start_control_plane
+}
+
+start_etcd() {
+  put_back etcd
+  retry votes
+}
+
+start_control_plane() { put_back "${control_plane[@]}"; }
+
+put_back() { mv "${@/%/.yaml}" manifests/; }
+
+votes() { curl -fs 'http://127.0.0.1:2381/readyz?verbose' | grep 'non_learner ok'; }
+
+ctl() { etcdctl --cacert=pki/etcd/ca.crt --cert=pki/etcd/peer.crt --key=pki/etcd/peer.key --command-timeout=2m "$@"; }
+
+retry() { until "$@" &>/dev/null; do sleep 0.25; done; }
+
+on() {
+  local node pid pids=()
+  for node in $1; do
+    ssh -n "$node" /share/stock.sh "${@:2}" &
+    pids+=($!)
+  done
+  for pid in "${pids[@]}"; do wait "$pid"; done
+}
+
+"$@"
