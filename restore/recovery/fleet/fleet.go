@@ -56,6 +56,7 @@ type connected struct {
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
 	hasReadStores bool
+	justRestored  bool // as in [recovery.Query]
 }
 
 // Observe implements [recovery.Executor]. The store is read once: a later backup is of the cluster that has come back.
@@ -131,6 +132,7 @@ const reportLimit = 10 * time.Minute
 // report lets a host report. It reads the stores in the first report for which it may get them.
 func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
+	q.JustRestored, c.justRestored = c.justRestored, false
 	q.Data, q.Damaged, q.StoresAreImplied = old.Etcd.Data, f.damaged, f.StoresAreImplied
 	if f.Rollback != nil {
 		q.At = f.Rollback.At
@@ -187,7 +189,9 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	if step.NeedsStore() {
 		r = f.withStores(r, c, f.storesOf(on)...)
 	}
-	return c.Run(ctx, r, progress)
+	printed, err := c.Run(ctx, r, progress)
+	c.justRestored = step.Kind == recovery.Restore && err == nil
+	return printed, err
 }
 
 // GoBack turns the recovery into a rollback. The hosts read the stores again, for its moment.

@@ -102,6 +102,23 @@ func TestOnlyStepsThatNeedTheStoreGetItsCredentials(t *testing.T) {
 	equal(t, "steps on cp2", s.ran(s.nodes[1], "step"), []string{"step cp2 +store", "step cp2"})
 }
 
+func TestOnlyTheReportAfterARestoreTrustsTheData(t *testing.T) {
+	s := newSite(t)
+	s.nodes[1].answers = map[string]remote.Result{"step": {Failure: &remote.Failure{Message: "no space left on device"}}}
+	expect.NoError(t, s.connect("192.0.2.1"))
+	hosts := s.observe().Hosts
+	commands := func(*recovery.Host) []remote.Command { return []remote.Command{{Args: []string{"step"}}} }
+	for i, kind := range []recovery.Kind{recovery.Restore, recovery.Restore, recovery.StopEtcd} {
+		_, err := s.Run(t.Context(), &recovery.Step{Kind: kind, Commands: commands}, hosts[i], time.Minute)
+		equal(t, "the step fails", err != nil, i == 1)
+	}
+	s.observe()
+	s.observe()
+	for i, want := range []int{1, 0, 0} {
+		equal(t, "such reports of "+hosts[i].Name, len(s.ran(s.nodes[i], "trust")), want)
+	}
+}
+
 func TestOneHostWithRoomKeepsTheRoster(t *testing.T) {
 	s := newSite(t)
 	cp3 := s.nodes[2]

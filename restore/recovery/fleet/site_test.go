@@ -205,6 +205,9 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 	}
 	var q recovery.Query
 	queryErr := json.Unmarshal([]byte(query), &q)
+	if q.JustRestored {
+		s.commands = append(s.commands, "trust the data")
+	}
 	h := s.Host
 	for _, b := range slices.Backward(s.backups) {
 		if hasStore && !slices.Contains(q.Damaged, recovery.Copy{ID: b.ID}) {

@@ -60,6 +60,20 @@ func readData(ctx context.Context, dir, walDir string, known *recovery.Data) *re
 	return d
 }
 
+// readRestoredData reads only the ends of files that a restore has just verified: to judge them takes 3 seconds a GiB, without an API.
+// It returns nil if they have to be judged anyway.
+func readRestoredData(ctx context.Context, dir, walDir string) *recovery.Data {
+	files := datadir.In(dir)
+	files.WAL = cmp.Or(walDir, files.WAL)
+	paths, stamp := listFiles(files)
+	d := readUsedData(ctx, files)
+	if d == nil || d.Busy || datadir.InUse(files.DB) {
+		return nil
+	}
+	d.Files, d.Stamp = paths, stamp
+	return d
+}
+
 // listFiles returns the files that a salvage reads, and a text that changes with them.
 func listFiles(files datadir.Files) (paths map[string]string, stamp string) {
 	paths = make(map[string]string)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
+	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -67,6 +69,33 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 
 	expect.NoError(t, os.RemoveAll(moved))
 	equal(t, "data of an empty disk", findData(t.Context(), m.DataDir, "", d), nil)
+}
+
+func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	m.put(systemNamespace, kubeSystem)
+	equal(t, "data in use", readRestoredData(t.Context(), m.DataDir, ""), nil)
+	stream, err := m.client.SnapshotWithVersion(t.Context())
+	expect.NoError(t, err)
+	defer stream.Snapshot.Close()
+	data, err := io.ReadAll(stream.Snapshot)
+	expect.NoError(t, err)
+	for _, walDir := range []string{"", filepath.Join(t.TempDir(), "wal")} {
+		dir := t.TempDir()
+		_, err = restore.Restore(t.Context(), restore.FileInput(bytes.NewReader(data), int64(len(data))), restore.Options{
+			Name: "cp1", DataDir: dir, WALDir: walDir, InitialCluster: "cp1=" + m.PeerURL, PeerURLs: []string{m.PeerURL},
+			BumpRevision: restore.KubernetesBump, MarkCompacted: true, NoSync: true,
+		})
+		expect.NoError(t, err)
+		d := readRestoredData(t.Context(), dir, walDir)
+		equal(t, "restored data", d, findData(t.Context(), dir, walDir, nil))
+		if findData(t.Context(), dir, walDir, d) != d {
+			t.Error("they were judged again")
+		}
+		expect.NoError(t, os.Truncate(datadir.In(dir).DB, 100))
+		equal(t, "unreadable data", readRestoredData(t.Context(), dir, walDir), nil)
+	}
 }
 
 func TestAMissingDiskIsNotAnEmptyOne(t *testing.T) {

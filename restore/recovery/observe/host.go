@@ -42,6 +42,10 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts have none
 	setup := etcdflags.OfHost("/")
 	client := clientsOf(setup, login)
+	if q.JustRestored {
+		e := settingsOf(setup)
+		q.Data = readRestoredData(ctx, e.DataDir, e.WALDir)
+	}
 	var parts fail.Group
 	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, client, q.Data) })
 	parts.Go(func() { h.Events = eventsOf(ctx) })
