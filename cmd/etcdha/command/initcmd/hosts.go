@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -88,10 +90,10 @@ func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error 
 	return err
 }
 
-// listMembers returns nil if no endpoint of a cluster answers.
+// listMembers returns nil if no member of a cluster answers.
 func listMembers(ctx context.Context, c config.Cluster) *clientv3.MemberListResponse {
 	etcd := option.Settings{Live: &c}.Client()
-	for _, endpoint := range etcd.Endpoints {
+	for _, endpoint := range endpoints.NewFinder(&c, slog.New(slog.DiscardHandler)).Complete(ctx, *etcd) {
 		client, err := etcd.Dial(endpoint)
 		if err != nil {
 			continue
