@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/internal/etcdclient"
@@ -62,4 +63,14 @@ func (r *Registry) findMembers(ctx context.Context) {
 	etcd := r.etcd
 	etcd.CommandTimeout = registryRequest / 2
 	r.endpoints.Add(r.finder.Complete(ctx, etcd))
+}
+
+// learnMembers updates the endpoints of the election. The address of a former member may later belong to another cluster.
+func (r *Registry) learnMembers(members []*pb.Member) {
+	current := slices.Clone(r.etcd.Endpoints)
+	for _, m := range members {
+		current = append(current, m.ClientURLs...)
+	}
+	r.endpoints.Learn(current)
+	r.endpoints.Retain(current)
 }

@@ -130,8 +130,8 @@ func (r *Registry) Attending(ctx context.Context) (election.Attendance, error) {
 		return election.Attendance{}, err
 	}
 	a := attendanceOf(found)
+	r.learnMembers(members.Members)
 	for _, m := range members.Members {
-		r.endpoints.Learn(m.ClientURLs)
 		if !m.IsLearner {
 			a.Voters = append(a.Voters, m.ID)
 		}

@@ -68,6 +68,14 @@ func (e *Endpoints) Add(endpoints []string) {
 	e.all = append(slices.DeleteFunc(slices.Clone(endpoints), isKnown), e.all...)
 }
 
+// Retain removes all endpoints except some, and except the endpoint that answered last.
+func (e *Endpoints) Retain(endpoints []string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	kept := slices.Concat(endpoints, e.all[:min(1, len(e.all))])
+	e.all = slices.DeleteFunc(e.all, func(endpoint string) bool { return !slices.Contains(kept, endpoint) })
+}
+
 // Learn adds the client URLs that members advertise, as [Learn] does, in case no other endpoint answers.
 func (e *Endpoints) Learn(advertised []string) {
 	e.mu.Lock()
