@@ -1,6 +1,7 @@
 package recovercmd
 
 import (
+	"cmp"
 	"context"
 	"os/exec"
 	"slices"
@@ -45,8 +46,9 @@ func serviceOfHost(ctx context.Context) recovery.Service {
 	return recovery.ServiceStopped
 }
 
-// installationOf returns the installation of an encrypted backup, or else of a backup shortly before it, or nil.
-func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup) *recovery.Installation {
+// installationOf returns the installation of an encrypted backup, or else of a backup shortly before it, or nil. A rollback takes that
+// of the newest backup, since keys may have been retired after its moment.
+func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup, q recovery.Query) *recovery.Installation {
 	i := slices.IndexFunc(stores.Open, func(s source.Store) bool { return s.URL == url })
 	if i < 0 || len(b.Keys) == 0 {
 		return nil
@@ -56,16 +58,22 @@ func installationOf(ctx context.Context, stores *source.Stores, url string, b *r
 	catalog := stores.Open[i].Catalog
 	listed, _ := catalog.Index(ctx) // without an installation, the report says which backup to take by hand
 	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(a.ID, b.ID) })
-	end := 1 + slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID })
-	for _, l := range slices.Backward(listed[max(0, end-installationDepth):end]) {
-		if older, err := catalog.Read(ctx, l); err == nil && len(older.Installation) > 0 {
-			return describeInstallation(older, catalog.Identities, b.Keys)
+	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return q.At == "" && l.ID > b.ID })
+	var newest *snapshot.Encryption
+	for _, l := range slices.Backward(listed[max(0, len(listed)-installationDepth):]) {
+		found, err := catalog.Read(ctx, l)
+		if err != nil || found.Encryption == nil {
+			continue
+		}
+		newest = cmp.Or(newest, found.Encryption)
+		if len(found.Installation) > 0 {
+			return describeInstallation(found, catalog.Identities, newest.Recipients)
 		}
 	}
 	return nil
 }
 
-// describeInstallation ignores an installation with a recipient that is not among keys, which open the backup to restore.
+// describeInstallation ignores an installation with a recipient that is not among keys, which open a newer backup.
 func describeInstallation(b *snapshot.Backup, identities *seal.Identities, keys []string) *recovery.Installation {
 	in, err := installation.Open(b.Manifest, identities)
 	if err != nil {
