@@ -123,14 +123,31 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	if a.Runs {
-		ctx, cancel := context.WithTimeout(ctx, answerTimeout/2)
-		defer cancel()
-		a.Ready = host.APIServerReady(ctx, f) == nil
+		a.Ready = isReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
 	}
 	if overrides, _ := f.Value("--etcd-servers-overrides"); overrides != "" && !a.Ready {
 		a.DownOverrides = downOverrides(ctx, client, overrides, f.Servers)
 	}
 	return a
+}
+
+// withoutEtcd is the time for the answer of a kube-apiserver whose servers all refuse connections. It listens then, and does not answer.
+const withoutEtcd = 500 * time.Millisecond
+
+// isReady reports whether the probe of a kube-apiserver with these servers passes.
+func isReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout/2)
+	defer cancel()
+	mayServe := func(url string) bool {
+		link, _ := get(ctx, config, url, "/version")
+		return link.State != recovery.Closed
+	}
+	defer time.AfterFunc(withoutEtcd, func() {
+		if !slices.ContainsFunc(servers, mayServe) {
+			cancel()
+		}
+	}).Stop()
+	return probe(ctx) == nil
 }
 
 // downOverrides returns the other etcds that do not serve. overrides has the form GROUP/RESOURCE#URL;URL,...

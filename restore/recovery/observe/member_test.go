@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -129,4 +130,22 @@ func equal[T any](t *testing.T, what string, got, want T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%s (-want +got):\n%s", what, diff)
 	}
+}
+
+func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
+	t.Parallel()
+	m := startMember(t)
+	config, servers := m.cluster.Config(), []string{m.ClientURL}
+	slow := func(ctx context.Context) error { return timer.Sleep(ctx, 2*withoutEtcd) }
+	equal(t, "ready with etcd", isReady(t.Context(), config, servers, slow), true)
+
+	m.cluster.Kill()
+	var end error
+	hangs := func(ctx context.Context) error {
+		<-ctx.Done()
+		end = ctx.Err()
+		return end
+	}
+	equal(t, "ready without etcd", isReady(t.Context(), config, servers, hangs), false)
+	equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
 }
