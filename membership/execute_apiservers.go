@@ -112,13 +112,24 @@ func (o *Observation) lost(members []Listed) []quorum.ID {
 	return lost
 }
 
+// NeedsWithdrawal reports whether kube-apiservers have to stop using a member before a plan removes it. They do not if it has never
+// published a client URL, or if it is down and the plan adds a member at its address: their lists are then right again.
+func (o *Observation) NeedsWithdrawal(id quorum.ID, plan []Planned) bool {
+	m := o.member(id)
+	if m == nil || len(m.ClientURLs) == 0 {
+		return false
+	}
+	succeeds := func(p Planned) bool { return p.Step.Kind == quorum.AddLearner && sameURLs(p.Step.PeerURLs, m.PeerURLs) }
+	return o.Health(m) != Down || !slices.ContainsFunc(plan, succeeds)
+}
+
 // leaving returns the members to withdraw before the first step, and the first removal. It returns none if that step neither
 // removes a member nor moves the leadership for a removal. It includes the removals that directly follow, so that
-// apiservers restart only once. A member that has never published a client URL is not used by any apiserver.
+// apiservers restart only once.
 func (r *run) leaving(plan []Planned) (removal Step, members []Listed) {
 	for _, p := range plan {
 		m := r.last.member(p.Step.ID)
-		used := m != nil && len(m.ClientURLs) > 0
+		used := r.last.NeedsWithdrawal(p.Step.ID, plan)
 		switch {
 		case p.Step.Kind == quorum.MoveLeader:
 		case p.Step.Kind != quorum.Remove, len(members) == 0 && !used:

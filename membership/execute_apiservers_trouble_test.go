@@ -118,3 +118,15 @@ func TestFlappingApiserver(t *testing.T) {
 		t.Errorf("it took %s", took)
 	}
 }
+
+func TestReplacementAtTheSameAddressWaitsForNoApiserver(t *testing.T) {
+	c := membershiptest.New(t, "m1 leader\nm2\nm3 stopped")
+	c.StartsAfter = time.Second
+	h := &hosts{c: c, follows: map[string]time.Duration{"cp-1": 0}}
+	op := newOperator(c, c)
+	op.Apiservers = h
+	if _, err := op.Run(t.Context(), membership.Replace("m3", "m3", nil)); err != nil {
+		t.Fatal(err)
+	}
+	h.reads(t)
+}

@@ -1,10 +1,7 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
-	"net"
-	"net/url"
 	"strings"
 	"unicode"
 
@@ -39,11 +36,23 @@ type StartedMember struct {
 
 	runs   []string // all flags with which it runs; nil: it was not started yet, or they were not seen
 	unseen []string // flags that have to be as on the other members, and were not seen there
+
+	clientTLS, peerTLS []flag // as on the other members; nil: not seen
 }
 
 // NewMember returns how to start the etcd of the member with that id.
 func NewMember(o *Observation, id quorum.ID, name string) StartedMember {
-	n := StartedMember{Name: name, ID: id, DataDir: DefaultDataDir}
+	return startedMember(o, id, name, nil)
+}
+
+// NewMemberFlags returns the flags of etcd that [NewMember] will give a member that is not added yet.
+// Its --initial-cluster lacks that member.
+func NewMemberFlags(o *Observation, name string, peerURLs []string) []string {
+	return startedMember(o, 0, name, peerURLs).flags()
+}
+
+func startedMember(o *Observation, id quorum.ID, name string, peerURLs []string) StartedMember {
+	n := StartedMember{Name: name, ID: id, PeerURLs: peerURLs, DataDir: DefaultDataDir}
 	var cluster []string
 	for _, m := range o.Listed() {
 		label := m.Name
@@ -60,6 +69,7 @@ func NewMember(o *Observation, id quorum.ID, name string) StartedMember {
 		n.Version = leader.Status.Version
 	}
 	n.ClientURLs = clientURLsLike(n.PeerURLs, leader)
+	n.avoidTakenPorts(o)
 	for _, f := range etcdflags.Shared {
 		switch value := o.common(f); {
 		case value == "":
@@ -67,6 +77,10 @@ func NewMember(o *Observation, id quorum.ID, name string) StartedMember {
 		case !f.Same(value, f.Unset):
 			n.Flags = append(n.Flags, f.With(value))
 		}
+	}
+	n.clientTLS, n.peerTLS = forClients.like(o, n), forPeers.like(o, n)
+	if len(n.unseen) > 0 && secure(n.ClientURLs) && n.clientTLS == nil {
+		n.unseen = append(n.unseen, "--cert-file and the other files of TLS")
 	}
 	n.WALDir = o.walDir()
 	return n
@@ -98,26 +112,6 @@ func RestoredMember(name string, peerURLs, clientURLs []string, initialCluster, 
 	}
 }
 
-// clientURLsLike derives the client URLs of a member from its peer URLs, with the scheme and the port of the
-// leader's.
-func clientURLsLike(peerURLs []string, leader *Member) []string {
-	like := &url.URL{}
-	if leader != nil && len(leader.ClientURLs) > 0 {
-		if u, err := url.Parse(leader.ClientURLs[0]); err == nil {
-			like = u
-		}
-	}
-	var urls []string
-	for _, s := range peerURLs {
-		if u, err := url.Parse(s); err == nil {
-			u.Scheme = cmp.Or(like.Scheme, u.Scheme)
-			u.Host = net.JoinHostPort(u.Hostname(), cmp.Or(like.Port(), "2379"))
-			urls = append(urls, u.String())
-		}
-	}
-	return urls
-}
-
 type variable struct{ name, value string }
 
 func (n StartedMember) environment() []variable {
@@ -145,7 +139,7 @@ func (n StartedMember) Environment() string {
 
 // Render returns what the host of the new member needs, as [RenderFlags], [RenderStaticPod] or [RenderSystemd]. The text
 // says how to move an old data directory aside first. It expects the certificates at the paths of
-// kubeadm.
+// the other members or, if those were not seen, of kubeadm.
 func (n StartedMember) Render(form string) (string, error) {
 	if strings.ContainsFunc(n.DataDir, unicode.IsControl) {
 		return "", fail.Usagef("the data directory %q cannot be written in a line", n.DataDir)

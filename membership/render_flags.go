@@ -3,12 +3,8 @@ package membership
 import (
 	"net"
 	"net/url"
-	"path"
 	"strings"
 )
-
-// pki is where kubeadm keeps the certificates of etcd.
-const pki = "/etc/kubernetes/pki/etcd"
 
 type flag struct{ name, value string }
 
@@ -33,18 +29,10 @@ func (n StartedMember) flags() []string {
 		flags = append(flags, flag{"wal-dir", n.WALDir})
 	}
 	if secure(n.ClientURLs) {
-		flags = append(flags,
-			flag{"cert-file", path.Join(pki, "server.crt")},
-			flag{"key-file", path.Join(pki, "server.key")},
-			flag{"trusted-ca-file", path.Join(pki, "ca.crt")},
-			flag{"client-cert-auth", "true"})
+		flags = append(flags, forClients.orKubeadm(n.clientTLS)...)
 	}
 	if secure(n.PeerURLs) {
-		flags = append(flags,
-			flag{"peer-cert-file", path.Join(pki, "peer.crt")},
-			flag{"peer-key-file", path.Join(pki, "peer.key")},
-			flag{"peer-trusted-ca-file", path.Join(pki, "ca.crt")},
-			flag{"peer-client-cert-auth", "true"})
+		flags = append(flags, forPeers.orKubeadm(n.peerTLS)...)
 	}
 	return append(written(flags), n.Flags...)
 }

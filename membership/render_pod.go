@@ -56,10 +56,10 @@ func (n StartedMember) directories() []flag {
 	if n.WALDir != "" {
 		all = append(all, flag{"etcd-wal", path.Dir(n.WALDir)}) // etcd replaces its WAL directory, and cannot replace a mount
 	}
-	for _, name := range []string{"cert-file", "key-file", "trusted-ca-file", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file"} {
-		file, set := etcdflags.Value(n.runs, name)
+	for _, name := range slices.Concat(forClients.names(), forPeers.names()) {
+		file, _ := etcdflags.Value(n.flags(), name)
 		dir := path.Dir(file)
-		if set && !slices.ContainsFunc(all, func(f flag) bool { return f.value == dir }) {
+		if path.IsAbs(file) && !slices.ContainsFunc(all, func(f flag) bool { return f.value == dir }) {
 			all = append(all, flag{"etcd-" + name, dir})
 		}
 	}

@@ -33,6 +33,17 @@ func Value(args []string, name string) (value string, ok bool) {
 	return value, ok
 }
 
+// IsOn reports whether a command line sets a boolean flag to true.
+func IsOn(args []string, name string) (on bool) {
+	for _, arg := range args {
+		if flag, value, hasValue := strings.Cut(arg, "="); flag == "-"+name || flag == "--"+name {
+			isTrue, _ := strconv.ParseBool(value) // etcd does not start with an invalid value
+			on = isTrue || !hasValue
+		}
+	}
+	return on
+}
+
 // Values returns the items of a flag whose value is a comma-separated list, without spaces around them.
 func Values(args []string, name string) (items []string) {
 	list, _ := Value(args, name)

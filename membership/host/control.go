@@ -136,7 +136,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 			continue
 		}
 		if err := c.await(ctx, p, c.starting(ctx, p, s)); err != nil {
-			return err
+			return withCause(ctx, err, p)
 		}
 	}
 	return nil

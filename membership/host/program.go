@@ -24,6 +24,8 @@ type Program struct {
 	sign func() string
 	// exact is true if the sign counts whatever the manager says. Otherwise a Pod can cause it, and it counts only while the manager does not answer.
 	exact bool
+	// obstacle returns why the host cannot run the program, if it finds a cause. It may be nil.
+	obstacle func(context.Context) error
 }
 
 // manager is kubelet or systemd, for one program.
@@ -79,6 +81,7 @@ func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
 		}
 		return ""
 	}}
+	p.obstacle = func(ctx context.Context) error { return obstacleOf(ctx, p, setup, dataDir) }
 	if isUnit {
 		p.manager = unit(p.Name)
 		return p

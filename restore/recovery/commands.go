@@ -30,8 +30,8 @@ var (
 	startEtcd     = always(etcdha("host start", "etcd"))
 )
 
-func (v *View) joinCommand(s *source, h *Host) remote.Command {
-	args := []string{"--set-aside", v.endpoints(s)}
+func (v *View) joinCommand(s *source, h *Host, args ...string) remote.Command {
+	args = append(args, v.endpoints(s))
 	if h.Etcd.Service == "" { // nothing there says who the member is
 		args = append(args, h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
 	}

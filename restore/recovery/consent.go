@@ -123,10 +123,12 @@ func (p *Plan) has(step *Step, h *Host) bool {
 	switch {
 	case step.Commands == nil, step.Kind == StartEtcd && h.Etcd.Enabled, step.Kind == StartAPIServer && h.APIServer.Enabled:
 		return true
+	case step.Kind == Resume:
+		return h.Etcd.Enabled || p.does(isHost, Resume, Rejoin)
 	case step.Kind == Remove:
 		return len(filter(step.removes, p.removes)) == len(step.removes)
 	case step.Kind == StopEtcd:
-		return p.does(isHost, StopEtcd, Join, Resume)
+		return p.does(isHost, StopEtcd, Join, Rejoin)
 	}
 	return p.does(isHost, step.Kind)
 }
@@ -138,5 +140,6 @@ func (p *Plan) does(on func(*Host) bool, kinds ...Kind) bool {
 
 // removes reports whether the plan removes a member, or replaces it.
 func (p *Plan) removes(m dbfile.Member) bool {
-	return p.does(func(h *Host) bool { return h.runs(m) }, Join, Resume) || slices.ContainsFunc(p.Steps, func(s *Step) bool { return lists(s.removes, m) })
+	isReplaced := p.does(func(h *Host) bool { return h.runs(m) }, Join, Rejoin)
+	return isReplaced || slices.ContainsFunc(p.Steps, func(s *Step) bool { return lists(s.removes, m) })
 }

@@ -87,6 +87,7 @@ type Etcd struct {
 
 	ClientErr *remote.Failure `json:"clientErr,omitempty"` // it refuses a client, so Serving is not known
 	PathErr   *remote.Failure `json:"pathErr,omitempty"`   // its directories cannot be found, so Data is not known
+	DiskErr   *remote.Failure `json:"diskErr,omitempty"`   // a disk that it needs is full or read-only
 }
 
 // Events is the member of a second etcd, in which kube-apiserver keeps events.

@@ -18,9 +18,25 @@ func (v *View) resume(s *source) *Step {
 	stopped := filter(voters, func(h *Host) bool { return !h.Etcd.Runs })
 	return cmp.Or(
 		newStep(StartEtcd, learners, startEtcd),
-		newStep(Resume, stopped[:min(1, len(stopped))], func(h *Host) []remote.Command { return []remote.Command{v.joinCommand(s, h)} }),
+		v.resumeVoter(first(stopped), s),
 		newStep(AwaitEtcd, voters, nil),
 	)
+}
+
+// setAside allows member join to replace a member that has data.
+const setAside = "--set-aside"
+
+// resumeVoter starts a stopped voter, if h is not nil. The step may replace it only if its db has none of the cluster's writes: an etcd
+// that has bootstrapped on an empty disk leaves sound files with its old id, and exits when the leader reaches it.
+func (v *View) resumeVoter(h *Host, s *source) *Step {
+	const firstRevision = 1
+	switch {
+	case h == nil:
+		return nil
+	case h.Etcd.Data.Revision <= firstRevision && s.state.Revision > firstRevision:
+		return newStep(Rejoin, []*Host{h}, always(v.joinCommand(s, h, setAside)))
+	}
+	return newStep(Resume, []*Host{h}, always(v.joinCommand(s, h)))
 }
 
 // join gives one host the data of the cluster. etcd adds no member while a voter is down or a learner exists, so lost members are removed first.
@@ -32,11 +48,11 @@ func (v *View) join(s *source) *Step {
 		return nil
 	}
 	if h.isLearner(s.state) {
-		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h)))
+		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h, setAside)))
 	}
 	lost := v.inTheWayOf(h, s)
 	if len(lost) == 0 {
-		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h)))
+		return newStep(Join, []*Host{h}, always(etcdha("host set-aside"), v.joinCommand(s, h, setAside)))
 	}
 	var commands []remote.Command
 	for _, m := range lost {
@@ -63,6 +79,9 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 
 // joinObstacle returns why a host cannot become a working member now, or nil.
 func (v *View) joinObstacle(h *Host, s *source) error {
+	if err := h.Etcd.DiskErr.Err(); err != nil && h.hasSoundData(s.state) {
+		return fmt.Errorf("%s has sound data, but %w", h.Name, err)
+	}
 	if err := v.obstacle(h, s.hosts); err != nil || h.hasSoundData(s.state) || h.isLearner(s.state) {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 func TestPlans(t *testing.T) {
 	for hosts, want := range map[string]string{
 		"whole, whole, whole":                       "",
-		"whole, whole, whole off":                   "start etcd, or join anew if its data do not let it start m3",
+		"whole, whole, whole off":                   "start etcd with its data m3",
 		"whole off, whole off, whole off":           "start etcd m1 m2 m3",
 		"whole, whole, empty":                       "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; start kube-apiserver m3",
 		"whole, whole, founded":                     "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; start kube-apiserver m3",

@@ -99,7 +99,7 @@ func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 	case Join:
 		e.Data = &Data{State: *s.state}
 		fallthrough
-	case Resume, AwaitEtcd:
+	case Resume, Rejoin, AwaitEtcd:
 		e.Enabled, e.Runs = true, true
 		if !h.isLearner(s.state) {
 			e.Serving = s.state

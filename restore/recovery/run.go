@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -215,7 +216,7 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
 		r.failed[h.Destination] = fail.WithHint(err, "its data are sound, so a restore would not help; on its host: etcdha host log etcd")
 		return true
-	case (k == Join || k == Resume) && !errors.Is(err, context.Canceled): // the others may still join
+	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the others may still join
 		r.failed[h.Destination] = err
 		return true
 	}

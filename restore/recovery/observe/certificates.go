@@ -6,10 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"os"
-	"slices"
-	"time"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -46,7 +43,7 @@ func readIfAny(name string) []byte {
 func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
 	check := func(c recovery.Certificate, data []byte, urls ...string) {
 		if chain := parseCertificates(data); len(chain) > 0 {
-			if c.Fault, c.Expired = faultOf(chain[0], urls); c.Fault != "" {
+			if c.Fault, c.Expired = host.CertificateFault(chain[0], urls); c.Fault != "" {
 				all = append(all, c)
 			}
 		}
@@ -62,20 +59,4 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 	checkFile(setup.OnHost(setup.Value("cert-file")), e.ClientURLs...)
 	checkFile(setup.OnHost(setup.Value("peer-cert-file")), e.PeerURLs...)
 	return all
-}
-
-// faultOf returns why a certificate is not valid now, or for none of the URLs at which other hosts see it.
-func faultOf(cert *x509.Certificate, urls []string) (fault string, expired bool) {
-	isExempt := func(url string) bool { return host.IsNotHTTPS(url) || etcdclient.OnLoopback(url) }
-	hosts := etcdclient.Hosts(slices.DeleteFunc(slices.Clone(urls), isExempt)...)
-	if len(hosts) > 0 && !slices.ContainsFunc(hosts, func(name string) bool { return cert.VerifyHostname(name) == nil }) {
-		return "is that of another host: " + cert.VerifyHostname(hosts[0]).Error(), false
-	}
-	switch now := time.Now(); { //nolint:forbidigo // TLS uses this clock
-	case now.After(cert.NotAfter):
-		return "expired on " + cert.NotAfter.Format(time.RFC3339), true
-	case now.Before(cert.NotBefore):
-		return "is not valid before " + cert.NotBefore.Format(time.RFC3339) + ", and the clock says " + now.UTC().Format(time.RFC3339), false
-	}
-	return "", false
 }

@@ -77,8 +77,9 @@ const (
 const asRoot = `report() { echo; echo "` + statusPrefix + `$*"; exit; }; s=; [ "$(id -u)" = 0 ] || s="sudo -n"; $s true || report ` + statusNoSudo + `; `
 
 const (
-	// copyDirs are tried in turn for a copy of the program. No other user can write there.
-	copyDirs   = "/var/lib /usr/local/lib /opt /root"
+	// copyDirs are tried in turn for a copy of the program. No other user can replace a directory of root there.
+	// The last ones are in memory, for a host whose disk is full.
+	copyDirs   = "/var/lib /usr/local/lib /opt /root /run /dev/shm"
 	copyPrefix = "etcdha-recover."
 
 	loginTimeout = time.Minute
@@ -124,6 +125,7 @@ func (p Program) install(ctx context.Context, d Destination, system string) (*Co
 		return nil, err
 	}
 	script := fmt.Sprintf(`for p in %s; do d=$($s mktemp -d $p/%sXXXXXX) || continue; e=$d/etcdha; `, copyDirs, copyPrefix) +
+		fmt.Sprintf(`[ $(($(stat -f -c "%%a*%%S" $p))) -gt %d ] && `, info.Size()) +
 		`$s install -m 700 /dev/null $e && $s test -x $e || { $s rm -r $d; continue; }; ` +
 		fmt.Sprintf(`head -c %d | $s tee $e >/dev/null && $s $e %s; exec $s rm -rf $d; done; report %s`, info.Size(), p.Argument, statusNoExec)
 	return login(ctx, d, script, self, copyTimeout)
@@ -159,7 +161,8 @@ func (d Destination) explain(status, said string) error {
 	case statusNoSudo:
 		return fail.WithHint(errors.New(said), "log in as root, or let sudo work there without a password and without requiretty")
 	case statusNoExec:
-		return fail.WithHint(fmt.Errorf("etcdha cannot be copied there: %s are read-only, or mounted with noexec", copyDirs), "install this version there")
+		return fail.WithHint(fmt.Errorf("etcdha cannot be copied there: %s are full, read-only, or mounted with noexec", copyDirs),
+			"install this version there")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login has ended without a message")),
 		"if the host is off, start it\nthis has to work without a question: ssh %s true; for another user or port: --hosts USER@%s:PORT",

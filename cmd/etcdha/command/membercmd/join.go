@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -66,6 +65,7 @@ type joiner struct {
 	silence error           // why no member answers
 	started bool            // the etcd that has its data
 	stopped bool            // the etcd that has none
+	removed bool            // the member that has lost its data
 	until   time.Time
 
 	runs, ended int // how often a started etcd was seen to have its data open, and not
@@ -150,6 +150,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "give its --data-dir")
 	case host.Remove:
 		console.Printf(j.Stderr, "%s\n", d.Why)
+		j.removed = true
 		return true, j.change(ctx, membership.Remove(d.Member.String()), quorum.Remove)
 	case host.Join:
 		if seen.Data && !j.step.dryRun {
@@ -195,8 +196,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		case errors.Is(err, host.ErrStartsLater):
 			return false, nil
 		case errors.Is(err, host.ErrExits) && d.Serves:
-			console.Printf(j.Stderr, "%s\n", text.Error(err))
-			return true, j.putAside(ctx, seen.Owner, "do not let etcd start")
+			return true, j.failedStart(ctx, seen.Owner, err)
 		case err != nil:
 			return false, err
 		}
@@ -214,7 +214,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		return true, notYet{errors.New("its etcd does not answer yet")}
 	}
 	j.until = cmdline.Now().Add(j.wait)
-	return true, j.putAside(ctx, seen.Owner, "do not let etcd start; etcdha host log etcd says why")
+	return true, j.failedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
 }
 
 // setUp writes how the etcd is started that has its data, where nothing starts it: the host has a new system disk.
@@ -297,7 +297,7 @@ func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quorum.Kind) error {
 	err := (&memberChange{
 		Call: j.Call, stepOptions: &j.step, start: j.start, wait: j.wait, goal: goal, shows: shows,
-		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service,
+		name: j.name, dataDir: j.service.DataDir, walDir: j.service.WALDir, service: &j.service, rejoins: j.removed,
 	}).run(ctx)
 	_, locked := errors.AsType[*membership.LockedError](err)
 	switch {
@@ -308,31 +308,4 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quor
 		return notYet{err}
 	}
 	return err
-}
-
-// putAside renames data that are not those of the member, if the user wants that.
-func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
-	dir := j.service.DataDir
-	if !j.setAside {
-		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", strings.Join(append([]string{j.Name}, j.Args...), " ")+j.Repeat("peer-urls", "data-dir", "wal-dir")+" --set-aside"+option.RepeatConnection(j.Call))
-	}
-	if j.step.dryRun {
-		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
-		return nil
-	}
-	if err := j.service.Stop(ctx); err != nil {
-		return err
-	}
-	suffix := fmt.Sprintf("%x.%d", owner.Member, cmdline.Now().Unix())
-	if err := membership.MoveAside(dir, suffix); err != nil {
-		return err
-	}
-	if j.service.WALDir != "" {
-		if err := membership.MoveWALAside(j.service.WALDir, suffix); err != nil {
-			return err
-		}
-	}
-	console.Printf(j.Stderr, "%s/member is now %[1]s/member.%s: its data %s\nIf a kube-apiserver has used them, restart it when the member votes.\n", dir, suffix, why)
-	return nil
 }

@@ -36,6 +36,8 @@ type stepReporter struct {
 	why     string             // the last reason for waiting
 	at      time.Time          // when it was printed
 	toDo    map[string]bool    // printed lines of what the user has to do
+
+	promoted bool // the cluster has a new voter
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
@@ -172,6 +174,8 @@ func (r *stepReporter) Done(p membership.Planned, o *membership.Observation) {
 		r.added = s.ID
 	case quorum.Remove:
 		r.gone = s
+	case quorum.Promote:
+		r.promoted = true
 	}
 	line := stepLine(o, s, leader, r.learner)
 	switch {
@@ -279,7 +283,7 @@ func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) e
 	var removed []membership.Listed
 	var lost []quorum.ID
 	for _, p := range r.plan {
-		if m := o.Member(p.Step.ID); p.Step.Kind == quorum.Remove && m != nil && len(m.ClientURLs) > 0 {
+		if m := o.Member(p.Step.ID); p.Step.Kind == quorum.Remove && o.NeedsWithdrawal(p.Step.ID, r.plan) {
 			removed = append(removed, m.Listed)
 			if o.Health(m) == membership.Down {
 				lost = append(lost, m.ID)

@@ -80,14 +80,18 @@ func (o *removalOptions) find(m *option.Cluster, stderr io.Writer) (*controlplan
 	excused := o.unconfirmed.Value()
 	switch {
 	case o.apiservers == apiserversAuto:
-		return controlplane.NewApiservers(controlplane.Options{
-			Registry: m.Client.Registry(m.Endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
-			Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
-		}), nil
+		return apiserversOf(m, stderr, excused), nil
 	case len(excused) > 0:
 		return nil, fail.Usagef("--unconfirmed and --apiservers none contradict each other: with none, no apiserver is asked")
 	}
 	return nil, nil
+}
+
+func apiserversOf(m *option.Cluster, stderr io.Writer, excused []string) *controlplane.Apiservers {
+	return controlplane.NewApiservers(controlplane.Options{
+		Registry: m.Client.Registry(m.Endpoints), Excused: excused, Who: cmdline.Operator(), Now: cmdline.Now,
+		Tell: func(line string) { console.Printf(stderr, "%s\n", line) },
+	})
 }
 
 // memberChange is a command that changes the membership.
@@ -109,6 +113,7 @@ type memberChange struct {
 	learner bool             // etcdctl's flag asks for a learner
 	comes   *membership.Step // the new member that the user has to start and promote after the command
 	service *host.Service    // starts the new member on this host; nil: the user does
+	rejoins bool             // an earlier change has removed the member at the address of the new one
 	target  bool             // the goal says who votes: a learner that is left has to stay one
 
 	replaced   quorum.ID                // the old member with the peer URLs of the new one, once it is known
@@ -134,14 +139,8 @@ func (ch *memberChange) run(ctx context.Context) error {
 	e := membership.Executor{
 		Client: m.Client, Endpoints: m.Endpoints, Zones: m.AllZones(), Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
 		Wait: ch.wait, Backup: ch.backup, ForceUnsafe: ch.forceUnsafe, PromotesOnOldEtcd: ch.service != nil,
-		Approve: func(plan []membership.Planned) error {
-			if err := ch.findWAL(report.seen); err != nil {
-				return err
-			}
-			report.findImage(ctx, m, report.seen)
-			return ch.approvePlan(ctx, plan)
-		},
-		OnStep: report.callOnStep, Reporter: report,
+		Approve: func(plan []membership.Planned) error { return report.prepare(ctx, m, plan) },
+		OnStep:  report.callOnStep, Reporter: report,
 	}
 	if ch.removal != nil {
 		if ch.apiservers, err = ch.removal.find(m, ch.Stderr); err != nil {
@@ -169,7 +168,22 @@ func (ch *memberChange) run(ctx context.Context) error {
 		return err
 	}
 	report.printService(ctx, o)
+	if report.promoted {
+		apiserversOf(m, ch.Stderr, nil).TellOutdated(ctx, o, ch.replaced == 0 && !ch.rejoins)
+	}
 	return report.finish(o)
+}
+
+// prepare finds and checks what a plan needs, and has it approved.
+func (r *stepReporter) prepare(ctx context.Context, m *option.Cluster, plan []membership.Planned) error {
+	if err := r.findWAL(r.seen); err != nil {
+		return err
+	}
+	if err := r.checkCertificates(ctx, r.seen, plan); err != nil {
+		return err
+	}
+	r.findImage(ctx, m, r.seen)
+	return r.approvePlan(ctx, plan)
 }
 
 // errDryRun ends a run where it would ask for approval.

@@ -1,0 +1,36 @@
+package membercmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// checkCertificates refuses a plan that starts a new member on this host with certificates that would not work.
+func (ch *memberChange) checkCertificates(ctx context.Context, o *membership.Observation, plan []membership.Planned) error {
+	leader := o.Member(o.Leader)
+	if ch.service == nil || leader == nil || ch.start.onStep != "" { // the hook may install them
+		return nil
+	}
+	for _, p := range plan {
+		if p.Step.Kind != quorum.AddLearner {
+			continue
+		}
+		setup, otherPaths := etcdflags.Empty("/"), ""
+		if ch.service.Setup.Path != "" {
+			setup = ch.service.Setup
+		} else {
+			setup.Flags = membership.NewMemberFlags(o, p.Step.Name, p.Step.PeerURLs)
+			otherPaths = "\nif they have other paths, write the unit or manifest of etcd as on the other hosts: etcdha member join uses it"
+		}
+		if err := host.CheckNewMember(ctx, setup, leader.PeerURLs[0]); err != nil {
+			return fail.ReplaceHint(fmt.Errorf("%s was not added: %w", p.Step.Name, err), "%s%s", fail.Hint(err), otherPaths)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,63 @@
+package membercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// failedStart handles an etcd that does not start with sound data. Its member is replaced only on request, and never if the host is
+// the cause: the new member would not start either.
+func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error) error {
+	if j.setAside && !errors.Is(err, host.ErrObstacle) {
+		console.Printf(j.Stderr, "%s\n", text.Error(err))
+		return j.putAside(ctx, owner, "do not let etcd start")
+	}
+	return fail.WithHint(fail.As(fail.ErrUnsafe, err), `no damage was found in its data, so the member stays
+fix the cause, and repeat the command; for more of the log, run on its host: etcdha host log etcd
+if the log blames the data, replace them there: %s`, j.withSetAside())
+}
+
+// withSetAside returns the command line with --set-aside.
+func (j *joiner) withSetAside() string {
+	command := strings.Join(append([]string{j.Name}, j.Args...), " ")
+	return command + j.Repeat("peer-urls", "data-dir", "wal-dir") + " --set-aside" + option.RepeatConnection(j.Call)
+}
+
+// putAside renames data that are not those of the member, if the user wants that.
+func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) error {
+	dir := j.service.DataDir
+	if !j.setAside {
+		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
+			"to keep them under another name, and to get the data of the cluster: %s", j.withSetAside())
+	}
+	if j.step.dryRun {
+		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
+		return nil
+	}
+	if err := j.service.Stop(ctx); err != nil {
+		return err
+	}
+	suffix := fmt.Sprintf("%x.%d", owner.Member, cmdline.Now().Unix())
+	if err := membership.MoveAside(dir, suffix); err != nil {
+		return err
+	}
+	if j.service.WALDir != "" {
+		if err := membership.MoveWALAside(j.service.WALDir, suffix); err != nil {
+			return err
+		}
+	}
+	console.Printf(j.Stderr, "%s/member is now %[1]s/member.%s: its data %s\n", dir, suffix, why)
+	console.Printf(j.Stderr, "If a kube-apiserver has used them, restart it when the member votes.\n")
+	return nil
+}

@@ -1,0 +1,49 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+)
+
+// TellOutdated names the running apiservers whose lists lack a voter, with the command for each. If a voter has a new address, it also
+// names the apiservers whose lists are not known. A stacked apiserver needs no change, and an agent makes the change itself.
+func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation, hasNewAddress bool) {
+	endpoints, err := a.Registry.Endpoints(ctx)
+	if err != nil && hasNewAddress {
+		a.Tell("The server lists of the kube-apiservers were not checked: " + err.Error())
+	}
+	for _, e := range endpoints {
+		var fault string
+		switch r := e.Report; {
+		case e.Address == "":
+		case r != nil && (r.Topology == apiserver.Stacked || r.Followed(a.Now())):
+		case r != nil && r.ClusterID == o.ClusterID:
+			if missing := missingVoters(r, o); len(missing) > 0 {
+				fault = "has an outdated server list, without " + strings.Join(missing, ", ")
+			}
+		case hasNewAddress:
+			fault = "has not reported its server list, which may be outdated"
+		}
+		if fault != "" {
+			a.Tell(fmt.Sprintf("The kube-apiserver of %s %s:", e.Label(), fault))
+			a.Tell("  " + a.toDo(&e, endpoints, nil))
+		}
+	}
+}
+
+// missingVoters compares URLs as well as ids, because a member that was replaced at its address has a new id.
+func missingVoters(r *apiserver.Report, o *membership.Observation) (names []string) {
+	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
+	for _, m := range o.Listed() {
+		isUsed := slices.Contains(r.Members, uint64(m.ID)) || slices.ContainsFunc(m.ClientURLs, isListed)
+		if !m.Learner && !isUsed {
+			names = append(names, m.Label())
+		}
+	}
+	return names
+}

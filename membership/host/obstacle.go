@@ -1,0 +1,108 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+
+	"github.com/dustin/go-humanize"
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// ErrObstacle means that etcd does not run because of its host. Other data would not help.
+var ErrObstacle = errors.New("the host prevents etcd from running")
+
+const (
+	// walSegment is the size of the file that etcd allocates ahead of its WAL (wal.SegmentSizeBytes).
+	walSegment = 64_000_000
+	// podRoom is for the small files and the log of a new container.
+	podRoom = 1 << 20
+)
+
+// CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing.
+func CheckWritable(setup *etcdflags.Setup, dataDir string) error {
+	walDir, _ := setup.WALDir() // an unknown directory is not judged
+	err := cmp.Or(checkRoom(dataDir, walSegment), checkRoom(walDir, walSegment))
+	if setup.Image == "" {
+		return err
+	}
+	return cmp.Or(err, checkRoom("/var/lib/kubelet", podRoom), checkRoom("/var/log/pods", podRoom))
+}
+
+func checkRoom(dir string, need uint64) error {
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) != nil {
+		return nil // a missing disk is a matter for CheckDisk
+	}
+	switch free := disk.Bavail * uint64(disk.Bsize); { // a file system without a limit has a total of 0
+	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
+		return fail.WithHint(fmt.Errorf("the disk of %s is read-only", dir), "see dmesg, mount it for writing, and repeat the command")
+	case disk.Blocks > 0 && free < need:
+		return fail.WithHint(fmt.Errorf("the disk of %s is full: %s free", dir, humanize.IBytes(free)),
+			"free space on that disk, and repeat the command")
+	case disk.Files > 0 && disk.Ffree == 0:
+		return fail.WithHint(fmt.Errorf("the disk of %s has no free inodes", dir), "delete unused files on that disk, and repeat the command")
+	}
+	return nil
+}
+
+// checkPorts returns an error if an etcd with these flags could not listen now.
+func checkPorts(flags []string) error {
+	for _, flag := range []string{"listen-peer-urls", "listen-client-urls", "listen-metrics-urls"} {
+		for _, value := range etcdflags.Values(flags, flag) {
+			u, err := url.Parse(value)
+			if err != nil || !slices.Contains([]string{"http", "https"}, u.Scheme) {
+				continue
+			}
+			switch listener, err := net.Listen("tcp", u.Host); {
+			case err == nil:
+				_ = listener.Close() // it was not used
+			case errors.Is(err, unix.EADDRINUSE):
+				return fail.WithHint(fmt.Errorf("another program listens at %s", u.Host),
+					"stop it, and repeat the command; to find it: ss -ltnp sport = :%s", u.Port())
+			case errors.Is(err, unix.EADDRNOTAVAIL):
+				return fail.WithHint(fmt.Errorf("the host does not have the address %s of --%s", u.Hostname(), flag),
+					"give it that address again, and repeat the command")
+			}
+		}
+	}
+	return nil
+}
+
+// obstacleOf returns why this host cannot run an etcd, or nil if no cause was found.
+func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir string) error {
+	if err := cmp.Or(CheckWritable(setup, dataDir), checkCertificates(setup)); err != nil {
+		return err
+	}
+	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may have the ports
+		return nil
+	}
+	if err := checkPorts(setup.Flags); !p.HasProcess(ctx) {
+		return err
+	}
+	return nil
+}
+
+// withCause puts the cause before the error of a start, if the host shows one. The result is then an [ErrObstacle].
+func withCause(ctx context.Context, err error, p *Program) error {
+	if p.obstacle == nil || ctx.Err() != nil {
+		return err
+	}
+	if cause := p.obstacle(ctx); cause != nil {
+		return fail.As(ErrObstacle, fail.WithHint(fmt.Errorf("%s\n%w", cause.Error(), err), "%s", fail.Hint(cause)))
+	}
+	return err
+}
+
+// Explain adds the cause and the end of the log to the error of an etcd that was started, and does not serve.
+func (s *Service) Explain(ctx context.Context, err error) error {
+	p := s.program()
+	return withCause(ctx, withLog(ctx, err, p), p)
+}

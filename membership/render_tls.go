@@ -1,0 +1,106 @@
+package membership
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+)
+
+// pki is where kubeadm keeps the certificates of etcd.
+const pki = "/etc/kubernetes/pki/etcd"
+
+// A listener has the flags of TLS for the clients of etcd, or for its peers.
+type listener struct {
+	prefix  string   // of the flags that both have
+	kubeadm string   // name of kubeadm's certificate
+	own     []string // further flags with a value
+}
+
+var (
+	forClients = listener{"", "server", []string{"client-crl-file", "client-cert-allowed-hostname", "cipher-suites", "tls-min-version"}}
+	forPeers   = listener{"peer-", "peer", []string{"crl-file", "cert-allowed-cn", "cert-allowed-hostname"}}
+)
+
+// names returns the flags that have a value.
+func (l listener) names() (all []string) {
+	for _, name := range append([]string{"cert-file", "key-file", "trusted-ca-file", "client-cert-file", "client-key-file"}, l.own...) {
+		all = append(all, l.prefix+name)
+	}
+	return all
+}
+
+// orKubeadm returns the flags that were seen on the members, or else those of kubeadm.
+func (l listener) orKubeadm(seen []flag) []flag {
+	if seen != nil {
+		return seen
+	}
+	return []flag{
+		{l.prefix + "cert-file", path.Join(pki, l.kubeadm+".crt")},
+		{l.prefix + "key-file", path.Join(pki, l.kubeadm+".key")},
+		{l.prefix + "trusted-ca-file", path.Join(pki, "ca.crt")},
+		{l.prefix + "client-cert-auth", "true"},
+	}
+}
+
+// of returns the flags with which a member runs, or nil if its certificate was not seen.
+func (l listener) of(m *Member) (flags []flag) {
+	if m.Status == nil {
+		return nil
+	}
+	args := m.Status.Flags
+	if etcdflags.Setting(args, l.prefix+"cert-file", "") == "" && !etcdflags.IsOn(args, l.prefix+"auto-tls") {
+		return nil
+	}
+	for _, name := range l.names() {
+		if value := etcdflags.Setting(args, name, ""); value != "" {
+			flags = append(flags, flag{name, value})
+		}
+	}
+	for _, name := range []string{"client-cert-auth", "auto-tls"} {
+		if etcdflags.IsOn(args, l.prefix+name) {
+			flags = append(flags, flag{l.prefix + name, "true"})
+		}
+	}
+	return flags
+}
+
+// like returns the flags of the first member that shows them, adapted to a new member. A path that two members share stays as it is.
+func (l listener) like(o *Observation, n StartedMember) []flag {
+	model := o.find(func(m *Member) bool { return l.of(m) != nil })
+	if model == nil {
+		return nil
+	}
+	flags := l.of(model)
+	for i, f := range flags {
+		isShared := o.count(func(m *Member) bool { return slices.Contains(l.of(m), f) }) > 1
+		if f.isFile() && !isShared {
+			flags[i].value = n.ownPath(f.value, model)
+		}
+	}
+	return flags
+}
+
+func (f flag) isFile() bool { return strings.HasSuffix(f.name, "-file") }
+
+// ownPath replaces the address or the name of another member in a path, as in member-cp1.pem.
+func (n StartedMember) ownPath(file string, other *Member) string {
+	if from, to := etcdclient.Hosts(other.PeerURLs...), etcdclient.Hosts(n.PeerURLs...); len(from) > 0 && len(to) > 0 {
+		if own := replaceWord(file, from[0], to[0]); own != file {
+			return own
+		}
+	}
+	return replaceWord(file, other.Name, n.Name)
+}
+
+// replaceWord leaves the words of kubeadm's paths alone: a member can have the name etcd or server.
+func replaceWord(file, from, to string) string {
+	word := regexp.MustCompile(`(^|[/._-])` + regexp.QuoteMeta(from) + `($|[/._-])`)
+	if word.MatchString(pki + "/server/peer/ca") {
+		return file
+	}
+	return word.ReplaceAllString(file, "${1}"+strings.ReplaceAll(to, "$", "$$")+"${2}")
+}
