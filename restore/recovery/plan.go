@@ -32,7 +32,7 @@ func (v *View) Next() (*Step, error) {
 	if v.Rollback.isPending(&s) {
 		return v.goBack(&s)
 	}
-	if err := v.checkNoRollback(&s); err != nil {
+	if err := cmp.Or(v.checkNoRollback(&s), v.checkNotReplaced(&s)); err != nil {
 		return nil, err
 	}
 	switch s.way {

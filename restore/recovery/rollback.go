@@ -70,9 +70,14 @@ func (v *View) CurrentRollback() *Rollback {
 
 // hasEnded reports whether a rollback is from the roster of a host that has missed its end.
 func (v *View) hasEnded(r *Rollback) bool {
-	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
-		return h.RolledBack != nil && h.RolledBack.Above == r.Above && h.RolledBack.From == r.From
-	})
+	return slices.ContainsFunc(v.finishedRollbacks(), func(last *Rollback) bool { return last.Above == r.Above && last.From == r.From })
+}
+
+func (v *View) finishedRollbacks() (all []*Rollback) {
+	for _, h := range v.where(func(h *Host) bool { return h.RolledBack != nil }) {
+		all = append(all, h.RolledBack)
+	}
+	return all
 }
 
 // GoesBack reports whether the user has asked for a rollback whose data are not restored yet.
@@ -100,6 +105,9 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 		return nil, nil, err
 	}
 	wanted.Above = v.highestRevision() + 1
+	for _, last := range v.finishedRollbacks() {
+		wanted.Above = max(wanted.Above, last.Above+1)
+	}
 	if s.way > restores {
 		wanted.From = s.state.Cluster
 	}
@@ -124,8 +132,7 @@ func (v *View) checkCanSave() error {
 
 // checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
 func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
-	for _, h := range v.where(func(h *Host) bool { return h.RolledBack != nil && h.RolledBack.Result == s.state.Cluster }) {
-		last := h.RolledBack
+	for _, last := range filter(v.finishedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
 		if isRepeated && !v.replaces(s.state) {
 			return fail.WithHint(fail.Unsafef("the cluster has already gone back to %s, at %s", last.At, clock(last.Ended)),
@@ -147,6 +154,20 @@ func (v *View) checkNoRollback(s *source) error {
 	}
 	return fail.WithHint(fail.Unsafef("the cluster was going back to %s, and that has not ended", r.At),
 		"to go on, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
+}
+
+// checkNotReplaced refuses the data that a finished rollback has replaced, as from a store that lacks the backups since.
+func (v *View) checkNotReplaced(s *source) error {
+	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started) // a later cluster can have the same id
+	for _, last := range v.finishedRollbacks() {
+		isReplaced := last.From != 0 && s.state.Cluster == last.From
+		if isReplaced && s.way != serves && seen.Before(last.Ended) {
+			return fail.WithHint(fail.Unsafef("the newest data that were found were replaced when the cluster went back to %s", last.At),
+				"give the store with the backups since %s; or go back again: --at %s\nto use these data, remove %s on each host",
+				clock(last.Ended), last.At, RollbackFile)
+		}
+	}
+	return nil
 }
 
 // goBack returns the next step of a rollback, up to the restore. s is the present, whose members stay.

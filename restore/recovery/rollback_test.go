@@ -157,3 +157,17 @@ func TestPlainRecoveryAfterAnInterruptedRollback(t *testing.T) {
 		}
 	}
 }
+
+// The store of the model never gets the backup of the restored cluster.
+func TestReplacedDataDoNotComeBackUnasked(t *testing.T) {
+	m := &model{view: world("whole"), during: interruptAt(""), now: installed.AddDate(1, 0, 0)}
+	m.view.Backup.Log.Revision = 600
+	_, err := m.goBack(t.Context(), Rollback{At: "noon"})
+	expect.NoError(t, err)
+	m.view.Hosts[0].Etcd.Data, m.view.Hosts[0].Etcd.Serving = nil, nil
+	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err), "go back again: --at noon") {
+		t.Fatal(err)
+	}
+	_, err = m.goBack(t.Context(), Rollback{At: "noon"})
+	expect.NoError(t, err)
+}
