@@ -82,10 +82,13 @@ func (s *site) oneFirst(ctx context.Context, r round) error {
 	return s.watch(ctx, r, byOneFirst, s.onFirst(stock+"one_first"))
 }
 
+const kubeletHealth = "http://127.0.0.1:10248/healthz"
+
 // limit does only what no recovery can omit, after everything was stopped.
 func (s *site) limit(ctx context.Context, r round) error {
 	first := s.nodes[0]
-	if err := runOn(ctx, first, stock+"on 'cp1 cp2 cp3' stop"); err != nil {
+	const onAll = stock + "on 'cp1 cp2 cp3' "
+	if err := runOn(ctx, first, onAll+"stop; "+onAll+"retry curl -fs "+kubeletHealth); err != nil {
 		return err
 	}
 	restore := fmt.Sprintf("etcdha restore latest --identity=/share/key.txt --kubernetes --apiserver-stopped --data-dir=/var/lib/etcd "+
