@@ -26,22 +26,32 @@ const (
 	podRoom = 1 << 20
 )
 
-// CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing.
-func CheckWritable(setup *etcdflags.Setup, dataDir string) error {
+// CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is as from [Program.User].
+func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 	walDir, _ := setup.WALDir() // an unknown directory is not judged
-	err := cmp.Or(checkRoom(dataDir, walSegment), checkRoom(walDir, walSegment))
+	err := cmp.Or(checkRoom(dataDir, user, walSegment), checkRoom(walDir, user, walSegment))
 	if setup.Image == "" {
 		return err
 	}
-	return cmp.Or(err, checkRoom("/var/lib/kubelet", podRoom), checkRoom("/var/log/pods", podRoom))
+	return cmp.Or(err, checkRoom("/var/lib/kubelet", "root", podRoom), checkRoom("/var/log/pods", "root", podRoom))
 }
 
-func checkRoom(dir string, need uint64) error {
+// roomFor returns the bytes that a user can write. Root can use the reserve of a disk, and so can a static Pod, whose user is "".
+func roomFor(user string, disk *unix.Statfs_t) uint64 {
+	const kept = 4096 // blocks that ext4 reports as free, and keeps for itself
+	blocks := disk.Bavail
+	if slices.Contains([]string{"", "root", "0"}, user) && disk.Bfree > kept {
+		blocks = max(blocks, disk.Bfree-kept)
+	}
+	return blocks * uint64(disk.Bsize)
+}
+
+func checkRoom(dir, user string, need uint64) error {
 	var disk unix.Statfs_t
 	if unix.Statfs(dir, &disk) != nil {
 		return nil // a missing disk is a matter for CheckDisk
 	}
-	switch free := disk.Bavail * uint64(disk.Bsize); { // a file system without a limit has a total of 0
+	switch free := roomFor(user, &disk); { // a file system without a limit has a total of 0
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
 		return fail.WithHint(fmt.Errorf("the disk of %s is read-only", dir), "see dmesg, mount it for writing, and repeat the command")
 	case disk.Blocks > 0 && free < need:
@@ -78,7 +88,7 @@ func checkPorts(flags []string) error {
 
 // obstacleOf returns why this host cannot run an etcd, or nil if no cause was found.
 func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir string) error {
-	if err := cmp.Or(CheckWritable(setup, dataDir), checkCertificates(setup)); err != nil {
+	if err := cmp.Or(CheckWritable(setup, dataDir, p.User(ctx)), checkCertificates(setup)); err != nil {
 		return err
 	}
 	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may have the ports

@@ -41,7 +41,7 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	if e.PathErr != nil {
 		return e
 	}
-	e.DiskErr = remote.NewFailure(host.CheckWritable(setup, e.DataDir))
+	e.DiskErr = remote.NewFailure(host.CheckWritable(setup, e.DataDir, e.User))
 	if e.WALDir != "" {
 		e.OldData, _ = filepath.Glob(filepath.Clean(e.WALDir) + ".[0-9a-f]*.*")
 	}
