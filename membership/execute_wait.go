@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -69,6 +70,8 @@ func (o *Observation) missing(m *Member) string {
 		return fmt.Sprintf("its etcd has not been started in this cluster yet; %s is of another one, %x", f.Endpoint, f.ClusterID)
 	case !m.Started():
 		return "its etcd has not been started yet"
+	case m.Learner && errors.Is(m.Err, etcdclient.ErrSearching):
+		return "its etcd runs, and waits for the data from the leader"
 	case m.Err != nil:
 		return m.Err.Error()
 	case !m.CaughtUp && o.Lag(m) >= lagGrain:

@@ -1,0 +1,15 @@
+package membership
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+)
+
+func TestASilentLearnerWaitsForItsData(t *testing.T) {
+	m := &Member{Listed: Listed{Name: "m2", Learner: true}, Err: etcdclient.ErrSearching}
+	if got := new(Observation).missing(m); !strings.Contains(got, "waits for the data") {
+		t.Error(got)
+	}
+}
