@@ -33,7 +33,7 @@ func (c *Cluster) stopped() Disaster {
 	when := "Start every etcd. As soon as a majority runs, the cluster is back, and nothing is lost. If etcdha member status names a certificate that has expired, renew that first, as it says. " +
 		"If a member does not start, its log says why"
 	if len(c.Members) > 2 {
-		when += "; replace it as if it were lost"
+		when += ": fix that cause. Replace it as a lost member only if its data are damaged"
 	}
 	return Disaster{
 		Title: "No member answers, and the data directories are there",
@@ -222,7 +222,8 @@ func (c *Cluster) changed() Disaster {
 
 func (c *Cluster) overwritten() Disaster {
 	when := "The whole cluster goes back to the last good minute. Put that minute into AT, in UTC. " +
-		"The command needs ssh to the other hosts. It shows what will change, asks, and prints the line that undoes it."
+		"The command needs ssh to the other hosts. It shows what will change, asks, and prints the line that undoes it. " +
+		"Without ssh, take a backup, and follow docs/restore.md of etcdha with restore --at."
 	commands, seal := []string{"AT=2026-11-20T23:52:11Z"}, c.sealFlags
 	if len(c.Backup.Recipients) > 0 && seal == "" {
 		request, settings, flags := c.typedKeys()
