@@ -82,11 +82,15 @@ func (v *View) saveByHand() string {
 
 // Loss returns the moment after which a restore of this recovery may have lost writes, also one of an interrupted call. It is nil without any.
 func (v *View) Loss() *Moment {
-	s := v.source()
-	if r := v.roster(&s); r.Cluster != s.state.Cluster || v.hasDone(Restore) {
-		return r.Loss
+	if s := v.source(); v.hasRestored(&s) {
+		return v.roster(&s).Loss
 	}
 	return nil
+}
+
+// hasRestored reports whether this call or an interrupted one has restored the cluster.
+func (v *View) hasRestored(s *source) bool {
+	return v.roster(s).Cluster != s.state.Cluster || v.hasDone(Restore)
 }
 
 // OldData returns the directories that were set aside, as HOST:PATH.

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"maps"
 	"math"
 	"path"
@@ -34,6 +35,9 @@ func (v *View) Plan() (*Plan, error) {
 			return nil, err
 		}
 		if step == nil {
+			if err := v.checkKeepsVoters(now); err != nil {
+				return nil, err
+			}
 			p := v.risks()
 			p.Steps, p.LeftOut = steps, now.LeftOut()
 			return p, nil
@@ -44,6 +48,27 @@ func (v *View) Plan() (*Plan, error) {
 		now = now.after(step)
 	}
 	return nil, fail.WithHint(errors.New("no plan leads from what the hosts report to a cluster that serves"), "see docs/disasters.md#by-hand")
+}
+
+// checkKeepsVoters refuses a rollback at whose end a healthy voter is left out. A rollback that has already stopped etcd goes on.
+func (v *View) checkKeepsVoters(end *View) error {
+	before, after := v.source(), end.source()
+	if !v.GoesBack() || before.way != serves && v.isPresentSaved(&before) {
+		return nil
+	}
+	var all error
+	for i, h := range end.Hosts {
+		was := v.Hosts[i]
+		canStart := before.way == starts && was.hasSoundData(before.state) && v.joinObstacle(was, &before) == nil
+		isHealthy := was.votes(before.state) || canStart
+		if isHealthy && end.shouldVote(h, &after) && !h.votes(after.state) {
+			all = errors.Join(all, end.joinObstacle(h, &after))
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return fail.As(fail.ErrUnsafe, fmt.Errorf("going back would leave out healthy voters: %w", all))
 }
 
 func (v *View) clone() *View {

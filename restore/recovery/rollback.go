@@ -11,7 +11,7 @@ import (
 )
 
 // A Rollback replaces a cluster with its own past. It differs from other recoveries only until the data are restored: they then have the
-// highest revision, and so count as the newest. The [Roster] keeps it until it has ended, and [RollbackFile] afterwards.
+// highest revision, and so count as the newest. The [Roster] keeps it until it has ended, and [RollbackFile] from the restore on.
 type Rollback struct {
 	At       string `json:"at"`                 // a time in RFC 3339, or the id of a backup
 	Relative string `json:"relative,omitempty"` // what the user typed, if that was a duration
@@ -22,6 +22,8 @@ type Rollback struct {
 
 	Result uint64    `json:"result,omitempty"` // id of the restored cluster
 	Ended  time.Time `json:"ended,omitzero"`
+	// Unfinished means that steps were left at that time.
+	Unfinished bool `json:"unfinished,omitempty"`
 }
 
 // Saved is the output of [SavePresent]: a part of the manifest of the backup.
@@ -39,7 +41,7 @@ func ParseSaved(printed string) (*Saved, error) {
 	return saved, json.Unmarshal([]byte(printed), saved)
 }
 
-// RollbackFile has the last finished [Rollback] in JSON.
+// RollbackFile has the last [Rollback] whose data were restored, in JSON.
 const RollbackFile = "/var/lib/etcdha-rollback.json"
 
 // isSame reports whether two command lines ask for the same. A duration means another time in each call.
@@ -51,6 +53,9 @@ func (r *Rollback) isSame(other Rollback) bool {
 func (r *Rollback) isPending(s *source) bool {
 	return r != nil && s.state.Revision-r.Above < RestoredRevision
 }
+
+// awaitsBackup reports whether the present has yet to be saved. Until then, a rollback does not stop etcd.
+func (r *Rollback) awaitsBackup() bool { return r.Saved == nil && r.From != 0 }
 
 // CurrentRollback returns the rollback of this call, or else an unfinished one, or nil.
 func (v *View) CurrentRollback() *Rollback {
@@ -68,12 +73,27 @@ func (v *View) CurrentRollback() *Rollback {
 	})
 }
 
-// hasEnded reports whether a rollback is from the roster of a host that has missed its end.
+// hasEnded reports whether a rollback in a roster has finished, or was given up for a plain recovery that has restored the present.
 func (v *View) hasEnded(r *Rollback) bool {
-	return slices.ContainsFunc(v.finishedRollbacks(), func(last *Rollback) bool { return last.Above == r.Above && last.From == r.From })
+	records := filter(v.recordedRollbacks(), func(last *Rollback) bool { return last.Above == r.Above && last.From == r.From })
+	if len(records) > 0 {
+		return slices.ContainsFunc(records, func(last *Rollback) bool { return !last.Unfinished })
+	}
+	return r != v.Rollback && r.awaitsBackup() && !r.isPending(new(v.source()))
 }
 
-func (v *View) finishedRollbacks() (all []*Rollback) {
+// rollbackRecord returns the content of [RollbackFile], or nil unless a host has the data of a rollback.
+func (v *View) rollbackRecord(now time.Time) *Rollback {
+	r, s := v.RolledBack(), v.source()
+	if r == nil || s.way < starts {
+		return nil
+	}
+	record := *r
+	record.Result, record.Ended = s.state.Cluster, now
+	return &record
+}
+
+func (v *View) recordedRollbacks() (all []*Rollback) {
 	for _, h := range v.where(func(h *Host) bool { return h.RolledBack != nil }) {
 		all = append(all, h.RolledBack)
 	}
@@ -105,7 +125,7 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 		return nil, nil, err
 	}
 	wanted.Above = v.highestRevision() + 1
-	for _, last := range v.finishedRollbacks() {
+	for _, last := range v.recordedRollbacks() {
 		wanted.Above = max(wanted.Above, last.Above+1)
 	}
 	if s.way > restores {
@@ -132,11 +152,12 @@ func (v *View) checkCanSave() error {
 
 // checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
 func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
-	for _, last := range filter(v.finishedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
+	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
 		if isRepeated && !v.replaces(s.state) {
 			return fail.WithHint(fail.Unsafef("the cluster has already gone back to %s, at %s", last.At, clock(last.Ended)),
-				"nothing was changed; to go back again, and lose the writes since then, add: --replace %s", s.state.Fingerprint())
+				"nothing was changed; to go back again, and lose the writes since then, add: --replace %s\n"+
+					"to bring back missing members, omit --at", s.state.Fingerprint())
 		}
 	}
 	return nil
@@ -149,17 +170,17 @@ func (v *View) checkNoRollback(s *source) error {
 	if !r.isPending(s) || s.way == serves {
 		return nil
 	}
-	if r.Saved == nil && r.From != 0 { // it has not stopped etcd
+	if r.awaitsBackup() {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the cluster was going back to %s, and that has not ended", r.At),
 		"to go on, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
 }
 
-// checkNotReplaced refuses the data that a finished rollback has replaced, as from a store that lacks the backups since.
+// checkNotReplaced refuses the data that a rollback has replaced, as from a store that lacks the backups since.
 func (v *View) checkNotReplaced(s *source) error {
 	seen := later(s.state.InstalledAt, cmp.Or(v.Backup, new(Backup)).Started) // a later cluster can have the same id
-	for _, last := range v.finishedRollbacks() {
+	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
 			return fail.WithHint(fail.Unsafef("the newest data that were found were replaced when the cluster went back to %s", last.At),
@@ -175,7 +196,7 @@ func (v *View) goBack(s *source) (*Step, error) {
 	if err := cmp.Or(v.checkRestore(s), v.checkBackup(), v.checkCanSave()); err != nil {
 		return nil, err
 	}
-	isSaved := v.CurrentRollback().Saved != nil
+	isSaved := v.isPresentSaved(s)
 	stopped := newStep(StopAPIServer, v.where(func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer)
 	switch {
 	case s.way == serves && !v.hasDone(SavePresent):
@@ -185,8 +206,11 @@ func (v *View) goBack(s *source) (*Step, error) {
 		step, err := v.start(s)
 		return cmp.Or(stopped, step), err
 	case s.way == salvages && !isSaved:
-		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so no backup of the present can be taken"),
-			"first run this command without --at, and then with it")
+		hint := "first run this command without --at, and then with it"
+		if v.checkNoRollback(s) != nil {
+			hint = "remove " + RosterFile + " on each host; then run this command without --at, and then with it"
+		}
+		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so no backup of the present can be taken"), "%s", hint)
 	}
 	past := source{way: s.way, state: new(*s.state)}
 	past.state.Size = v.Backup.state().Size
@@ -194,6 +218,13 @@ func (v *View) goBack(s *source) (*Step, error) {
 		past.way = starts
 	}
 	return v.restore(&past)
+}
+
+// isPresentSaved reports whether a cluster that is down needs no backup. It may have served again since that of an earlier call.
+func (v *View) isPresentSaved(s *source) bool {
+	saved := v.CurrentRollback().Saved
+	isAhead := func(h *Host) bool { return h.hasSoundData(s.state) && h.Etcd.Data.Revision > saved.Revision }
+	return saved != nil && (v.hasDone(SavePresent) || !slices.ContainsFunc(s.hosts, isAhead))
 }
 
 func (v *View) savePresent(s *source) (*Step, error) {

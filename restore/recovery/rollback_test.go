@@ -35,17 +35,20 @@ func TestRollbackPlans(t *testing.T) {
 		change func(*View)
 		want   string
 	}{
-		"it serves":         {"whole", nil, "stop apiserver\netcdha recover save \\S+\netcdha host stop etcd\netcdha restore backup .*<nil>"},
-		"it is down":        {"whole off", nil, "stop apiserver\netcdha host start etcd\netcdha recover save"},
-		"its data are lost": {"empty", nil, "no backup of them is taken.*stop etcd\netcdha restore backup "},
-		"a lost majority":   {"whole off, empty, empty", nil, "first run this command without --at"},
-		"a rebuilt cluster": {"founded used", nil, "objects of its own"},
-		"an alarm":          {"whole", func(v *View) { v.Hosts[0].Etcd.Alarm = "NOSPACE" }, "etcdha restore backup "},
-		"no recipient":      {"whole", func(v *View) { v.Backup.Keys = []string{"age1"} }, "give --encrypt-to"},
-		"a host is off":     {"whole, whole, whole", func(v *View) { v.loseLogin(2, Blocked) }, "add: --gone m3\n"},
-		"no login":          {"whole, whole, whole", func(v *View) { v.loseLogin(2, Answers) }, "the etcd of m3 runs"},
-		"a limit of loss":   {"whole", func(v *View) { v.LoseAfter = installed.AddDate(1, 0, 0) }, "add: --lose-after"},
-		"a raised revision": {"whole", func(v *View) { v.Hosts[0].Etcd.Serving.Revision = 2e9 }, "--bump-revision=3000000000"},
+		"it serves":          {"whole", nil, "stop apiserver\netcdha recover save \\S+\netcdha host stop etcd\netcdha restore backup .*<nil>"},
+		"it is down":         {"whole off", nil, "stop apiserver\netcdha host start etcd\netcdha recover save"},
+		"its data are lost":  {"empty", nil, "no backup of them is taken.*stop etcd\netcdha restore backup "},
+		"a lost majority":    {"whole off, empty, empty", nil, "first run this command without --at"},
+		"a rebuilt cluster":  {"founded used", nil, "objects of its own"},
+		"an alarm":           {"whole", func(v *View) { v.Hosts[0].Etcd.Alarm = "NOSPACE" }, "etcdha restore backup "},
+		"no recipient":       {"whole", func(v *View) { v.Backup.Keys = []string{"age1"} }, "give --encrypt-to"},
+		"a host is off":      {"whole, whole, whole", func(v *View) { v.loseLogin(2, Blocked) }, "add: --gone m3\n"},
+		"no login":           {"whole, whole, whole", func(v *View) { v.loseLogin(2, Answers) }, "the etcd of m3 runs"},
+		"a limit of loss":    {"whole", func(v *View) { v.LoseAfter = installed.AddDate(1, 0, 0) }, "add: --lose-after"},
+		"a raised revision":  {"whole", func(v *View) { v.Hosts[0].Etcd.Serving.Revision = 2e9 }, "--bump-revision=3000000000"},
+		"a voter lacks room": {"whole, whole, whole", func(v *View) { v.Hosts[2].Free = 0 }, "healthy voters: m3 has 0 B free.*: free space"},
+		"down, without room": {"whole off, whole off", func(v *View) { v.Hosts[1].Free = 0 }, "healthy voters: m2"},
+		"lost, without room": {"whole, whole, empty", func(v *View) { v.Hosts[2].Free = 0 }, "etcdha restore backup "},
 		"no change log": {"whole", func(v *View) {
 			v.Backup.Cut, v.Backup.Log = installed, Log{}
 		}, "restore backup --at 2026-01-02T00:00:00Z .*restore check backup --at"},
@@ -167,6 +170,44 @@ func TestReplacedDataDoNotComeBackUnasked(t *testing.T) {
 	m.view.Hosts[0].Etcd.Data, m.view.Hosts[0].Etcd.Serving = nil, nil
 	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err), "go back again: --at noon") {
 		t.Fatal(err)
+	}
+	_, err = m.goBack(t.Context(), Rollback{At: "noon"})
+	expect.NoError(t, err)
+}
+
+func TestAnUnfinishedRollbackIsNotRepeatedWithoutItsRoster(t *testing.T) {
+	for _, k := range []Kind{Join, Save} {
+		m := &model{view: world("whole, whole"), during: interruptAt(k)}
+		_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
+		expect.NoError(t, m.SetRoster(t.Context(), nil))
+		if _, err := m.goBack(t.Context(), Rollback{At: "noon"}); !strings.Contains(fmt.Sprint(err), "has already gone back") {
+			t.Errorf("%s: %v", k, err)
+		}
+	}
+}
+
+func TestWritesAfterAnInterruptedRollbackAreSaved(t *testing.T) {
+	for _, at := range []string{"noon", "morning"} {
+		m := &model{view: world("whole"), during: interruptAt(Restore)}
+		_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
+		m.view.Hosts[0].Etcd.Data.Revision, m.during = 700, interruptAt("")
+		v, err := m.goBack(t.Context(), Rollback{At: at})
+		expect.NoError(t, err)
+		if got := v.RolledBack().Saved.Revision; got != 700 {
+			t.Errorf("%s: the backup ends at %d", at, got)
+		}
+	}
+}
+
+func TestASalvageOfThePresentIsNotARollback(t *testing.T) {
+	m := &model{view: world("whole"), during: interruptAt(SavePresent)}
+	_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
+	e := &m.view.Hosts[0].Etcd
+	e.Serving, e.Data.Damage, m.during = nil, "page 7", interruptAt("")
+	v, err := m.recover(t.Context())
+	expect.NoError(t, err)
+	if r := v.RolledBack(); r != nil {
+		t.Errorf("it counts as %+v", r)
 	}
 	_, err = m.goBack(t.Context(), Rollback{At: "noon"})
 	expect.NoError(t, err)

@@ -97,6 +97,7 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 		v, err = r.approve(ctx, v)
 	}
 	for confirmed := false; err == nil; {
+		r.recordRestored(ctx, v)
 		step, refusal := v.Next()
 		switch isDone := refusal == nil && step == nil; {
 		case refusal == nil && step != nil && r.plan.covers(v, step):
@@ -119,16 +120,24 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 	return nil, err
 }
 
-// finish records a rollback, so that its command line is not run twice by mistake, and removes the roster.
+// finish marks a rollback as finished, and removes the roster.
 func (r *Recovery) finish(ctx context.Context, v *View) error {
-	if rollback := v.RolledBack(); rollback != nil {
-		ended := *rollback
-		ended.Result, ended.Ended = v.source().state.Cluster, r.Now()
-		if err := r.Executor.SetRolledBack(ctx, &ended); err != nil {
+	if record := v.rollbackRecord(r.Now()); record != nil {
+		if err := r.Executor.SetRolledBack(ctx, record); err != nil {
 			return err
 		}
 	}
 	return r.Executor.SetRoster(ctx, nil)
+}
+
+// recordRestored records a rollback as soon as its data are restored, so that its command line is not run twice by mistake.
+func (r *Recovery) recordRestored(ctx context.Context, v *View) {
+	record := v.rollbackRecord(r.Now())
+	if record == nil || slices.ContainsFunc(v.recordedRollbacks(), func(last *Rollback) bool { return last.Result == record.Result }) {
+		return
+	}
+	record.Unfinished = true
+	_ = r.Executor.SetRolledBack(ctx, record) // the API must come back anyway; the next step tries again, and finish reports a failure
 }
 
 // markDone notes a successful step. The hosts keep the id of a backup of the present, for a call that goes on later.

@@ -180,9 +180,13 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	clear(failures)
+	m.view.Hosts[0].Service = ServiceMissing
 	v, err := m.recover(t.Context())
 	if err != nil {
 		t.Fatal(err)
+	}
+	if v.Services().AreComplete() {
+		t.Error("the missing service is not reported")
 	}
 	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. revision 500 (none before 2026-02-02 00:00:00 UTC)\n" {
 		t.Error(got)

@@ -55,7 +55,7 @@ func (v *View) Services() Services {
 	serving := v.where(func(h *Host) bool { return slices.Contains(voters, h) || slices.Contains(apiServers, h) })
 	all := Services{Running: with(ServiceRuns, serving), Stopped: with(ServiceStopped, serving)}
 	installed := slices.Concat(all.Running, all.Stopped)
-	wasInstalled := v.Backup != nil && (v.Backup.Installation != nil || v.hasDone(Restore))
+	wasInstalled := v.Backup != nil && (v.Backup.Installation != nil || v.hasRestored(&s))
 	switch {
 	case intersect(installed, voters):
 		all.Missing = with(ServiceMissing, voters)

@@ -1,9 +1,7 @@
 package recovercmd
 
 import (
-	"cmp"
 	"context"
-	"net"
 	"os"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -16,19 +14,15 @@ import (
 
 // newFleet returns the executor of a recovery, without connections.
 func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.Fleet, error) {
-	self, selfErr := os.Executable()
-	own, addressErr := host.Addresses()
-	hostname, nameErr := os.Hostname()
-	if err := cmp.Or(selfErr, addressErr, nameErr); err != nil {
+	self, err := os.Executable()
+	if err != nil {
 		return nil, err
 	}
 	f := &fleet.Fleet{
 		Program:  remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
 		Holder:   remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
 		Thorough: o.dryRun, Log: c.Log,
-		IsHere: func(name string) bool {
-			return name == hostname || host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), own)
-		},
+		IsHere: func(name string) bool { return host.IsNamed(ctx, name) },
 		Options: recovery.Options{
 			Gone: cmdline.SplitLists(o.gone.Value()...), Replace: cmdline.SplitLists(o.replace.Value()...), Revision: o.revision,
 			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied(),
@@ -53,7 +47,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		}
 	}
 	o.store.WarnOfOthers(c)
-	err := o.addBackups(c, f)
+	err = o.addBackups(c, f)
 	if f.StoresAreImplied {
 		o.unusable, err = err, nil
 	}

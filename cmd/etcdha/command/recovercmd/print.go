@@ -117,9 +117,10 @@ func printLoss(c *cmdline.Call, after *recovery.Moment) {
 
 // progress prints what the hosts are doing, and the end of each step.
 type progress struct {
-	call    *cmdline.Call
-	began   time.Time
-	hadWork bool
+	call     *cmdline.Call
+	began    time.Time
+	hadWork  bool
+	lastStep recovery.Kind
 
 	mu    sync.Mutex
 	shown map[string]shownLine // by host
@@ -154,6 +155,7 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 }
 
 func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {
+	p.lastStep = step.Kind
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.shown)

@@ -127,6 +127,10 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 		o.printUndo(c, v.RolledBack())
 		err = errors.Join(v.LeftOut()...)
 	}
+	if err != nil && p.lastStep == recovery.SavePresent {
+		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
+		console.PrintThen(c.Stderr, "The API is down, and the data are unchanged. To start it without going back:", c.Name+c.Repeat(kept...))
+	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
 		console.PrintThen(c.Stderr, "The recovery has not ended. To go on:", c.Retyped())
