@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -54,8 +55,12 @@ func (w *Worker) reachStore(ctx context.Context, s *shelf) error {
 	}
 	newest := all[len(all)-1]
 	r, err := v.Store.Open(ctx, path.Join(v.Cluster, newest.lineage, "snapshots", newest.id, "manifest.json"))
-	if err != nil { // it may have been removed
-		return v.checkMount(ctx)
+	if err != nil { // only a listing shows whether it was removed: S3 can answer 403 for a missing key
+		if gone, listErr := w.catalog(v.exact).Gone(ctx, newest.manifest); !gone {
+			return cmp.Or(listErr, err)
+		}
+		_, err = v.index(ctx)
+		return err
 	}
 	_, err = io.Copy(io.Discard, r)
 	return errors.Join(err, r.Close())
