@@ -116,6 +116,9 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		t.doubts(s.first, cluster)
 		return
 	}
+	if _, err := w.SealInstallation(); err != nil {
+		t.warn("installation", "backups do not keep the configuration and its secrets: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
 	s.checkMembers(ctx, w, cluster, t)
 }
 

@@ -101,6 +101,27 @@ func items(n *yaml.Node) []*yaml.Node {
 	return []*yaml.Node{n}
 }
 
+// removeItems removes and returns some items below a key. The key goes with its last item.
+func removeItems(n *yaml.Node, key string, isUnwanted func(*yaml.Node) bool) (removed []string) {
+	left := list()
+	for _, item := range items(get(n, key)) {
+		if isUnwanted(item) {
+			removed = append(removed, textOf(item))
+		} else {
+			left.Content = append(left.Content, item)
+		}
+	}
+	switch {
+	case len(removed) == 0:
+	case len(left.Content) == 0:
+		remove(n, key)
+	default:
+		left.Style = yaml.FlowStyle
+		set(n, key, left)
+	}
+	return removed
+}
+
 func list(all ...*yaml.Node) *yaml.Node { return &yaml.Node{Kind: yaml.SequenceNode, Content: all} }
 
 func scalar(text string) *yaml.Node {

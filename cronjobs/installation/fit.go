@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -18,6 +19,8 @@ type Host struct {
 	Secrets map[string][]byte // of its store, its login, its webhook and its ping
 	// IsStore reports whether a URL names the same place as its store.
 	IsStore func(url string) bool
+	// IsSigned means that the host has verified the signature of the backup.
+	IsSigned bool
 }
 
 // Fit replaces the connection to etcd, and the credentials of one store, by those of a host. A webhook and a ping of the host win
@@ -31,6 +34,9 @@ func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 		return nil, err
 	}
 	omitted = slices.Concat(in.omitPrograms(), in.omitOldHost(found), in.fitStore(found, h.IsStore))
+	if !h.IsSigned {
+		omitted = slices.Concat(omitted, in.omitDirectories(found), in.omitFiles())
+	}
 	in.fitConnection(found)
 	in.fitAlerts(found)
 	maps.Copy(in.Secrets, h.Secrets)
@@ -108,6 +114,40 @@ func (in *Installation) omitPrograms() (omitted []string) {
 			omitted = append(omitted, at.section+"."+at.key+": "+value)
 		}
 		remove(section, at.key)
+	}
+	return omitted
+}
+
+const needsSignature = ", which comes back only with --verify-key"
+
+// omitDirectories removes the directory stores that the host has not named, since init gives each of them to the service.
+func (in *Installation) omitDirectories(found *Installation) (omitted []string) {
+	cluster, stores := in.cluster(), get(in.root(), "stores")
+	for _, name := range keys(stores) {
+		store := get(stores, name)
+		url := textOf(get(store, "url"))
+		if !kinds.IsDirectory(url) || slices.Contains(values(get(found.root(), "stores")), store) {
+			continue
+		}
+		omitted = append(omitted, "the store "+url+needsSignature)
+		remove(stores, name)
+		isNamed := func(n *yaml.Node) bool { return textOf(n) == name }
+		removeItems(cluster, "stores", isNamed)
+		if len(removeItems(cluster, "capture", isNamed)) > 0 && get(cluster, "capture") == nil {
+			set(cluster, "capture", get(found.cluster(), "capture"))
+		}
+		if isNamed(get(cluster, "foreign", "store")) {
+			remove(cluster, "foreign")
+			remove(get(cluster, "jobs"), string(jobname.VerifyForeign))
+		}
+	}
+	return omitted
+}
+
+// omitFiles leaves only the files of installers. A forged installation could ask for any file of the host.
+func (in *Installation) omitFiles() (omitted []string) {
+	for _, name := range removeItems(in.cluster(), "files", isPath) {
+		omitted = append(omitted, "files: "+name+needsSignature)
 	}
 	return omitted
 }

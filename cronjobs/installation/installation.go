@@ -13,8 +13,6 @@ import (
 	"bytes"
 	"fmt"
 	"path"
-	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -43,8 +41,8 @@ func (in *Installation) root() *yaml.Node { return in.document.Content[0] }
 
 func (in *Installation) cluster() *yaml.Node { return get(in.root(), "clusters").Content[0] }
 
-// Open returns the installation of a backup. Without the recovery key, the error is [seal.ErrNoIdentity].
-func Open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, error) {
+// open returns the installation of a backup. Without the recovery key, the error is [seal.ErrNoIdentity].
+func open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, error) {
 	files, err := m.OpenInstallation(identities)
 	if err != nil {
 		return nil, err
@@ -72,11 +70,9 @@ func (in *Installation) Recipients() []string {
 	encryption := get(in.cluster(), "encryption")
 	all := texts(get(encryption, "recipients"))
 	for _, name := range texts(get(encryption, "recipientsFiles")) {
-		for line := range strings.Lines(string(textfile.Decode(in.Secrets[name]))) {
-			all = append(all, strings.TrimSpace(line))
-		}
+		all = append(all, textfile.Entries(in.Secrets[name])...)
 	}
-	return slices.DeleteFunc(all, func(line string) bool { return line == "" || line[0] == '#' })
+	return all
 }
 
 // KeptFiles returns the files of a host that its backups keep, as [config.Cluster.WithFiles].

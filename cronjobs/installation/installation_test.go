@@ -76,7 +76,7 @@ func (h *oldHost) seal(t *testing.T, changes ...string) (*snapshot.Manifest, err
 }
 
 func (h *oldHost) restore(m *snapshot.Manifest) (*config.File, []string, error) {
-	in, err := Open(m, &h.recovery)
+	in, err := open(m, &h.recovery)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -92,7 +92,7 @@ func TestOneClusterComesBackWithTheCredentialsOfTheShell(t *testing.T) {
 	h := newOldHost(t)
 	m, err := h.seal(t)
 	expect.NoError(t, err)
-	if _, err := Open(m, &h.site); !errors.Is(err, seal.ErrNoIdentity) {
+	if _, err := open(m, &h.site); !errors.Is(err, seal.ErrNoIdentity) {
 		t.Errorf("the key of a second site: %v", err)
 	}
 	files, err := m.OpenInstallation(&h.recovery)
@@ -158,5 +158,38 @@ func TestAForgedInstallationGetsNoSecretOfTheHost(t *testing.T) {
 		expect.NoError(t, err)
 		_, _, err = h.restore(&snapshot.Manifest{Cluster: snapshot.ClusterRef{Name: "shop"}, Installation: sealed})
 		expect.Contains(t, err, want)
+	}
+}
+
+func TestPathsOfTheHostNeedASignature(t *testing.T) {
+	h := newOldHost(t)
+	m, err := h.seal(t, `"s3://far?ca-file=ca", accessKey: *id, secretKeyFile: secretKey`, "/srv/far",
+		"rehearsal: {etcd: /opt/etcd}", "files: [kubeadm, /srv/key]\n  capture: [main, far]")
+	expect.NoError(t, err)
+	for isSigned, want := range map[bool][]string{
+		true:  {"2 [main far] [kubeadm /srv/key] []"},
+		false: {"1 [main] [kubeadm]", "the store /srv/far", "files: /srv/key"},
+	} {
+		in, err := open(m, &h.recovery)
+		expect.NoError(t, err)
+		host := newHost
+		host.IsSigned = isSigned
+		omitted, err := in.Fit(host)
+		expect.NoError(t, err)
+		_, f, err := in.Config()
+		expect.NoError(t, err)
+		expect.Contains(t, fmt.Sprint(len(f.Stores), f.Clusters[0].Capture, f.Clusters[0].WithFiles, omitted), want...)
+	}
+}
+
+func TestTheNewestBackupDecidesAboutRecipients(t *testing.T) {
+	h := newOldHost(t)
+	m, err := h.seal(t)
+	expect.NoError(t, err)
+	both := h.recipients.Fingerprints()
+	for want, keys := range map[string][]string{"[] <nil>": both, "[new] <nil>": {both[0], both[1], "new"}, ErrOutdated.Error(): both[:1]} {
+		byHand := &snapshot.Manifest{Encryption: &snapshot.Encryption{Recipients: keys}}
+		found, err := Find([]*snapshot.Backup{{Manifest: m}, {Manifest: byHand}}, &h.recovery)
+		expect.Contains(t, fmt.Sprint(found.Missing, err), want)
 	}
 }

@@ -127,12 +127,15 @@ func (in *Installation) places() (all []*yaml.Node) {
 		}
 	}
 	for _, n := range items(get(in.cluster(), "files")) {
-		if n.Value != kubeadm.Word && !installer.IsWord(n.Value) {
+		if isPath(n) {
 			all = append(all, n)
 		}
 	}
 	return all
 }
+
+// isPath reports whether an item of files names a file, and not an installer.
+func isPath(n *yaml.Node) bool { return n.Value != kubeadm.Word && !installer.IsWord(n.Value) }
 
 var variable = regexp.MustCompile(`\$\$|\$\{\w+\}`)
 

@@ -58,14 +58,19 @@ func withoutFiles(err error) error {
 
 // installation returns the sealed configuration and its secrets, or nil. A backup is complete without them, so a failure is only logged.
 func (w *Worker) installation() []byte {
-	if w.Config == "" || w.seal.Recipients == nil {
-		return nil
-	}
-	sealed, err := reading(w, "the installation", func() ([]byte, error) {
-		return installation.Seal(context.Background(), w.Config, w.cluster, w.seal.Recipients)
-	})
+	sealed, err := w.SealInstallation()
 	if err != nil {
 		w.Log.Warn("the backup does not keep the configuration and its secrets", "error", err)
 	}
 	return sealed
+}
+
+// SealInstallation returns the configuration and its secrets as a backup keeps them. It returns nil without a recovery key.
+func (w *Worker) SealInstallation() ([]byte, error) {
+	if w.Config == "" || w.seal.Recipients == nil {
+		return nil, nil
+	}
+	return reading(w, "the installation", func() ([]byte, error) {
+		return installation.Seal(context.Background(), w.Config, w.cluster, w.seal.Recipients)
+	})
 }

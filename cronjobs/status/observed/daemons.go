@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 
+	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -66,6 +67,6 @@ func Daemons(ctx context.Context, client Connector, o *membership.Observation, c
 		return nil
 	}
 	_, attending := Election(found)
-	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, "/once") } // see election.OnceSuffix
+	isSingleRun := func(d status.Daemon) bool { return strings.HasSuffix(d.Name, election.OnceSuffix) }
 	return append(status.Daemons{}, slices.DeleteFunc(attending, isSingleRun)...)
 }

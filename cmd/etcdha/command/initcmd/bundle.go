@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -94,17 +95,7 @@ func recipientsOf(c config.Cluster) []string {
 	all := slices.Clone(c.Encryption.Recipients)
 	for _, name := range c.Encryption.RecipientsFiles {
 		content, _ := os.ReadFile(name) // without this file, the host takes no backups
-		all = append(all, listed(content)...)
-	}
-	return all
-}
-
-// listed returns the lines of a file of recipients.
-func listed(content []byte) (all []string) {
-	for line := range strings.Lines(string(content)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			all = append(all, line)
-		}
+		all = append(all, textfile.Entries(content)...)
 	}
 	return all
 }
@@ -128,7 +119,7 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	for _, recipient := range listed(retired) {
+	for _, recipient := range textfile.Entries(retired) {
 		if slices.Contains(sent, recipient) {
 			return fail.WithHint(fail.Unsafef("%s is a recipient, and %s/%s there lists it", recipient, dir, retiredName), otherWay)
 		}
@@ -136,7 +127,7 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	nodeKeys := slices.DeleteFunc(publicHalves(old.Encryption.IdentityFiles...), func(recipient string) bool {
 		return recipient == old.Encryption.RecoveryRecipient
 	})
-	accounted := slices.Concat(sent, listed(in.Files[retiredName]), nodeKeys)
+	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
 	for _, recipient := range recipientsOf(old) {
 		if !slices.Contains(accounted, recipient) {
 			return fail.WithHint(fail.Unsafef("its backups would no longer open with the key of %s", recipient),

@@ -162,7 +162,6 @@ func (s *setup) keepConfig() error {
 			return err
 		}
 	}
-	_, keyErr := os.Stat(s.recoveryKey)
 	for flag, has := range map[string]bool{
 		"store":   slices.ContainsFunc(f.Stores, func(store config.Store) bool { return option.SamePlace(store.URL, url) }),
 		"cluster": slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return c.Name == s.store.Cluster }),
@@ -171,7 +170,7 @@ func (s *setup) keepConfig() error {
 		"endpoints":        slices.ContainsFunc(f.Clusters, s.hasTypedEndpoint),
 		"ping-url":         slices.Contains(pingURLs(f), s.pingURL),
 		"webhook-template": slices.ContainsFunc(f.Webhooks, func(w config.Webhook) bool { return w.Template == s.template }),
-		"recovery-key":     s.hasRecoveryKey(f) || errors.Is(keyErr, fs.ErrNotExist), // it was taken away
+		"recovery-key":     s.hasRecoveryKey(f) || !s.hasKeyFile(), // it was taken away
 	} {
 		if s.IsTyped(flag) && !has {
 			return fail.WithHint(fail.Usagef("%s exists, and does not have this --%s", s.config, flag), "edit that file, or the file of secrets that it names, and run etcdha init%s again", s.Repeat("config"))
@@ -234,6 +233,11 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 
 func (s *setup) ok(step, format string, args ...any) {
 	console.PrintCheck(s.out, snapshot.Check{Name: step, Verdict: snapshot.Match, Detail: fmt.Sprintf(format, args...)})
+}
+
+func (s *setup) hasKeyFile() bool {
+	_, err := os.Stat(s.recoveryKey)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // hasRecoveryKey reports whether the file of --recovery-key is here, and opens the backups of a configuration.

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,8 +18,11 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
 )
 
 // installedProgram is where a host without etcdha gets it.
@@ -47,7 +51,28 @@ func (s *setup) join(ctx context.Context) error {
 	if err := s.tryChanges(ctx, changes); err != nil {
 		return errors.Join(err, s.undo(changes))
 	}
-	return s.restartService(ctx)
+	return s.restartOrUndo(ctx, changes)
+}
+
+// restartOrUndo puts the files and the service back as they were, if the service does not start.
+func (s *setup) restartOrUndo(ctx context.Context, changes []change) error {
+	back := []string{"stop"}
+	if systemctl(ctx, unitLimit, "is-active", "etcdha") == nil {
+		back = []string{"restart"}
+	}
+	if systemctl(ctx, unitLimit, "is-enabled", "etcdha") != nil {
+		back = append(back, "disable")
+	}
+	err := s.restartService(ctx)
+	if err == nil {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx)
+	err = errors.Join(err, s.undo(changes), systemctl(ctx, unitLimit, "daemon-reload"))
+	for _, verb := range back {
+		err = errors.Join(err, systemctl(ctx, unitLimit, verb, "etcdha"))
+	}
+	return err
 }
 
 // A change is a file of the installation that this host has with another content, or not at all.
@@ -113,6 +138,9 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 	if err != nil {
 		return err
 	}
+	if err := checkAddresses(ctx, f.Path); err != nil {
+		return err
+	}
 	for _, c := range f.Clusters { // the proof explains why a cluster does not answer
 		if got, want := clusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
 			return fail.WithHint(fail.Unsafef("it belongs to another cluster: its etcd has the id %x, not %x", got, want),
@@ -122,18 +150,34 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 	return nil
 }
 
+// checkAddresses refuses a configuration that is bound to another host.
+func checkAddresses(ctx context.Context, name string) error {
+	f, err := config.Read(name, config.WithoutSecrets()) // without what this host would add
+	if err != nil {
+		return err
+	}
+	isElsewhere := func(address string) bool {
+		fitsAll := address == "" || net.ParseIP(address).IsUnspecified() || strings.Contains(address, config.Placeholder)
+		return !fitsAll && !host.IsNamed(ctx, address)
+	}
+	if address, port, _ := f.Server.HostPort(); port != 0 && isElsewhere(address) {
+		return fail.WithHint(fail.Usagef("server.listen is %s, which is not an address of that host", f.Server.Listen),
+			`all nodes get the same file: write ":%d" or "127.0.0.1:%[1]d"`, port)
+	}
+	for _, c := range f.Clusters {
+		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
+			return fail.WithHint(fail.Usagef("local is %s, which is not an address of that host", c.Local),
+				"all nodes get the same file: write a loopback URL, or remove local, so that each daemon finds its member")
+		}
+	}
+	return nil
+}
+
 // installProgram replaces no other version, which a package may own.
 func (s *setup) installProgram(ctx context.Context) error {
 	if found, err := exec.LookPath(cmp.Or(programOf(loadUnit()), "etcdha")); err == nil {
-		printed, err := exec.CommandContext(ctx, found, "version").Output()
-		if err != nil {
-			return fmt.Errorf("%s version: %w", found, err)
-		}
-		if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
-			return fail.WithHint(fail.Usagef("%s there is %s, not %s", found, version, s.Version), "install the same version on all nodes")
-		}
 		s.program = found
-		return nil
+		return s.checkVersion(ctx, found)
 	}
 	self, err := os.Open(s.program)
 	if err != nil {
@@ -161,10 +205,11 @@ func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 	return err
 }
 
-// undo lets the daemon of this host go on as before. New files stay: they disturb nothing.
+// undo lets the daemon of this host go on as before.
 func (s *setup) undo(changes []change) (err error) {
 	for _, c := range slices.Backward(changes) {
 		if c.old == nil {
+			err = errors.Join(err, s.removeNew(c.name))
 			continue
 		}
 		failed := replaceFile(c.name, bytes.NewReader(c.old), secret)
@@ -173,6 +218,21 @@ func (s *setup) undo(changes []change) (err error) {
 		}
 	}
 	return err
+}
+
+// removeNew accepts a file that was not written yet.
+func (s *setup) removeNew(name string) error {
+	switch err := os.Remove(name); {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	}
+	s.doubt("configuration", "%s is removed again", name)
+	if name == environmentFile {
+		return s.removeNew(environmentDropInFile)
+	}
+	return nil
 }
 
 // replaceFile writes the whole file or nothing.

@@ -3,10 +3,13 @@ package initcmd
 import (
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
@@ -58,7 +61,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 		equal(t, "sent files", slices.Sorted(maps.Keys(in.Files)), []string{"config.yaml", "node-key", retiredName})
 		return to.create(t).planJoin(t.Context(), in)
 	}
-	first, replaced := installed{endpoint, recovery, node, ""}, installed{endpoint, other, node, recovery.recipient}
+	first, replaced := installed{endpoint, recovery, node, ""}, installed{endpoint, other, node, "\ufeff" + recovery.recipient}
 
 	changes, err := send(first, first)
 	expect.NoError(t, err)
@@ -84,4 +87,46 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	first.node.content += recovery.content
 	_, err = first.pack(t)
 	expect.Contains(t, err, "has the recovery key")
+}
+
+// onlyProgram makes a script the only program in PATH.
+func onlyProgram(t *testing.T, name, script string) {
+	dir := t.TempDir()
+	expect.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o700))
+	t.Setenv("PATH", dir)
+}
+
+func TestAFailedRestartIsUndone(t *testing.T) {
+	for status, want := range map[string]string{"0": "restart ", "1": "stop disable "} {
+		t.Chdir(t.TempDir())
+		onlyProgram(t, "systemctl", `case $1 in is-*) exit `+status+`;; esac; printf '%s ' $1 >>calls; test $1 != restart -o ! -e added`)
+		write(t, "added", "new")
+		write(t, "changed", "new")
+		s := &setup{out: t.Output()}
+		err := s.restartOrUndo(t.Context(), []change{{name: "added"}, {name: "unwritten"}, {name: "changed", old: []byte("old")}})
+		expect.Contains(t, err, "systemctl restart")
+		equal(t, "files", filesHere(t), map[string]string{"changed": "old", "calls": "enable restart daemon-reload " + want})
+	}
+}
+
+func TestTheProofRefusesAnotherVersion(t *testing.T) {
+	onlyProgram(t, "etcdha", "echo etcdha v1")
+	s := &setup{initOptions: &initOptions{program: "etcdha"}, Call: &cmdline.Call{Version: "v2"}}
+	_, err := s.runAsService(t.Context(), nil)
+	expect.Contains(t, err, "is etcdha v1, not v2")
+}
+
+func TestAnAddressOfAnotherHostIsRefused(t *testing.T) {
+	k, err := newKey("")
+	expect.NoError(t, err)
+	other, err := newKey("")
+	expect.NoError(t, err)
+	name := installed{"http://127.0.0.1:2379", k, other, ""}.create(t).config
+	plain := read(t, name)
+	for _, line := range []string{"  local: http://HOST:2379", `server: {listen: "HOST:2391", tokenFile: token}`} {
+		for address, want := range map[string]string{"127.0.0.1": "<nil>", "${NODE}": "<nil>", "203.0.113.9": "not an address of that host"} {
+			write(t, name, plain+strings.Replace(line, "HOST", address, 1))
+			expect.Contains(t, fmt.Sprint(checkAddresses(t.Context(), name)), want)
+		}
+	}
 }

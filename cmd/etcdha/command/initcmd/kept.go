@@ -20,34 +20,33 @@ import (
 
 // kept is an installation from a backup.
 type kept struct {
-	*installation.Installation
-	from    string             // the id of that backup
+	installation.Found
 	backups []*snapshot.Backup // all encrypted backups of the cluster, oldest first
 }
 
 const unusableHint = "if a newer etcdha took that backup, use that version; otherwise write the configuration yourself: docs/daemon.md"
 
-// findKept opens the newest installation. It returns nil without one, and if the recovery key was replaced after it.
+// findKept returns nil without an installation, and if keys were replaced after it.
 func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
-	for _, b := range slices.Backward(backups) {
-		if len(b.Installation) == 0 {
-			continue
-		}
-		if !isRecipient(key.Recipients()[0], b) {
-			break
-		}
-		in, err := installation.Open(b.Manifest, key)
-		if errors.Is(err, seal.ErrNoIdentity) {
-			return nil, hasKeys(fmt.Errorf("%s opens backup %s, but is not its recovery key", s.recoveryKey, b.ID))
-		}
-		return &kept{in, b.ID, backups}, fail.WithHint(err, unusableHint)
+	found, err := installation.Find(backups, key)
+	switch {
+	case found.From == nil || !isRecipient(key.Recipients()[0], found.From):
+		return nil, nil
+	case errors.Is(err, seal.ErrNoIdentity):
+		return nil, hasKeys(fmt.Errorf("%s opens backup %s, but is not its recovery key", s.recoveryKey, found.From.ID))
+	case errors.Is(err, installation.ErrOutdated):
+		s.doubt("left out", "%v", err)
+		return nil, nil
 	}
-	return nil, nil
+	return &kept{found, backups}, fail.WithHint(err, unusableHint)
 }
+
+// isSigned reports whether only signed backups are used.
+func (s *setup) isSigned() bool { return len(s.store.VerifyKeys.Value()) > 0 }
 
 // restoreConfig writes the kept installation, with the connection and the credentials of a configuration for this host.
 func (s *setup) restoreConfig(set *settings, forHost string) error {
-	k, here := set.kept, installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte)}
+	k, here := set.kept, installation.Host{Config: []byte(forHost), Secrets: make(map[string][]byte), IsSigned: s.isSigned()}
 	here.IsStore = func(url string) bool { return option.SamePlace(url, set.URL) }
 	for name, content := range set.contents {
 		here.Secrets[name] = []byte(content)
@@ -61,9 +60,9 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 		err = errors.New("its recipients lack the recovery key")
 	}
 	if err != nil {
-		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.from, err), unusableHint)
+		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.From.ID, err), unusableHint)
 	}
-	s.printKept(k, f, omitted)
+	s.printKept(set, f, omitted)
 	if s.DryRun { // the text can have secrets
 		return nil
 	}
@@ -79,9 +78,9 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 }
 
 // printKept shows who will get what, since only a signature proves who has written an installation.
-func (s *setup) printKept(k *kept, f *config.File, omitted []string) {
-	c := f.Clusters[0]
-	s.ok("installation", "from backup %s: %s, %s, %s", k.from,
+func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
+	k, c := set.kept, f.Clusters[0]
+	s.ok("installation", "from backup %s: %s, %s, %s", k.From.ID,
 		text.Count(len(c.Jobs), "job"), text.Count(len(f.Webhooks), "webhook"), text.Count(len(pingURLs(f)), "ping"))
 	for _, store := range c.Stores {
 		s.ok("backups to", "%s", source.Place(store.URL))
@@ -90,11 +89,15 @@ func (s *setup) printKept(k *kept, f *config.File, omitted []string) {
 		s.ok("files", "%s", strings.Join(c.WithFiles, ", "))
 	}
 	for _, recipient := range k.Recipients() {
-		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 {
+		isProved := s.isSigned() || recipient == set.RecoveryRecipient
+		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
 			s.doubt("recipient", "%s does not open backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)
 		}
+	}
+	for _, key := range k.Missing {
+		s.doubt("recipient", "the key %s opens the newest backup, and will open no further ones: add it to %s", key, s.config)
 	}
 	for _, setting := range omitted {
 		s.doubt("left out", "%s", setting)
@@ -110,7 +113,7 @@ func (s *setup) printNotKept(set *settings) {
 	if set.Webhook == "" {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
-	s.doubt("installation", "no backup keeps it. If you had them, add to %s: %s", s.config, strings.Join(missing, ", "))
+	s.doubt("installation", "no backup keeps it with the current keys. If you had them, add to %s: %s", s.config, strings.Join(missing, ", "))
 }
 
 func (s *setup) doubt(step, format string, args ...any) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -86,6 +87,10 @@ func (s *setup) prove(ctx context.Context) error {
 
 // runAsService runs the proof in a temporary copy of the unit.
 func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*outcome, error) {
+	program := cmp.Or(programOf(unit), s.program)
+	if err := s.checkVersion(ctx, program); err != nil {
+		return nil, err
+	}
 	dir, err := os.MkdirTemp("/run", "etcdha-proof-")
 	if err != nil {
 		return nil, err
@@ -95,10 +100,6 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	defer func() { _, _ = os.Remove(copied.name), os.RemoveAll(dir) }() // at the latest, a reboot removes both
 	for _, f := range unit.Files {
 		copied.content += f.Text + "\n\n"
-	}
-	program := s.program
-	if isHidden(program) {
-		program = cmp.Or(programOf(unit), program)
 	}
 	copied.content += fmt.Sprintf(proofSettings, inUnit(program), stepProof, s.config, proofLimit.Seconds(), stdout, stderr)
 	if err := copied.create(secret); err != nil {
@@ -118,6 +119,21 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)
 	}
 	return o, fail.WithHint(err, "journalctl -u %s has the cause, and systemctl cat etcdha the settings", name)
+}
+
+// checkVersion refuses a program of the service that has another version than this one.
+func (s *setup) checkVersion(ctx context.Context, program string) error {
+	ctx, cancel := context.WithTimeout(ctx, unitLimit)
+	defer cancel()
+	printed, err := exec.CommandContext(ctx, program, "version").Output()
+	if err != nil {
+		return fmt.Errorf("%s version: %w", program, err)
+	}
+	if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
+		return fail.WithHint(fail.Usagef("the service would run %s, which is %s, not %s", program, version, s.Version),
+			"install the same version on all nodes, and run init with that program")
+	}
+	return nil
 }
 
 // printOutcome is the other end of runAsService.

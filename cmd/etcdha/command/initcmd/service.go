@@ -38,7 +38,8 @@ const (
 	runtimeUnits = "/run/systemd/system"
 
 	// environmentFile has variables for the service, such as those of a proxy. It is optional.
-	environmentFile = "/etc/etcdha/environment"
+	environmentFile       = "/etc/etcdha/environment"
+	environmentDropInFile = unitFile + ".d/init-environment.conf"
 
 	// unitLimit is longer than the TimeoutStopSec= of the service, with a wait for the network.
 	unitLimit = 5 * time.Minute
@@ -78,7 +79,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 		}
 	}
 	if _, err := os.Stat(environmentFile); err == nil {
-		if err := (file{unitFile + ".d/init-environment.conf", environmentDropIn}).create(public); err != nil {
+		if err := (file{environmentDropInFile, environmentDropIn}).create(public); err != nil {
 			return err
 		}
 	}

@@ -73,8 +73,16 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	return nil
 }
 
-// previewName is checkName for a dry run, which creates no store, and also works without one.
+// previewName is checkName for a dry run, which creates no store, and also works without one. With a recovery key, it
+// has to show the installation that a real run would take, so every error counts.
 func (s *setup) previewName(ctx context.Context, set *settings) error {
+	if s.hasKeyFile() {
+		store, err := s.store.Open(ctx, s.Call, set.URL, false)
+		if err != nil {
+			return err
+		}
+		return s.checkName(ctx, set, store)
+	}
 	ctx, cancel := context.WithTimeout(ctx, option.LiveTimeout)
 	defer cancel()
 	store, err := s.store.Open(ctx, s.Call, set.URL, false)
@@ -91,10 +99,14 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 }
 
 // checkName refuses a name that another cluster has in the store, or that has other keys.
-// It leaves a store that fails to the probe, which explains more.
+// Without a recovery key, it leaves a store that fails to the probe, which explains more.
 func (s *setup) checkName(ctx context.Context, set *settings, store storage.Store) error {
 	catalog := &snapshot.Catalog{Store: store, Cluster: set.Name, Now: cmdline.Now}
-	if listed, _ := catalog.Index(ctx); len(listed) == 0 {
+	listed, err := catalog.Index(ctx)
+	if err != nil && s.hasKeyFile() {
+		return err
+	}
+	if len(listed) == 0 {
 		return nil
 	}
 	cluster, err := snapshot.Connect(ctx, set.live, s.Log)

@@ -114,7 +114,7 @@ func readStores(ctx context.Context, c *cmdline.Call, o *option.Store, q recover
 		}
 		b, err := observe.Backup(ctx, stores, o.URLs.Value(), q)
 		if err == nil {
-			b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b, q)
+			b.Installation = installationOf(ctx, stores, o.URLs.Value()[b.Store.Index], b)
 		}
 		return b, err
 	})

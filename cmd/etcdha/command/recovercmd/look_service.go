@@ -1,8 +1,8 @@
 package recovercmd
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"os/exec"
 	"slices"
 	"strings"
@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
-	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // A recovery needs neither the service nor the installation, so it does not wait long for them.
@@ -46,9 +45,8 @@ func serviceOfHost(ctx context.Context) recovery.Service {
 	return recovery.ServiceStopped
 }
 
-// installationOf returns the installation of an encrypted backup, or else of a backup shortly before it, or nil. A rollback takes that
-// of the newest backup, since keys may have been retired after its moment.
-func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup, q recovery.Query) *recovery.Installation {
+// installationOf returns the installation of an encrypted backup, or else of a backup shortly before it, or nil.
+func installationOf(ctx context.Context, stores *source.Stores, url string, b *recovery.Backup) *recovery.Installation {
 	i := slices.IndexFunc(stores.Open, func(s source.Store) bool { return s.URL == url })
 	if i < 0 || len(b.Keys) == 0 {
 		return nil
@@ -56,34 +54,42 @@ func installationOf(ctx context.Context, stores *source.Stores, url string, b *r
 	ctx, cancel := context.WithTimeout(ctx, installationLimit)
 	defer cancel()
 	catalog := stores.Open[i].Catalog
-	listed, _ := catalog.Index(ctx) // without an installation, the report says which backup to take by hand
-	slices.SortFunc(listed, func(a, b snapshot.Listing) int { return strings.Compare(a.ID, b.ID) })
-	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return q.At == "" && l.ID > b.ID })
-	var newest *snapshot.Encryption
-	for _, l := range slices.Backward(listed[max(0, len(listed)-installationDepth):]) {
-		found, err := catalog.Read(ctx, l)
-		if err != nil || found.Encryption == nil {
-			continue
-		}
-		newest = cmp.Or(newest, found.Encryption)
-		if len(found.Installation) > 0 {
-			return describeInstallation(found, catalog.Identities, newest.Recipients)
-		}
-	}
-	return nil
-}
-
-// describeInstallation ignores an installation with a recipient that is not among keys, which open a newer backup.
-func describeInstallation(b *snapshot.Backup, identities *seal.Identities, keys []string) *recovery.Installation {
-	in, err := installation.Open(b.Manifest, identities)
-	if err != nil {
+	found, err := installation.Find(backupsUpTo(ctx, catalog, b), catalog.Identities)
+	switch {
+	case found.From == nil, errors.Is(err, installation.ErrOutdated), len(found.Missing) > 0:
+		return nil // the report says which backup to take by hand
+	case err != nil:
 		return new(recovery.Installation)
 	}
-	for _, recipient := range in.Recipients() {
-		var one seal.Recipients
-		if one.Add(recipient) != nil || !slices.Contains(keys, one.Fingerprints()[0]) {
-			return nil
-		}
+	return &recovery.Installation{Recipients: found.Recipients(), Files: found.KeptFiles(), Signs: found.Signs()}
+}
+
+// backupsUpTo returns the encrypted backups of the cluster of b, from the last one with an installation to b. It skips namesakes.
+func backupsUpTo(ctx context.Context, catalog *snapshot.Catalog, b *recovery.Backup) []*snapshot.Backup {
+	listed, _ := catalog.Index(ctx) // no installation is known then
+	i := slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID == b.ID && l.Lineage == b.Lineage })
+	if i < 0 {
+		return nil
 	}
-	return &recovery.Installation{Recipients: in.Recipients(), Files: in.KeptFiles(), Signs: in.Signs()}
+	own, err := catalog.Read(ctx, listed[i])
+	if err != nil || own.Encryption == nil {
+		return nil
+	}
+	all := []*snapshot.Backup{own}
+	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.ID >= b.ID })
+	for n := 1; n < installationDepth && len(listed) > 0 && len(all[0].Installation) == 0; n++ {
+		last := catalog.LastListed(listed)
+		older, err := catalog.Read(ctx, last)
+		isOther := err == nil && isOfNamesake(older, own)
+		if err == nil && !isOther && older.Encryption != nil {
+			all = slices.Insert(all, 0, older)
+		}
+		listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.Lineage == last.Lineage && (isOther || l.ID == last.ID) })
+	}
+	return all
+}
+
+func isOfNamesake(b, own *snapshot.Backup) bool {
+	isUnrelated := own.Origin != nil && slices.Contains(own.Origin.Unrelated, b.Cluster.Lineage)
+	return isUnrelated || b.Cluster.Lineage != own.Cluster.Lineage && b.IsRivalOf(own)
 }
