@@ -190,9 +190,9 @@ test-kubernetes: static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(say) test './e2e/controlplane'
 	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons TestCauses|TestAudit)
 
-NODE_QUEUES := TestPowerCutsOfThreeNodes|TestTutorial TestRewiring|TestCertificatesAndNewHosts \
-  TestRecoverAnExternalEtcd|TestOneNode TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestEtcd34 \
-  TestRandomDisasters|TestStackedToExternalAndBack|TestHostsJoinByOneLine
+NODE_QUEUES := TestRandomLives TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts TestRewiring|TestOneNode|TestEtcd34 \
+  TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine \
+  TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack
 
 # Needs root. Six stories at a time keep two cores busy; with eight, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
@@ -238,7 +238,7 @@ tools: example $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(PRO
 .PHONY: kubernetes
 kubernetes: $(KUBERNETES)
 
-# The stories are random; -chaos-seed, -daemons-seed and -first-disaster repeat one.
+# The stories are random; -chaos-seed, -daemons-seed, -first-disaster and -first-life repeat one.
 .PHONY: test-chaos
 test-chaos: lab-programs tools bin/bbolt ## play random stories: a hundred disasters and membership changes, hundreds of kills, daemons with thirty failures
 	$(say) test './e2e/backup, TestKilled* and TestPlainBytesStay_long'
@@ -263,6 +263,8 @@ test-chaos: lab-programs tools bin/bbolt ## play random stories: a hundred disas
 	$(Q)CGO_ENABLED=1 $(call gotest,daemons) -race -timeout 60m ./e2e/controlplane -run '^TestThreeDaemons$$' -v -daemons-rounds=30 -daemons-seed=$$(date +%s)
 	$(say) test './e2e/nodes, TestRandomDisasters'
 	$(Q)$(static) $(call gotest,disasters) -timeout 60m ./e2e/nodes -run '^TestRandomDisasters$$' -v -disasters=100 -sites=4 -first-disaster=$$(date +%s)
+	$(say) test './e2e/nodes, TestRandomLives'
+	$(Q)$(static) $(call gotest,lives) -timeout 4h ./e2e/nodes -run '^TestRandomLives$$' -v -lives=4 -life-events=25 -first-life=$$(date +%s)
 
 # FOR sets the duration, such as 2h; -soak-seed repeats the same failures.
 FOR := 15m

@@ -15,6 +15,9 @@ ctr -n k8s.io tasks ls | while read -r id pid state; do
   for log in /var/log/containers/*-"$id".log; do [ ! -L "$log" ] || echo "$state $pid $(basename "$log" "-$id.log")"; done
 done
 echo '== pods'; timeout 15 kubectl get pods -A -o wide --field-selector "spec.nodeName=$HOSTNAME" --request-timeout=5s 2>&1 | tail -n 20
+if systemctl -q is-enabled etcdha 2>/dev/null; then
+  echo '== etcdha'; journalctl -u etcdha -n 40 -o cat --no-pager; timeout 20 etcdha status
+fi
 echo '== kubelet'; journalctl -u kubelet -n 15 -o cat --no-pager
 for dir in /var/log/pods/*/*/; do
   log=$dir$(ls -t "$dir" | head -n 1)

@@ -4,6 +4,7 @@ package nodes
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -111,14 +112,22 @@ func (c *cluster) upgradeKeepsTheGuard(n *node) {
 		t.Errorf("member guard has changed nothing: %s", out)
 	}
 	c.consistsOf(n) // the load balancer has to notice that the apiserver is back
-	// The lab has one version of Kubernetes. With a new setting, kubeadm replaces the manifest all the same.
-	n.must(`kubectl -n kube-system get configmap kubeadm-config -o yaml | sed 's/value: "3000"/value: "4000"/' | kubectl replace -f -`)
-	c.runKubeadm(n, "upgrade apply", func(context.Context) error {
-		const ignored = "SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
-		return n.run(`kubeadm upgrade apply "$(kubeadm version -o short)" --yes --certificate-renewal=false --ignore-preflight-errors=` + ignored).err()
-	})
+	c.upgradeKubernetes(4000, n)
 	n.runsWith("etcd", "--election-timeout=4000", "--initial-cluster-state=existing", "--initial-cluster="+n.name+"=https://"+n.address+":2380")
 	if out := n.must("etcdha member guard"); !strings.HasPrefix(out, "nothing to do: ") {
 		t.Errorf("after the upgrade, member guard prints: %s", out)
+	}
+}
+
+// upgradeKubernetes runs kubeadm upgrade on each node. The lab has one version of Kubernetes. With a new election timeout, in
+// milliseconds, kubeadm replaces the manifest of etcd all the same.
+func (c *cluster) upgradeKubernetes(timeout int, nodes ...*node) {
+	const flags = " --certificate-renewal=false --ignore-preflight-errors=SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
+	nodes[0].must(fmt.Sprintf(`kubectl -n kube-system get configmap kubeadm-config -o yaml |
+  sed -E 's/value: "[0-9]{4}"/value: "%d"/' | kubectl replace -f -`, timeout))
+	command := `upgrade apply "$(kubeadm version -o short)" --yes`
+	for _, n := range nodes {
+		c.runKubeadm(n, "upgrade", func(context.Context) error { return n.run("kubeadm " + command + flags).err() })
+		command = "upgrade node"
 	}
 }

@@ -31,7 +31,7 @@ func startSiteStore(n *node) string {
 	check(n.t, err)
 	check(n.t, os.WriteFile(n.disk("/root/versitygw"), server, 0o700))
 	n.write("iam/users.json", fmt.Sprintf(`{"accessAccounts": {%q: {"access": %[1]q, "secret": %q, "role": "user"}}}`, siteReader, siteReaderSecret))
-	n.start(fmt.Sprintf("mkdir -p objects; ROOT_ACCESS_KEY=%s ROOT_SECRET_KEY=%s ./versitygw --port %s:7070 --iam-dir /root/iam /root/objects", siteWriter, siteWriterSecret, n.address))
+	n.runStore(siteWriterSecret)
 	endpoint := "http://" + n.address + ":7070"
 	client := s3.New(s3.Options{
 		Region: "us-east-1", BaseEndpoint: &endpoint, UsePathStyle: true, Credentials: credentials.NewStaticCredentialsProvider(siteWriter, siteWriterSecret, ""),
@@ -45,6 +45,15 @@ func startSiteStore(n *node) string {
 		"Principal": {"AWS": ["` + siteReader + `"]}, "Action": ["s3:ListBucket", "s3:GetObject"], "Resource": ["arn:aws:s3:::backups", "arn:aws:s3:::backups/*"]}]}`)})
 	check(n.t, err)
 	return "s3://backups/etcd?endpoint=" + endpoint + "&path-style=true&region=us-east-1"
+}
+
+// runStore starts the S3 server, or starts it again with another secret key of the writer.
+func (n *node) runStore(secret string) {
+	n.must(fmt.Sprintf(`mkdir -p objects; systemctl stop store || true
+systemd-run --unit=store --collect -E ROOT_ACCESS_KEY=%s -E ROOT_SECRET_KEY=%s \
+  ./versitygw --port %s:7070 --iam-dir /root/iam /root/objects`,
+		siteWriter, secret, n.address))
+	n.eventually("curl -sf http://" + n.address + ":7070/health")
 }
 
 // sites are a control plane of one node that is captured, and a store on another host.

@@ -6,11 +6,14 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -32,9 +35,31 @@ type writer struct {
 	cancel  context.CancelFunc
 	ended   chan struct{}
 
-	acknowledged []string
-	failed       int
-	gap          time.Duration // the longest time without an acknowledged write
+	failed int
+	gap    time.Duration // the longest time without an acknowledged write
+
+	mu           sync.Mutex
+	acknowledged []write
+}
+
+// A write is a ConfigMap whose creation was acknowledged.
+type write struct {
+	name     string
+	revision int64
+	at       time.Time
+}
+
+func (w write) String() string {
+	return fmt.Sprintf("%s (revision %d, at %s)", w.name, w.revision, w.at.Format(time.TimeOnly))
+}
+
+// take returns the acknowledged writes, and forgets them.
+func (w *writer) take() []write {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	taken := w.acknowledged
+	w.acknowledged = nil
+	return taken
 }
 
 // startWriter starts a writer with the admin.conf of a node. It runs until [writer.stop].
@@ -69,39 +94,51 @@ func (n *node) adminTLS() *tls.Config {
 func (w *writer) run(ctx context.Context) {
 	defer close(w.ended)
 	defer w.client.CloseIdleConnections()
-	last := time.Now()
+	last, isFailing := time.Now(), false
 	for i := 0; ctx.Err() == nil; i++ {
 		name := fmt.Sprint("written-", i)
-		err := w.create(ctx, name)
+		revision, err := w.create(ctx, name)
 		w.gap = max(w.gap, time.Since(last))
 		switch {
 		case err == nil:
-			w.acknowledged, last = append(w.acknowledged, name), time.Now()
+			last = time.Now()
+			w.mu.Lock()
+			w.acknowledged = append(w.acknowledged, write{name, revision, last})
+			w.mu.Unlock()
 		case ctx.Err() == nil:
 			w.failed++
-			w.cluster.logf("a write has failed: %v", err)
+			if !isFailing {
+				w.cluster.logf("writes begin to fail: %v", err)
+			}
 		}
+		isFailing = err != nil
 		time.Sleep(writePause)
 	}
 }
 
-func (w *writer) create(ctx context.Context, name string) error {
+func (w *writer) create(ctx context.Context, name string) (revision int64, err error) {
 	body := strings.NewReader(fmt.Sprintf(`{"metadata":{"name":%q}}`, name))
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+lab.Endpoint+"/api/v1/namespaces/default/configmaps", body)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	request.Header.Set("Content-Type", "application/json")
 	response, err := w.client.Do(request)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
 	if response.StatusCode != http.StatusCreated {
-		return fmt.Errorf("%s: %s", response.Status, answer)
+		return 0, fmt.Errorf("%s: %s", response.Status, answer)
 	}
-	return err
+	var created struct {
+		Metadata struct {
+			Revision int64 `json:"resourceVersion,string"`
+		}
+	}
+	err = errors.Join(err, json.Unmarshal(answer, &created))
+	return created.Metadata.Revision, err
 }
 
 // stop ends the writing. It checks that the API never was away, and that the apiserver of each node has every acknowledged write.
@@ -116,7 +153,7 @@ func (w *writer) stop(nodes ...*node) {
 	}
 	for _, n := range nodes {
 		there := strings.Fields(n.must("kubectl --server=https://" + n.address + ":6443 get configmaps -o jsonpath='{.items[*].metadata.name}'"))
-		lost := slices.DeleteFunc(slices.Clone(w.acknowledged), func(name string) bool { return slices.Contains(there, name) })
+		lost := slices.DeleteFunc(slices.Clone(w.acknowledged), func(w write) bool { return slices.Contains(there, w.name) })
 		if len(lost) > 0 {
 			t.Errorf("%s lacks acknowledged writes: %v", n.name, lost)
 		}

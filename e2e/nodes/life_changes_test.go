@@ -1,0 +1,86 @@
+//go:build linux
+
+package nodes
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/etcdha/etcdha/internal/testing/wait"
+)
+
+func (l *life) addNode() {
+	at, n := l.members[0], l.newHost()
+	add := l.manual(nodesPage, "Add two nodes", "cp2,cp3", n.name)
+	join := find(l.t, `(?m)^kubeadm join .*`, at.eventually(add[0]))
+	l.runKubeadm(n, "join", func(context.Context) error {
+		return n.run(join + " --ignore-preflight-errors=SystemVerification").err()
+	})
+	l.members = append(l.members, n)
+	at.types(add[2])
+	n.types(l.manual(nodesPage, "Guard the nodes")...)
+}
+
+func (l *life) removeNode() {
+	at, n := l.members[0], l.takeMember()
+	steps := l.manual(nodesPage, "Remove a node", "cp3", n.name)
+	for i, on := range []*node{at, n, at, n, at} {
+		on.types(steps[i])
+	}
+	n.must("! systemctl is-active etcdha && ! grep -rsl -e AGE-SECRET-KEY -e " + l.secret + " /etc /var/lib/etcdha /root | grep .")
+	n.destroy()
+}
+
+// replaceNode loses a node for good, and adds another one.
+func (l *life) replaceNode() {
+	n := l.takeMember()
+	n.destroy()
+	l.notice()
+	l.awaitWrite()
+	l.members[0].types(l.manual(nodesPage, "Remove a lost node", "cp3", n.name)...)
+	l.addNode()
+}
+
+// reboot cuts the power of some nodes, or of all.
+func (l *life) reboot() {
+	l.cutPower(l.members[l.random.IntN(len(l.members)):])
+}
+
+// upgrade installs the package again, and upgrades Kubernetes.
+func (l *life) upgrade() {
+	for _, n := range l.members {
+		n.types("FILE=/share/etcdha_0.deb; " + blocks(l.t, "install.md", "deb")[1])
+	}
+	l.upgradeKubernetes(3001+l.random.IntN(999), l.members...)
+	for _, n := range l.members {
+		n.prints("etcdha member guard --dry-run", 0, "nothing to do: ")
+	}
+}
+
+func (l *life) renewCertificates() {
+	const expiry = metrics + ` | grep '^etcdha_certificate.*"client"'`
+	before := make(map[*node]string)
+	for _, n := range l.members {
+		before[n] = n.must(expiry)
+		n.types(l.manual("disasters.md", "Certificates that ran out")...)
+	}
+	for n, old := range before {
+		l.until("the service has the renewed certificate", func() error { return wait.That(n.must(expiry) != old, "%s", old) })
+	}
+}
+
+// changeCredentials takes the harder order: the old credentials are revoked before the nodes have new ones.
+func (l *life) changeCredentials() {
+	l.secret = fmt.Sprint("not-a-secret-", l.random.Uint32())
+	l.outside.runStore(l.secret)
+	l.members[0].types(l.manual("keys.md", "New credentials")...)
+}
+
+func (l *life) changeKey() {
+	if l.perhaps() {
+		l.members[0].types(l.manual("keys.md", "Replace the node key")...)
+		return
+	}
+	l.members[0].types(l.manual("keys.md", "Replace the recovery key")...)
+	l.takeKeyAway()
+}

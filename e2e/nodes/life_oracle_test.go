@@ -1,0 +1,158 @@
+//go:build linux
+
+package nodes
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cronjobs/notify"
+	"github.com/etcdha/etcdha/internal/testing/wait"
+)
+
+const (
+	caKey   = "/etc/kubernetes/pki/ca.key"
+	metrics = "curl -skf --max-time 10 https://127.0.0.1:2391/metrics"
+)
+
+// isProtected waits until the cluster is as well off as on its first day.
+func (l *life) isProtected() {
+	l.t.Helper()
+	l.awaitWrite()
+	at := l.members[0]
+	at.lists(memberNames, namesOf(l.members)...)
+	at.lists("kubectl get --request-timeout=10s nodes -o name | cut -d / -f 2", namesOf(l.members)...)
+	for _, n := range l.members {
+		check(l.t, l.hasPromised(n.eventually("kubectl --server=https://"+n.address+":6443 --request-timeout=30s get configmaps")))
+	}
+	l.until("one daemon works, all say safe, and no alert is open", func() error {
+		open := l.openAlerts()
+		return errors.Join(l.checkDaemons(), wait.That(len(open) == 0, "open alerts: %+v", open))
+	})
+	at.eventually("etcdha status")
+	l.restoresFromTheSafe()
+}
+
+// awaitWrite waits for a write that is acknowledged from now on, and returns it.
+func (l *life) awaitWrite() write {
+	l.collectWrites()
+	l.until("the client writes", func() error { return wait.That(l.collectWrites() > 0, "no write was acknowledged") })
+	return l.promised[len(l.promised)-1]
+}
+
+func (l *life) collectWrites() int {
+	recent := l.writer.take()
+	l.promised = append(l.promised, recent...)
+	return len(recent)
+}
+
+// hasPromised compares a list of ConfigMaps with what the client was told.
+func (l *life) hasPromised(list string) error {
+	listed := make(map[string]bool)
+	for _, name := range regexp.MustCompile(`written-\d+`).FindAllString(list, -1) {
+		listed[name] = true
+	}
+	if i := slices.IndexFunc(l.promised, func(w write) bool { return !listed[w.name] }); i >= 0 {
+		return fmt.Errorf("acknowledged write %d of %d is missing: %v", i+1, len(l.promised), l.promised[i])
+	}
+	if i := slices.IndexFunc(l.undone, func(w write) bool { return listed[w.name] }); i >= 0 {
+		return fmt.Errorf("a write that was rolled back is there: %v", l.undone[i])
+	}
+	return nil
+}
+
+func (l *life) checkDaemons() error {
+	var active []string
+	for _, n := range l.members {
+		page, err := n.host.Output(l.t.Context(), "systemctl is-enabled etcdha && "+metrics)
+		if err != nil {
+			return err
+		}
+		if !strings.Contains(page, `etcdha_cluster_verdict{cluster="default",level="safe"} 1`) {
+			return fmt.Errorf("the daemon of %s does not say safe", n.name)
+		}
+		if strings.Contains(page, `etcdha_cluster_active{cluster="default"} 1`) {
+			active = append(active, n.name)
+		}
+	}
+	return wait.That(len(active) == 1, "the active daemons are %v", active)
+}
+
+// restoresFromTheSafe uses only what a total loss leaves. The newest key has to give every write and the CA.
+// The first key has to give the first day.
+func (l *life) restoresFromTheSafe() {
+	l.t.Helper()
+	shell := l.credentials() + "set -e; export ETCDHA_STORE='" + l.store + "'\n"
+	key := " --identity " + l.safe[len(l.safe)-1]
+	l.until("the recovery key restores every write", func() error {
+		r := l.outside.run(shell + "rm -rf data /etc/kubernetes; etcdha restore now --data-dir data" + key + `
+etcd --data-dir data --log-level error & trap 'kill $!; wait' EXIT
+etcdctl get --dial-timeout 30s --command-timeout 30s --prefix --keys-only /registry/configmaps/default/`)
+		return errors.Join(r.err(), l.hasPromised(r.stdout))
+	})
+	if ca := l.outside.must(shell + "etcdha restore files latest --apply" + key + " >&2; cat " + caKey); ca != l.ca {
+		l.t.Fatal("the newest backup has another CA than the first day")
+	}
+	greeting := l.outside.must(shell + "etcdha snapshot extract configmap/greeting -n default --at " + l.firstDay + " --identity " + l.safe[0])
+	find(l.t, "text: hello", greeting)
+}
+
+// startWebhook returns the URL of a server that appends the body of each request to the file events.
+func startWebhook(n *node) string {
+	n.write("webhook", `while read -r name value && [ "$value" ]; do [ "$name" != Content-Length: ] || length=${value%$'\r'}; done
+echo "$(head -c "$length")" >>/root/events
+printf 'HTTP/1.0 200 OK\r\n\r\n'`)
+	n.must("touch events; systemd-run systemd-socket-activate --listen=7071 --accept --inetd bash /root/webhook")
+	return "http://" + n.address + ":7071/"
+}
+
+// alerts returns all that the webhook has received.
+func (l *life) alerts() (all []notify.Event) {
+	text, _ := os.ReadFile(l.outside.disk("/root/events")) // the tutorial checks that the webhook works
+	for line := range strings.Lines(string(text)) {
+		var e notify.Event
+		if json.Unmarshal([]byte(line), &e) == nil { // the last line may be incomplete
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// openAlerts returns the failures and emergencies that have had no recovery.
+func (l *life) openAlerts() (open []notify.Event) {
+	for _, e := range l.alerts() {
+		switch {
+		case e.Kind == notify.Recovery:
+			open = slices.DeleteFunc(open, func(o notify.Event) bool { return alertKey(o) == alertKey(e) })
+		case e.Kind != notify.Notice && e.Subject != notify.Test:
+			open = append(open, e)
+		}
+	}
+	return open
+}
+
+// alertKey is the same for an alert and its end.
+func alertKey(e notify.Event) string {
+	if slices.Contains([]notify.Subject{notify.Member, notify.Election, notify.Danger}, e.Subject) {
+		return string(e.Subject) + " " + e.Instance
+	}
+	return string(e.Subject) + " " + e.Job
+}
+
+// notice lets the operator learn of a mishap: at once, or by an alert.
+func (l *life) notice() {
+	if l.perhaps() {
+		l.until("an alert arrives", func() error { return wait.That(len(l.openAlerts()) > 0, "none is open") })
+	}
+}
+
+func (l *life) logAlerts() {
+	for _, e := range l.alerts() {
+		l.logf("alert at %.0fs from %s: %s %s%s: %s (%s)", e.Time.Sub(l.began).Seconds(), e.Instance, e.Kind, e.Subject, e.Job, e.Text, e.Hint)
+	}
+}

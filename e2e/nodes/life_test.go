@@ -1,0 +1,161 @@
+//go:build linux
+
+package nodes
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var (
+	lives      = flag.Int("lives", 1, "how many random lives to play, all at once")
+	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one; 374 begins with a new key, total loss, and new credentials")
+	lifeEvents = flag.Int("life-events", 3, "how many events each life has; the first 12 are one of each kind")
+)
+
+// A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
+// each line into a new shell, and takes it from the manual or from etcdha. After each event, the cluster has to be protected as on the
+// first day. make test-chaos plays further seeds.
+func TestRandomLives(t *testing.T) {
+	t.Parallel()
+	var all sync.WaitGroup
+	for i := range uint64(*lives) {
+		seed := *firstLife + i
+		all.Go(func() {
+			t.Run(fmt.Sprint(seed), func(t *testing.T) {
+				l := newLife(t, seed)
+				l.isProtected()
+				for i, e := range drawEvents(seed, *lifeEvents) {
+					l.logf("event %d begins: %s", i+1, e.name)
+					l.random.Shuffle(len(l.members), func(i, j int) { l.members[i], l.members[j] = l.members[j], l.members[i] })
+					e.play(l)
+					l.isProtected()
+					l.logf("event %d has passed: %s", i+1, e.name)
+				}
+			})
+		})
+	}
+	all.Wait()
+}
+
+// A life is a cluster with the tutorial's installation.
+type life struct {
+	*cluster
+	random  *rand.Rand
+	members []*node // the nodes of the control plane; the operator works on the first
+	outside *node   // has the store, the webhook and the safe
+
+	store, secret string   // the URL, and today's secret key
+	safe          []string // the files of the recovery keys, the newest last
+	firstDay      string   // a time at which the tutorial's ConfigMap existed
+	ca            string   // the first day's key of the CA
+
+	writer   *writer
+	promised []write // acknowledged, and not declared lost
+	undone   []write // removed by a rollback
+}
+
+func newLife(t *testing.T, seed uint64) *life {
+	c := newCluster(t, 3)
+	l := &life{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), members: slices.Clone(c.nodes), secret: siteWriterSecret}
+	l.outside = c.boot("w1")
+	l.store = startSiteStore(l.outside)
+	t.Cleanup(l.logAlerts)
+	l.ca = l.members[0].read(caKey)
+	l.writer = c.startWriter(l.members[0])
+	l.followTutorial()
+	return l
+}
+
+type event struct {
+	name string
+	play func(*life)
+}
+
+// drawEvents shuffles all kinds of events, again and again. In each round a node is added before one is removed,
+// so that at least three remain.
+func drawEvents(seed uint64, count int) (drawn []event) {
+	const add, remove = 0, 1
+	kinds := []event{
+		add:    {"a node is added", (*life).addNode},
+		remove: {"a node is removed", (*life).removeNode},
+		{"a node is replaced", (*life).replaceNode},
+		{"reboot", (*life).reboot},
+		{"upgrade", (*life).upgrade},
+		{"renewed certificates", (*life).renewCertificates},
+		{"new credentials", (*life).changeCredentials},
+		{"a new key", (*life).changeKey},
+		{"a full disk", (*life).fillDisk},
+		{"rollback", (*life).rollBack},
+		{"lost quorum", (*life).loseQuorum},
+		{"total loss", (*life).loseAll},
+	}
+	for random := rand.New(rand.NewPCG(seed, 0)); len(drawn) < count; {
+		if order := random.Perm(len(kinds)); slices.Index(order, add) < slices.Index(order, remove) {
+			for _, i := range order {
+				drawn = append(drawn, kinds[i])
+			}
+		}
+	}
+	return drawn[:count]
+}
+
+func (l *life) perhaps() bool { return l.random.IntN(2) == 0 }
+
+// newHost boots a host with the package. It may have the name and the address of an earlier one.
+func (l *life) newHost() *node {
+	for {
+		if n := l.node(fmt.Sprint("cp", 1+l.random.IntN(7))); !n.host.IsOn() {
+			n.powerOn()
+			n.installPackage()
+			return n
+		}
+	}
+}
+
+// takeMember returns a node on which the operator does not work, and no longer counts it as a member.
+func (l *life) takeMember() *node {
+	n := l.members[len(l.members)-1]
+	l.members = l.members[:len(l.members)-1]
+	return n
+}
+
+// manual returns the blocks under a heading, with today's store, credentials and hosts. Further pairs are replaced first.
+func (l *life) manual(page, heading string, pairs ...string) []string {
+	l.t.Helper()
+	filled := strings.NewReplacer(append(pairs,
+		"=KEY", "="+siteWriter, "=SECRET", "="+l.secret, "s3://BUCKET/etcd?region=REGION", l.store,
+		"cp2,cp3", strings.Join(namesOf(l.members[1:]), ","),
+	)...)
+	all := blocks(l.t, page, heading)
+	for i := range all {
+		all[i] = filled.Replace(all[i])
+	}
+	return all
+}
+
+// credentials returns the line that gives a shell today's access to the store.
+func (l *life) credentials() string {
+	return "export AWS_ACCESS_KEY_ID=" + siteWriter + " AWS_SECRET_ACCESS_KEY=" + l.secret + "\n"
+}
+
+// types runs blocks that have to succeed, each in a new shell. It returns what they have printed.
+func (n *node) types(blocks ...string) (printed string) {
+	n.t.Helper()
+	for _, block := range blocks {
+		printed += n.prints("set -e; "+block, 0)
+	}
+	return printed
+}
+
+func namesOf(nodes []*node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, n.name)
+	}
+	return slices.Sorted(slices.Values(names))
+}
