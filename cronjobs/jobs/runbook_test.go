@@ -42,7 +42,7 @@ func TestRunbookKeepsAllRecipients(t *testing.T) {
 	w.mustDo(jobname.Snapshot, w.slot())
 	book, err := w.vault("local").Runbook(t.Context())
 	w.must(err)
-	want := "etcdha snapshot save --encrypt-to=" + keys[0] + " --encrypt-to=" + keys[1] + " --recipients-file=" + file + "\n"
+	want := `etcdha recover --at "$AT" --encrypt-to=` + keys[0] + " --encrypt-to=" + keys[1] + " --recipients-file=" + file + "\n"
 	if !strings.Contains(string(book), want) {
 		t.Errorf("%q is missing in the runbook:\n%s", want, book)
 	}
