@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -112,6 +113,12 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 				}
 				if kind := kindOf(err); test.kind == nil && kind != nil {
 					t.Errorf("error %v; should not have kind %v", err, kind)
+				}
+				if errors.Is(test.kind, snapshot.ErrStalled) { // Save has waited only shortStall for the store
+					wait.Until(t, "the upload has ended", func(context.Context) error {
+						names := filesIn(s.storage)
+						return wait.That(len(names) == 0, "the store has %q", names)
+					})
 				}
 				s.wantUntouched()
 				s.wantEmptyStore()

@@ -178,6 +178,9 @@ func filesIn(dir string) []string {
 		if err == nil && !d.IsDir() {
 			files = append(files, path)
 		}
+		if os.IsNotExist(err) && path != dir { // a cancelled upload removes its directories
+			return nil
+		}
 		return err
 	}))
 	return files
