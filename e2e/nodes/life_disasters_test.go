@@ -25,31 +25,20 @@ func (l *life) fillDisk() {
 	at, full := l.members[0], l.members[1]
 	const ids = "etcdha member list | cut -d , -f 1"
 	before := at.must(ids)
-	full.moveData("mount -t tmpfs -o size=400m,mode=700 tmpfs /var/lib/etcd")
-	full.must("! cat /dev/zero >/var/lib/etcd/filler")
-	l.until("the etcd of "+full.name+" has no space", func() error {
-		at.run(`head -c 700k /dev/urandom >large; kubectl create configmap large --from-file=large; kubectl delete configmap large`)
-		r := at.run("etcdha member status")
-		return wait.That(strings.Contains(r.stdout, fmt.Sprint("voters, ", len(l.members)-1, " healthy")), "%+v", r)
-	})
+	// Without the space that etcd has reserved for its WAL, the next writes fail, also after each restart.
+	full.must(`etcdha host stop etcd; mv /var/lib/etcd/member .; rm -f member/wal/*.tmp
+mount -t tmpfs -o size=400m,mode=700 tmpfs /var/lib/etcd; cp -a --sparse=always member /var/lib/etcd; rm -r member
+! cat /dev/zero >/var/lib/etcd/filler; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests`)
+	full.etcdHasEnded("no space left")
 	l.notice()
-	r := at.run("etcdha recover --yes")
-	l.logf("%s%s", r.stdout, r.stderr)
-	if r.code != 0 { // etcd may run for a while after each start
-		find(l.t, full.name+".* (full|free)", r.stderr)
-	}
+	at.prints("etcdha recover --yes", 1, full.name+" has sound data, but the disk of /var/lib/etcd is full")
 	full.must("rm /var/lib/etcd/filler")
 	l.recover("etcdha recover")
 	if after := at.must(ids); after != before {
 		l.t.Fatalf("the members were\n%sand are\n%s", before, after)
 	}
-	full.moveData("umount /var/lib/etcd") // a tmpfs would not outlast a reboot
-}
-
-// moveData keeps the data of etcd while a line changes their file system.
-func (n *node) moveData(line string) {
-	n.must("etcdha host stop etcd; mv /var/lib/etcd/member .; " + line + "; mv member /var/lib/etcd; etcdha host start etcd")
-	n.eventually("etcdha endpoint health --cluster")
+	// A tmpfs would not outlast a reboot.
+	full.must("etcdha host stop etcd; mv /var/lib/etcd/member .; umount /var/lib/etcd; mv member /var/lib/etcd; etcdha host start etcd")
 }
 
 // rollBack goes back to before a mass deletion, and may undo that.
@@ -60,6 +49,8 @@ func (l *life) rollBack() {
   echo '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "batch-'$i'", "labels": {"batch": "old"}}}'
 done | kubectl apply --server-side --validate=false -n kube-public -f -`)
 	kept := l.awaitWrite()
+	// A time at which one daemon hands over to another means an earlier revision, so the capture has to have the write.
+	at.eventually(fmt.Sprintf("etcdha snapshot extract configmap/%s -n default --rev %d", kept.name, kept.revision))
 	moment := l.awaitMoment()
 	gone := l.awaitWrite()
 	at.must("kubectl delete" + batch)

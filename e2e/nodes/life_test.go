@@ -52,7 +52,7 @@ type life struct {
 
 	store, secret string   // the URL, and today's secret key
 	safe          []string // the files of the recovery keys, the newest last
-	firstDay      string   // a time at which the tutorial's ConfigMap existed
+	firstDay      string   // the revision of the tutorial's ConfigMap
 	ca            string   // the first day's key of the CA
 
 	writer   *writer

@@ -39,7 +39,7 @@ func (l *life) followTutorial() {
 	deleted := find(l.t, `(\d+) +deleted`, at.eventually(strings.TrimSpace(search)+" | grep ' deleted'"))
 	at.types(strings.Replace(getBack, "REVISION", deleted, 1))
 	at.must("kubectl get configmap greeting -o yaml | grep 'text: hello'")
-	l.firstDay = l.awaitMoment()
+	l.firstDay = at.must("kubectl get configmap greeting -o jsonpath={.metadata.resourceVersion}")
 
 	at.prints("etcdha recover --dry-run", 0, "If all disks were lost now")
 	at.types("etcdha audit")
