@@ -98,8 +98,8 @@ etcdctl get --dial-timeout 30s --command-timeout 30s --prefix --keys-only /regis
 	if ca := l.outside.must(shell + "etcdha restore files latest --apply" + key + " >&2; cat " + caKey); ca != l.ca {
 		l.t.Fatal("the newest backup has another CA than the first day")
 	}
-	greeting := l.outside.must(shell + "etcdha snapshot extract configmap/greeting -n default --rev " + l.firstDay + " --identity " + l.safe[0])
-	find(l.t, "text: hello", greeting)
+	extract := "etcdha snapshot extract configmap/greeting -n default --rev " + l.firstDay + " --identity " + l.safe[0]
+	find(l.t, "text: hello", l.outside.must(shell+extract))
 }
 
 // startWebhook returns the URL of a server that appends the body of each request to the file events.
