@@ -21,8 +21,8 @@ import (
 func (r *stepReporter) printService(ctx context.Context, o *membership.Observation) {
 	_, err := os.Stat(systemd.InitDropIn)
 	isInstalled := err == nil && option.HasDefaultConfig()
-	comesBack := r.service != nil && r.last.Kind == quorum.Remove // member join adds it next
-	if !isInstalled || comesBack || !r.format.ForPeople() {
+	joinsHere := r.service != nil // this host stays, and has the service already
+	if !isInstalled || joinsHere || !r.format.ForPeople() {
 		return
 	}
 	var members []string
