@@ -14,6 +14,10 @@ import (
 // ignored is for a machine with cgroups of version 1, which kubeadm refuses, or without the configuration of its kernel.
 const ignored = " --ignore-preflight-errors=SystemVerification"
 
+// Patches is a directory of each node with patches for kubeadm. They make readiness probes rare, which otherwise take much of the CPU
+// of an idle node.
+const Patches = "/etc/lab/patches"
+
 // Kubeadm runs kubeadm with the lab's configuration, and skips no phase. Cluster, Init and Join are YAML that is merged into that
 // configuration: maps are merged, null removes a key, and any other value replaces the lab's.
 type Kubeadm struct {
@@ -72,6 +76,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 	if err != nil {
 		return err
 	}
+	line = strings.TrimSpace(line) + " --patches=" + Patches
 	if k.Join != "" {
 		config, err := k.joinConfig(strings.Fields(line))
 		if err != nil {
@@ -82,7 +87,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 		}
 		line = "kubeadm join --config kubeadm-join.yaml"
 	}
-	if _, err := n.Output(ctx, strings.TrimSpace(line)+ignored); err != nil {
+	if _, err := n.Output(ctx, line+ignored); err != nil {
 		return err
 	}
 	return waitUntilReady(ctx, n, via)
@@ -111,7 +116,9 @@ func waitUntilReady(ctx context.Context, n, via *Node) error {
 	})
 }
 
-func ofKind(kind string) object { return object{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": kind} }
+func ofKind(kind string) object {
+	return object{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": kind, "patches": object{"directory": Patches}}
+}
 
 // document merges patches into base, and returns it as YAML.
 func document(base object, patches ...string) (string, error) {

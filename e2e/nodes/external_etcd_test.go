@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/etcdha/etcdha/e2e/lab"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 // host for etcd are the fewest that do so without an outage.
 func TestStackedToExternalAndBack(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
+	c := newCluster(t, 2, lab.Kubeadm{Init: "patches: null", Join: "patches: null"}) // kubeadm upgrade diff takes no patches
 	m := &move{cluster: c, planes: []*node{c.node("cp1"), c.node("cp2")}, external: c.boot("w1")}
 	m.external.must("systemctl disable --now kubelet; rm -r /etc/kubernetes") // a host without Kubernetes
 	w := c.startWriter(m.planes[0])

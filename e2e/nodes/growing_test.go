@@ -33,9 +33,7 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	add := blocks(t, nodesPage, "Add two nodes")
 	join := regexp.MustCompile(`(?m)^kubeadm join .*`).FindString(cp1.must(add[0]))
 	for _, n := range []*node{cp2, cp3} {
-		c.runKubeadm(n, "join", func(context.Context) error {
-			return n.run(join + " --ignore-preflight-errors=SystemVerification").err()
-		})
+		c.joinByLine(n, join)
 	}
 	c.consistsOf(cp1, cp2, cp3)
 	c.until("the three voters are healthy", func() error {
@@ -58,6 +56,13 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	cp2.must("test ! -e /var/lib/etcd/member; test ! -e /etc/kubernetes/pki/ca.key")
 
 	c.upgradeKeepsTheGuard(cp1)
+}
+
+// joinByLine runs the line that kubeadm has printed, with the flags that the lab needs.
+func (c *cluster) joinByLine(n *node, line string) {
+	c.runKubeadm(n, "join", func(context.Context) error {
+		return n.run(line + " --ignore-preflight-errors=SystemVerification --patches=" + lab.Patches).err()
+	})
 }
 
 const apiserverAddresses = "kubectl get --request-timeout=10s endpoints kubernetes -o jsonpath='{.subsets[*].addresses[*].ip}'"
@@ -122,7 +127,8 @@ func (c *cluster) upgradeKeepsTheGuard(n *node) {
 // upgradeKubernetes runs kubeadm upgrade on each node. The lab has one version of Kubernetes. With a new election timeout, in
 // milliseconds, kubeadm replaces the manifest of etcd all the same.
 func (c *cluster) upgradeKubernetes(timeout int, nodes ...*node) {
-	const flags = " --certificate-renewal=false --ignore-preflight-errors=SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
+	const flags = " --certificate-renewal=false --patches=" + lab.Patches +
+		" --ignore-preflight-errors=SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
 	nodes[0].must(fmt.Sprintf(`kubectl -n kube-system get configmap kubeadm-config -o yaml |
   sed -E 's/value: "[0-9]{4}"/value: "%d"/' | kubectl replace -f -`, timeout))
 	command := `upgrade apply "$(kubeadm version -o short)" --yes`

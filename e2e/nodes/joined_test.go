@@ -20,11 +20,15 @@ var customized = lab.Kubeadm{Init: "{localAPIEndpoint: {bindPort: 7443}, patches
 func (c *cluster) bootWithPatches(name string) *node {
 	c.t.Helper()
 	n := c.boot(name)
+	n.installPatches()
 	n.write(patchesDir+"/etcd.yaml", "metadata: {annotations: {patched: etcd}}\n")
 	n.write(patchesDir+"/kube-apiserver.yaml", "spec: {terminationGracePeriodSeconds: 10}\n")
 	n.write(patchesDir+"/kubeletconfiguration.yaml", "maxPods: 42\n")
 	return n
 }
+
+// installPatches copies the patches of the lab to where backups find them.
+func (n *node) installPatches() { n.must("cp -rT " + lab.Patches + " " + patchesDir) }
 
 // ownKubectl returns a line that asks the customized kube-apiserver of the node, and not the load balancer.
 func (n *node) ownKubectl(arguments string) string {

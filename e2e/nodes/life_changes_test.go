@@ -3,7 +3,6 @@
 package nodes
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -13,9 +12,8 @@ func (l *life) addNode() {
 	at, n := l.members[0], l.newHost()
 	add := l.manual(nodesPage, "Add two nodes", "cp2,cp3", n.name)
 	join := find(l.t, `(?m)^kubeadm join .*`, at.eventually(add[0]))
-	l.runKubeadm(n, "join", func(context.Context) error {
-		return n.run(join + " --ignore-preflight-errors=SystemVerification").err()
-	})
+	n.installPatches()
+	l.joinByLine(n, join)
 	l.members = append(l.members, n)
 	at.types(add[2])
 	n.types(l.manual(nodesPage, "Guard the nodes")...)

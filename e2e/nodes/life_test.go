@@ -63,6 +63,9 @@ type life struct {
 func newLife(t *testing.T, seed uint64) *life {
 	c := newCluster(t, 3)
 	l := &life{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), members: slices.Clone(c.nodes), secret: siteWriterSecret}
+	for _, n := range l.members {
+		n.installPatches()
+	}
 	l.outside = c.boot("w1")
 	l.store = startSiteStore(l.outside)
 	t.Cleanup(l.logAlerts)

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	writePause = 250 * time.Millisecond
+	writePause = time.Second
 	writeLimit = 10 * time.Second
 	// longestGap is less than the 30 s that kubelet gives an apiserver to end: a restart that the load balancer does not hide takes longer.
 	longestGap = 25 * time.Second

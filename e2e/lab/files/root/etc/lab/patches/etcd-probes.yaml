@@ -1,0 +1,1 @@
+spec: {containers: [{name: etcd, readinessProbe: {periodSeconds: 15}}]}

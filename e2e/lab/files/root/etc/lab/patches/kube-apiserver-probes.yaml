@@ -1,0 +1,1 @@
+spec: {containers: [{name: kube-apiserver, readinessProbe: {periodSeconds: 15}}]}

@@ -1,0 +1,1 @@
+spec: {containers: [{name: kube-scheduler, readinessProbe: {periodSeconds: 15}}]}
