@@ -300,6 +300,9 @@ func (f *failure) backupCost() Cost {
 	left := f.backupLeft()
 	if f.current(left) {
 		c.Effect = Stays
+		if host := f.daemons.OnlyHost(); host != "" && f.hits(host) {
+			c.Note = "the stored ones stay, but no daemon is left to take new ones"
+		}
 		return c
 	}
 	for _, s := range f.stores {

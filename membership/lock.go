@@ -47,6 +47,7 @@ type lockValue struct {
 	Owner     string `json:"owner,omitempty"`
 	Member    uint64 `json:"member,omitempty"`
 	Host      string `json:"host,omitempty"`
+	Keys      string `json:"keys,omitempty"`
 }
 
 // LockOptions describe a lock and its holder.
@@ -66,6 +67,8 @@ type LockOptions struct {
 	Renewal time.Duration
 	// Host is the name of the holder's host, for others. It may be "".
 	Host string
+	// Keys is a digest of the public keys that the holder encrypts to, for others. It may be "".
+	Keys string
 }
 
 // etcdLock is a key with a lease. It is created only if it does not exist, so that only one holder is possible until
@@ -99,7 +102,7 @@ func (c *EtcdClient) Lock(ctx context.Context, endpoints []string, who string) (
 func (c *EtcdClient) LockAt(ctx context.Context, o LockOptions) (Lock, error) {
 	l := &etcdLock{
 		client: c, key: o.Key, ttl: o.TTL, renewal: cmp.Or(o.Renewal, lockRenewal), limit: lockRequest, endpoints: etcdclient.NewEndpoints(o.Endpoints),
-		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host},
+		value: lockValue{Who: o.Who, Since: c.now().UTC(), Owner: o.Owner, Member: o.Member, Host: o.Host, Keys: o.Keys},
 	}
 	// Read first: waiting for a lock must not cause writes, and a holder from before an alarm
 	// is still active.

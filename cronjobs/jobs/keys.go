@@ -3,9 +3,12 @@ package jobs
 import (
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -82,6 +85,17 @@ func (w *Worker) noteKeys(recovery string) {
 	if all := w.seal.Recipients; all != nil {
 		w.keys.Recipients, w.keys.Own = all.Fingerprints(), all.OpenedBy(w.identities)
 	}
+}
+
+// digestOfRecipients lets daemons compare their recipients. It returns "" without recipients, and if files name them, which can
+// change while the daemon runs.
+func digestOfRecipients(e config.Encryption) string {
+	all, err := keys.Recipients(keys.Option{Values: e.Recipients}, keys.Option{})
+	if err != nil || len(e.Recipients) == 0 || len(e.RecipientsFiles) > 0 {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(strings.Join(slices.Compact(slices.Sorted(slices.Values(all.Fingerprints()))), " ")))
+	return hex.EncodeToString(sum[:8])
 }
 
 // ErrUnsigned is the [fail.ErrUsage] of a cluster that asks for signatures, and has no key to make them.

@@ -44,6 +44,7 @@ type Registry struct {
 	client *membership.EtcdClient
 	prefix string
 	local  string // endpoint of the member on this host, "" if there is none
+	keys   string // see [digestOfRecipients]
 
 	endpoints   *etcdclient.Endpoints
 	finder      *endpoints.Finder
@@ -59,6 +60,7 @@ func NewRegistry(c config.Cluster, o RegistryOptions) *Registry {
 	r := &Registry{
 		RegistryOptions: o, etcd: etcd, client: membership.Connect(etcd, o.Now), finder: endpoints.NewFinder(&c, o.Log),
 		prefix: observed.ElectionPrefix + c.Name + "/", local: c.Local, endpoints: etcdclient.NewEndpoints(c.Endpoints),
+		keys: digestOfRecipients(c.Encryption),
 	}
 	if r.local == "" {
 		r.self = &election.Instance{Name: o.Instance}
@@ -84,7 +86,7 @@ func (r *Registry) lock(ctx context.Context, key string, member uint64) (electio
 	kept, drop := context.WithCancel(context.WithoutCancel(ctx))
 	taken := context.AfterFunc(ctx, drop)
 	l, err := r.client.LockAt(kept, membership.LockOptions{
-		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member, Host: boundHost(member),
+		Key: r.prefix + key, Endpoints: r.endpoints.All(), Who: r.Instance, Member: member, Host: boundHost(member), Keys: r.keys,
 		TTL: r.LeaseDuration, Renewal: r.RetryPeriod,
 	})
 	taken()

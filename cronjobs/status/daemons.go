@@ -11,6 +11,7 @@ type Daemon struct {
 	Name   string
 	Host   string // "" if it is not known, or if Kubernetes would start the daemon on another host
 	Member uint64 // id of the member on its host; 0: none, or not known
+	Keys   string // a digest of its recipients; "" if they are not known
 }
 
 // Daemons are sorted by name. nil means that they are not known.
@@ -28,8 +29,8 @@ func (all Daemons) String() string {
 	return strings.Join(names, ", ")
 }
 
-// onlyHost returns the host whose failure would stop all daemons, or "". Two hosts may have the same name, but not the same member.
-func (all Daemons) onlyHost() string {
+// OnlyHost returns the host whose failure would stop all daemons, or "". Two hosts may have the same name, but not the same member.
+func (all Daemons) OnlyHost() string {
 	if len(all) == 0 || slices.ContainsFunc(all, func(d Daemon) bool { return d.Host != all[0].Host || d.Member != all[0].Member }) {
 		return ""
 	}
@@ -55,9 +56,31 @@ func (j *judgement) daemons() {
 	if isExplained || j.voters() < 2 || !j.InSight(j.now) {
 		return
 	}
-	if host := j.KnownDaemons().onlyHost(); host != "" {
+	if host := j.KnownDaemons().OnlyHost(); host != "" {
 		hint := "to set up or update the daemon of another node, run on " + host + ": etcdha init --hosts HOST\n" +
 			"if another node already has a daemon, " + daemonLog
 		j.add(Warning, hint, "only %s has a working daemon: backups end if that host fails", host)
 	}
+}
+
+// spreadKeys is the remedy for hosts with different keys.
+const spreadKeys = "run on a host with the right keys, and name the others: etcdha init --hosts HOST"
+
+// sameKeys finds a daemon that has missed a change of keys. While it is active, its own backups look right to it.
+func (j *judgement) sameKeys() {
+	byKeys := make(map[string]Daemons)
+	for _, d := range j.KnownDaemons() {
+		if d.Keys != "" {
+			byKeys[d.Keys] = append(byKeys[d.Keys], d)
+		}
+	}
+	if len(byKeys) < 2 || !j.InSight(j.now) {
+		return
+	}
+	var groups []string
+	for _, group := range byKeys {
+		groups = append(groups, group.String())
+	}
+	slices.Sort(groups)
+	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: those of %s", strings.Join(groups, " differ from those of "))
 }

@@ -41,3 +41,16 @@ func TestDaemonsOnOneHost(t *testing.T) {
 		}
 	}
 }
+
+func TestAHostThatMissedARestoreIsToldToRejoin(t *testing.T) {
+	for _, wasRestored := range []bool{false, true} {
+		c := statustest.Healthy("prod")
+		c.Members, c.Err = nil, "its etcd waits for a majority"
+		if wasRestored {
+			c.Stores[0].Backups[0].Lineage = "earlier"
+		}
+		if hint := status.Judge(c, statustest.Now).Reasons[0].Hint; strings.Contains(hint, "join again: etcdha recover") != wasRestored {
+			t.Errorf("restored: %t, hint: %s", wasRestored, hint)
+		}
+	}
+}

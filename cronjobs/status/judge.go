@@ -60,6 +60,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	}
 	j.protection()
 	j.backups()
+	j.sameKeys()
 	j.restore()
 	j.stores()
 	j.foreignStore()
@@ -156,7 +157,7 @@ func (j *judgement) members() {
 	case j.IsDown:
 		j.addCaused(Danger, j.Hint, j.Err, "etcd does not answer")
 	case j.Err != "":
-		j.addCaused(Danger, lines(checkMembers, j.Hint), j.Err, "the members cannot be checked")
+		j.addCaused(Danger, lines(j.rejoinHint(), lines(checkMembers, j.Hint)), j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):
 		j.add(Warning, "", "the members were not checked yet")
 		return

@@ -1,6 +1,9 @@
 package status
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Lineage sums up the backups of one lineage in a store.
 type Lineage struct {
@@ -27,4 +30,13 @@ func (s *Store) EarlierLineages() (earlier []Lineage) {
 		l.Backups, l.Bytes, l.Newest = l.Backups+1, l.Bytes+b.StoredSize, b.Started
 	}
 	return earlier
+}
+
+// rejoinHint is for a host that was off while its cluster was restored. Its member waits for peers that no longer exist.
+func (j *judgement) rejoinHint() string {
+	wasRestored := slices.ContainsFunc(j.Stores, func(s Store) bool { return len(s.EarlierLineages()) > 0 })
+	if !wasRestored || j.Remedies.Recover != "" {
+		return ""
+	}
+	return "if this host was off during a recovery or a rollback, let it join again: etcdha recover"
 }

@@ -46,7 +46,7 @@ func (j *judgement) restore() {
 		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would give backup %s, which is of another cluster", r.Backup.ID)
 		return
 	case r.Unopened:
-		j.add(Danger, "give all hosts the same keys; "+j.byHand(jobname.Snapshot),
+		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
 			"the keys of this host do not open the newest backup, %s in the store %s", r.Backup.ID, r.Store)
 	}
 	j.recoveryKey()
@@ -65,7 +65,7 @@ func (j *judgement) recoveryKey() {
 	case !slices.Contains(j.Keys.Recipients, key):
 		j.add(Danger, hint, "the recovery key is not a recipient: it does not open new backups")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
-		j.add(Danger, "give all hosts the same recipients, as etcdha init --hosts does; "+j.byHand(jobname.Snapshot),
+		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
 			"the recovery key does not open the newest backup, %s in the store %s", b.ID, j.Restore.Store)
 	}
 }

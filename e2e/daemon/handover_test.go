@@ -6,9 +6,12 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"filippo.io/age"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/e2e/e2etest"
@@ -105,4 +108,33 @@ func TestAnAlertEndsAfterARestoreElsewhere_long(t *testing.T) {
 	config := fmt.Sprintf(alertingYAML, webhook.URL, store, client, `snapshot: {schedule: "@yearly"}, health`)
 	next := e2etest.StartDaemon(t, "new1", config, e2etest.BriefLease...)
 	expect.NoError(t, wait.For(t.Context(), 4*time.Minute, next.Saying("sent an event", "health succeeds again")))
+}
+
+const keyedYAML = `{stores: {s: {url: %q}}, clusters: [{name: prod, endpoints: [%q],
+  tls: {insecureTransport: true}, stores: [s], encryption: {recipients: [%s]}, jobs: {snapshot: {schedule: "@yearly"}}}]}`
+
+// A node was off while a key was replaced. Each daemon is content with its own configuration, so only a comparison shows that.
+func TestADaemonWithOldKeysIsNamed_long(t *testing.T) {
+	t.Parallel()
+	_, endpoints := e2etest.StartWithoutTLS(t, 1)
+	store := t.TempDir()
+	config := func(keys ...string) string {
+		return fmt.Sprintf(keyedYAML, store, endpoints[0], strings.Join(keys, ", "))
+	}
+	newKey := func() string {
+		key, err := age.GenerateX25519Identity()
+		expect.NoError(t, err)
+		return key.Recipient().String()
+	}
+	node, old, successor := newKey(), newKey(), newKey()
+	file := filepath.Join(t.TempDir(), "etcdha.yaml")
+	e2etest.WriteFile(t, file, config(node, old))
+	e2etest.StartDaemon(t, "a", config(node, successor), e2etest.BriefLease...)
+	e2etest.StartDaemon(t, "b", config(successor, node), e2etest.BriefLease...)
+	e2etest.StartDaemon(t, "c", config(node, old), e2etest.BriefLease...)
+	named := regexp.MustCompile(`danger +the daemons encrypt to different keys: those of a on \S+, b on \S+ differ from those of c `)
+	wait.Until(t, "status names the daemon", func(context.Context) error {
+		stdout, stderr, _ := e2etest.Etcdha(t, "status", "--config", file)
+		return wait.That(named.MatchString(stdout), "%s%s", stdout, stderr)
+	})
 }

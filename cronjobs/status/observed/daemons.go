@@ -25,6 +25,7 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 		var e struct {
 			Who       string `json:"who"`
 			Host      string `json:"host"`
+			Keys      string `json:"keys"`
 			Member    uint64 `json:"member"`
 			ClusterID uint64 `json:"clusterID"`
 		}
@@ -35,7 +36,7 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 			e.Host = e.Who
 		}
 		if _, key, _ := strings.Cut(strings.TrimPrefix(string(kv.Key), ElectionPrefix), "/"); strings.HasPrefix(key, "instances/") {
-			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member})
+			attending = append(attending, status.Daemon{Name: e.Who, Host: e.Host, Member: e.Member, Keys: e.Keys})
 		} else {
 			active = e.Who
 		}
