@@ -108,7 +108,7 @@ var hints = map[string]string{
 }
 
 const (
-	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile or role that they come from"
+	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, their profile or role, or the keys that the configuration names"
 	noCredentials    = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or a role of this host; a store of the daemon can have keys of its own"
 	wrongRegion      = "the bucket is in another region: set region, and endpoint if there is one"
 )

@@ -314,9 +314,7 @@ func isUnreachable(err error) bool {
 func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error {
 	tell := func(what, hint string) {
 		console.Printf(r.Stderr, "   %s\n", what)
-		if hint != "" {
-			console.Printf(r.Stderr, "   %s\n", hint)
-		}
+		console.PrintIndented(r.Stderr, "   ", hint)
 	}
 	switch {
 	case r.Choice.Topology == apiserver.External:

@@ -61,6 +61,13 @@ func Printf(w io.Writer, format string, args ...any) {
 	fmt.Fprintf(w, format, args...)
 }
 
+// PrintIndented prints a text that may have several lines, such as a hint.
+func PrintIndented(w io.Writer, indent, lines string) {
+	for line := range strings.Lines(lines) {
+		Printf(w, "%s%s\n", indent, strings.TrimSuffix(line, "\n"))
+	}
+}
+
 // PrintNext ends the output of a command with the next command to run.
 func PrintNext(w io.Writer, format string, args ...any) {
 	Printf(w, "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))

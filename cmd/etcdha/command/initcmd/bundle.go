@@ -113,7 +113,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
-	const otherWay = "if that host has the newer keys, run etcdha init --hosts from there"
+	const otherWay = "if that host has the newer keys, run there instead, with the name of this host: " + joinNode
 	sent := in.Clusters[old.Name].Recipients
 	retired, err := os.ReadFile(filepath.Join(dir, retiredName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -25,7 +25,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-const joinNode = "etcdha init --hosts NODE"
+const joinNode = "etcdha init --hosts HOST"
 
 // listLimit is enough for a busy member to list the others.
 const listLimit = 10 * time.Second
@@ -41,13 +41,18 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}
+	for _, store := range f.Stores {
+		if store.IsDirectory() {
+			s.doubt("store", "unless %s is a share, each node sees only its own backups and changes there", store.URL)
+		}
+	}
 	var failed, hints []string
 	var errs []error
 	for _, name := range s.namedHosts() {
 		if err := s.setUpHost(ctx, name, sent); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
-			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "is not set up"})
+			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "has not taken this installation"})
 			failed, errs = append(failed, name), append(errs, fmt.Errorf("%s: %w", name, err))
 			if hint := fail.Hint(err); hint != "" {
 				hints = append(hints, name+": "+hint)
@@ -57,7 +62,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	hints = append(hints, "then run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
+	hints = append(hints, "to send this installation again, run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
@@ -84,9 +89,7 @@ func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error 
 		Limit:       proofLimit + 2*unitLimit,
 	}, nil)
 	stop()
-	for line := range strings.Lines(printed) {
-		console.Printf(s.out, "%s\n", strings.TrimSuffix(line, "\n"))
-	}
+	console.PrintIndented(s.out, "", printed)
 	return err
 }
 

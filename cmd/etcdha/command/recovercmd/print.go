@@ -24,9 +24,7 @@ func printHosts(c *cmdline.Call, v *recovery.View) {
 	console.Printf(c.Stdout, "\n")
 	for _, fault := range v.Faults() {
 		console.Printf(c.Stdout, "%s\n", fault.Error())
-		if hint := fail.Hint(fault); hint != "" {
-			console.Printf(c.Stdout, "    %s\n", hint)
-		}
+		console.PrintIndented(c.Stdout, "    ", fail.Hint(fault))
 	}
 }
 
@@ -59,7 +57,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	for _, u := range plan.Abandoned {
 		console.Printf(c.Stdout, "%s counts as gone for good. It may have newer data, and must never start with them.\n", u.Label())
 	}
-	printLoss(c, plan.Loss)
+	printLoss(c, plan.Loss, v.GoesBack())
 }
 
 // printCommands prints the commands of a step, once for all hosts that share them.
@@ -100,7 +98,7 @@ func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *prog
 }
 
 func printRemains(c *cmdline.Call, v *recovery.View) {
-	printLoss(c, v.Loss())
+	printLoss(c, v.Loss(), v.RolledBack() != nil)
 	for i, dir := range v.OldData() {
 		if i == 0 {
 			console.Printf(c.Stdout, "\nThe old data have every Secret. Remove them when you have a new backup:\n")
@@ -109,8 +107,12 @@ func printRemains(c *cmdline.Call, v *recovery.View) {
 	}
 }
 
-func printLoss(c *cmdline.Call, after *recovery.Moment) {
-	if after != nil {
+func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
+	switch {
+	case after == nil:
+	case isRollback:
+		console.Printf(c.Stdout, "Writes after %s are undone.\n", after.String())
+	default:
 		console.Printf(c.Stdout, "Writes after %s may be lost.\n", after.String())
 	}
 }
