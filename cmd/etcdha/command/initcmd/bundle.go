@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -27,7 +28,8 @@ const (
 
 // A bundle has the part of an installation that all nodes have in common.
 type bundle struct {
-	Files    map[string][]byte // by their paths from the directory of the configuration
+	Files    map[string][]byte    // by their paths from the directory of the configuration
+	Modified map[string]time.Time // of each file
 	Clusters map[string]sentCluster
 }
 
@@ -40,7 +42,7 @@ type sentCluster struct {
 
 // pack reads the configuration, and the files in its directory that it names.
 func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
-	in := &bundle{Files: map[string][]byte{}, Clusters: map[string]sentCluster{}}
+	in := &bundle{Files: map[string][]byte{}, Modified: map[string]time.Time{}, Clusters: map[string]sentCluster{}}
 	dir := filepath.Dir(f.Path)
 	refs := slices.Clone(f.References())
 	for _, name := range []string{f.Path, filepath.Join(dir, retiredName), environmentFile} {
@@ -58,7 +60,7 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 			return nil, err
 		}
 		if content, err := os.ReadFile(ref.Name); err == nil {
-			in.Files[name] = content
+			in.Files[name], in.Modified[name] = content, modified(ref.Name)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -71,6 +73,15 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 		in.Clusters[c.Name] = sent
 	}
 	return in, nil
+}
+
+// modified returns the zero time for a missing file.
+func modified(name string) time.Time {
+	info, err := os.Stat(name)
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
 }
 
 func refuseRecoveryKey(f *config.File, name string) error {
@@ -111,9 +122,10 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
+const otherWay = "if that host is right, run there instead, with the name of this host: " + joinNode
+
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
-	const otherWay = "if that host has the newer keys, run there instead, with the name of this host: " + joinNode
 	sent := in.Clusters[old.Name].Recipients
 	retired, err := os.ReadFile(filepath.Join(dir, retiredName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -16,12 +16,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -79,6 +81,8 @@ func (s *setup) restartOrUndo(ctx context.Context, changes []change) error {
 type change struct {
 	name     string
 	old, new []byte // old is nil for a new file
+	// A copy keeps the time of the edit, so that any two hosts can compare their files.
+	oldTime, newTime time.Time
 }
 
 // planJoin returns the configuration last, so that it never names a missing file.
@@ -90,7 +94,8 @@ func (s *setup) planJoin(ctx context.Context, in *bundle) (changes []change, _ e
 	dir, last := filepath.Split(s.config)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(in.Files)), func(name string) bool { return name == last })
 	for _, name := range append(names, last) {
-		c := change{name: filepath.Join(dir, name)}
+		path := filepath.Join(dir, name)
+		c := change{name: path, oldTime: modified(path), newTime: in.Modified[name]}
 		if c.old, err = os.ReadFile(c.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -101,7 +106,25 @@ func (s *setup) planJoin(ctx context.Context, in *bundle) (changes []change, _ e
 			changes = append(changes, c)
 		}
 	}
-	return changes, nil
+	return changes, s.checkNotOlder(changes, identities)
+}
+
+// checkNotOlder keeps a host that has missed a change from undoing it elsewhere. Identity files are merged, and lose nothing.
+func (s *setup) checkNotOlder(changes []change, identities []string) error {
+	if exists, err := option.HasOwnConfig(s.config); err != nil || !exists {
+		return err
+	}
+	var newer []string
+	for _, c := range changes {
+		if c.oldTime.After(c.newTime) && !slices.Contains(identities, c.name) {
+			newer = append(newer, text.Quote(c.name))
+		}
+	}
+	if len(newer) == 0 {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("it has newer files: %s", strings.Join(newer, ", ")),
+		otherWay+"\nif this host is right, run here: touch %s", strings.Join(newer, " "))
 }
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.
@@ -195,7 +218,7 @@ func (s *setup) installProgram(ctx context.Context) error {
 func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 	var names []string
 	for _, c := range changes {
-		if err := replaceFile(c.name, bytes.NewReader(c.new), secret); err != nil {
+		if err := replaceDated(c.name, c.new, c.newTime); err != nil {
 			return err
 		}
 		names = append(names, filepath.Base(c.name))
@@ -212,7 +235,7 @@ func (s *setup) undo(changes []change) (err error) {
 			err = errors.Join(err, s.removeNew(c.name))
 			continue
 		}
-		failed := replaceFile(c.name, bytes.NewReader(c.old), secret)
+		failed := replaceDated(c.name, c.old, c.oldTime)
 		if err = errors.Join(err, failed); failed == nil {
 			s.doubt("configuration", "%s has its old content again", c.name)
 		}
@@ -233,6 +256,13 @@ func (s *setup) removeNew(name string) error {
 		return s.removeNew(environmentDropInFile)
 	}
 	return nil
+}
+
+func replaceDated(name string, content []byte, at time.Time) error {
+	if err := replaceFile(name, bytes.NewReader(content), secret); err != nil {
+		return err
+	}
+	return os.Chtimes(name, time.Time{}, at)
 }
 
 // replaceFile writes the whole file or nothing.

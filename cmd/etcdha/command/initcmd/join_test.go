@@ -56,10 +56,11 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 		*k = made
 	}
 	send := func(from, to installed) ([]change, error) {
+		receiver := to.create(t) // its files are the older ones
 		in, err := from.pack(t)
 		expect.NoError(t, err)
 		equal(t, "sent files", slices.Sorted(maps.Keys(in.Files)), []string{"config.yaml", "node-key", retiredName})
-		return to.create(t).planJoin(t.Context(), in)
+		return receiver.planJoin(t.Context(), in)
 	}
 	first, replaced := installed{endpoint, recovery, node, ""}, installed{endpoint, other, node, "\ufeff" + recovery.recipient}
 

@@ -63,6 +63,9 @@ func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Memb
 // readRecoveryKey returns the one key of --recovery-key, or why it cannot be the recovery key of a backup.
 func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identities, error) {
 	identities := new(seal.Identities)
+	if !s.IsTyped("recovery-key") && !s.hasKeyFile() {
+		return nil, fmt.Errorf("backup %s is encrypted", b.ID)
+	}
 	if err := identities.AddFile(s.recoveryKey, nil); err != nil {
 		return nil, err
 	}
@@ -73,7 +76,7 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	case public[0] == node.recipient:
 		return nil, fmt.Errorf("%s has the node key, not the recovery key", s.recoveryKey)
 	case !isRecipient(public[0], b):
-		return nil, fmt.Errorf("%s does not open backup %s", s.recoveryKey, b.ID)
+		return nil, fmt.Errorf("%s does not open backup %s; a newer key may have replaced it", s.recoveryKey, b.ID)
 	}
 	return identities, nil
 }
