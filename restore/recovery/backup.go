@@ -207,7 +207,8 @@ func (v *View) checkBackup() error {
 	b := v.Backup
 	switch {
 	case !b.Opens:
-		return fail.WithHint(fail.Usagef("backup %s is encrypted, and no given key opens it", b.ID), "--identity FILE with one of these keys: %s", strings.Join(b.Keys, ", "))
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, and no given key opens it", b.ID),
+			"--identity FILE with one of these keys: %s\nif the recovery key was replaced, give the newest one", strings.Join(b.Keys, ", "))
 	case v.Revision == 0 && b.Unavailable != "":
 		return fail.WithHint(fmt.Errorf("a backup that is newer than %s is unavailable: %s", b.ID, b.Unavailable),
 			"repeat the command; if the store does not recover, --rev %d does without that backup", b.Log.Revision)

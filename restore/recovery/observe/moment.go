@@ -23,7 +23,7 @@ func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*sourc
 	}
 	hint := "this lists all moments: etcdha snapshot list --history"
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
-		hint = "for the last backup before that time, give: --at " + before.Backup.ID + "\n" + hint
+		hint = "for the last backup before that time, give: --at " + before.Backup.ID + "\nthe change log may have a later moment; " + hint
 	}
 	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup has that moment"), "%s", hint)
 }

@@ -119,10 +119,10 @@ func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
 
 // progress prints what the hosts are doing, and the end of each step.
 type progress struct {
-	call     *cmdline.Call
-	began    time.Time
-	hadWork  bool
-	lastStep recovery.Kind
+	call      *cmdline.Call
+	began     time.Time
+	hadWork   bool
+	mayGiveUp bool // a rollback has not gone further than its backup of the present
 
 	mu    sync.Mutex
 	shown map[string]shownLine // by host
@@ -157,7 +157,7 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 }
 
 func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {
-	p.lastStep = step.Kind
+	p.mayGiveUp = step.Kind == recovery.SavePresent || p.mayGiveUp && step.Kind == recovery.StopAPIServer
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.shown)

@@ -1,7 +1,9 @@
 package recovercmd
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
+	"github.com/etcdha/etcdha/storage/seal"
 )
 
 // printDeadNodes names the Nodes of the hosts that a recovery has left behind.
@@ -33,11 +36,13 @@ func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p
 	}
 }
 
+const startService = "systemctl enable --now etcdha"
+
 // printServices ends the report with the lines that bring back schedule, capture and alerts.
 func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		console.PrintThen(c.Stdout, "The service of etcdha is stopped on "+namesOf(s.Stopped)+". Run there:", "systemctl enable --now etcdha")
+		console.PrintThen(c.Stdout, "The service of etcdha is stopped on "+namesOf(s.Stopped)+". Run there:", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
@@ -48,8 +53,8 @@ func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere
 	default:
 		i, where := chooseHost(s.Missing, isHere)
 		console.Printf(c.Stdout, "\nThese hosts lack the service of etcdha. Unless it runs elsewhere, backups, capture and alerts have ended.")
-		console.PrintThen(c.Stdout, "Run "+where+", with the recovery key and the credentials of the store:",
-			o.initLine(c, v.Backup)+hostsFlag(slices.Delete(s.Missing, i, i+1)))
+		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
+		console.PrintThen(c.Stdout, "Run "+where+", with the recovery key and the credentials of the store:", o.initLine(c, v.Backup)+start)
 	}
 }
 
@@ -71,8 +76,10 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 		return line
 	}
 	key, given := "FILE", o.store.Identities.Value()
-	isOtherKey := b.Installation != nil && len(b.Installation.Recipients) == 0
-	if c.IsSet("identity") && len(given) == 1 && !isOtherKey {
+	if kept := b.Installation; kept != nil { // without the recovery key, it has no recipients
+		given = slices.DeleteFunc(slices.Clone(given), func(file string) bool { return !hasKeyOf(file, kept.Recipients) })
+	}
+	if c.IsSet("identity") && len(given) == 1 {
 		key = quotePlace(given[0])
 	}
 	line += " --recovery-key " + key
@@ -80,6 +87,15 @@ func (o *recoverOptions) initLine(c *cmdline.Call, b *recovery.Backup) string {
 		line += " --verify-key " + quotePlace(file)
 	}
 	return line
+}
+
+// hasKeyOf reports whether a file has the private key of one of the recipients. A pipe cannot be read a second time.
+func hasKeyOf(file string, recipients []string) bool {
+	var keys seal.Identities
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() || keys.AddFile(file, nil) != nil {
+		return false
+	}
+	return slices.ContainsFunc(keys.Recipients(), func(r string) bool { return slices.Contains(recipients, r) })
 }
 
 // quotePlace returns a URL or a path for a shell in another directory.

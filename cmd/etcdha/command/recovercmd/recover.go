@@ -104,6 +104,9 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
 			plan, err := o.approve(ctx, c, v, hosts, again)
 			p.hadWork = p.hadWork || err == nil && len(plan.Steps) > 0
+			if err == nil {
+				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
+			}
 			return plan, err
 		},
 	}
@@ -127,13 +130,13 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 		o.printUndo(c, v.RolledBack())
 		err = errors.Join(v.LeftOut()...)
 	}
-	if err != nil && p.lastStep == recovery.SavePresent {
+	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
-		console.PrintThen(c.Stderr, "The API is down, and the data are unchanged. To start it without going back:", c.Name+c.Repeat(kept...))
+		console.PrintThen(c.Stderr, "The API may be down, and the data are unchanged. To start it without going back:", c.Name+c.Repeat(kept...))
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
-		console.PrintThen(c.Stderr, "The recovery has not ended. To go on:", c.Retyped())
+		console.PrintThen(c.Stderr, "The recovery has not ended, and stopped programs stay stopped. To go on:", c.Retyped())
 	}
 	return fail.WithHint(err, "fix the cause, and repeat: %s", c.Retyped())
 }
