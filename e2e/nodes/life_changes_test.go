@@ -4,19 +4,31 @@ package nodes
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-func (l *life) addNode() {
-	at, n := l.members[0], l.newHost()
-	add := l.manual(nodesPage, "Add two nodes", "cp2,cp3", n.name)
+func (l *life) addNode() { l.addNodes(1) }
+
+// addNodes guards the nodes when all have joined, as the manual does: one of two voters cannot restart.
+func (l *life) addNodes(count int) {
+	at := l.members[0]
+	var added []*node
+	for range count {
+		added = append(added, l.newHost())
+	}
+	add := l.manual(nodesPage, "Add two nodes", "cp2,cp3", strings.Join(namesOf(added), ","))
 	join := find(l.t, `(?m)^kubeadm join .*`, at.eventually(add[0]))
-	n.installPatches()
-	l.joinByLine(n, join)
-	l.members = append(l.members, n)
+	for _, n := range added {
+		n.installPatches()
+		l.joinByLine(n, join)
+	}
+	l.members = append(l.members, added...)
 	at.types(add[2])
-	n.types(l.manual(nodesPage, "Guard the nodes")...)
+	for _, n := range added {
+		n.types(l.manual(nodesPage, "Guard the nodes")...)
+	}
 }
 
 func (l *life) removeNode() {

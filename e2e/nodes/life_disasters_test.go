@@ -93,8 +93,8 @@ func (l *life) loseQuorum() {
 	}
 	l.notice()
 	l.acceptLoss(l.recover("etcdha recover"), disaster)
-	for len(l.members) < count {
-		l.addNode()
+	if missing := count - len(l.members); missing > 0 {
+		l.addNodes(missing)
 	}
 }
 
