@@ -28,18 +28,20 @@ func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 func installation(host fs.FS, row installer.Row) (_ *installer.Installer, hasUnit bool) {
 	usual := row("", "")
 	var unit Setup
-	var server service
+	var started service
 	units := unitsLike(host, usual.Units)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := Setup{Path: units[name], Name: name, host: host}
 		u := s.readService()
 		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // by a script, which hides the arguments
 		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
-			unit, server = s, u
+			unit, started = s, u
 			break
 		}
 	}
-	i := row(rootOf(host, usual, server), unit.Name)
+	server := serverOf(host, usual, started)
+	i := row(rootOf(usual, server), unit.Name)
+	i.Server = server
 	switch {
 	case exists(host, i.Mark):
 	case unit.Path != "": // its disk is new
@@ -50,22 +52,13 @@ func installation(host fs.FS, row installer.Row) (_ *installer.Installer, hasUni
 	return i, unit.Path != ""
 }
 
-// rootOf returns the --data-dir of an installer, or "". A flag comes first, then the last drop-in that has it, the
-// configuration, and the environment (pkg/configfilearg of k3s).
-func rootOf(host fs.FS, i *installer.Installer, u service) string {
-	s, prefix := &Setup{Flags: u.command, host: host}, strings.ToUpper(i.Name)
-	if i.Config == "" {
-		return s.Value("data-dir")
+// rootOf returns the --data-dir of an installer, or "".
+func rootOf(i *installer.Installer, s installer.Server) string {
+	root := s.Value("data-dir")
+	if !slices.Contains(s.Args, "controller") { // for k0s, -d means --debug
+		root = cmp.Or(s.Value("data-dir", "d"), s.Environment[strings.ToUpper(i.Name)+"_DATA_DIR"])
 	}
-	root := u.environment[prefix+"_DATA_DIR"]
-	config := cmp.Or(u.environment[prefix+"_CONFIG_FILE"], s.Value("config"), s.Value("c"), i.Config)
-	dropIns, _ := fs.Glob(host, strings.TrimPrefix(config, "/")+".d/*.[yY]*[mM][lL]")
-	for _, name := range append([]string{config}, dropIns...) {
-		flags, _ := inFile([]byte(s.read(name))) // the installer does not start with an invalid file
-		dir, _ := Value(flags, "data-dir")
-		root = cmp.Or(dir, root)
-	}
-	return strings.TrimSuffix(cmp.Or(s.Value("data-dir"), s.Value("d"), root), "/")
+	return strings.TrimSuffix(root, "/")
 }
 
 // ofInstaller returns the etcd that an installer runs.

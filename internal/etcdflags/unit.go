@@ -19,10 +19,11 @@ var unitDirs = append(systemdunit.InstallDirs(), "/root")
 
 // service is what a unit runs.
 type service struct {
-	command     []string
-	environment map[string]string
-	workDir     string
-	unknown     error // why the data may be elsewhere than these say
+	command          []string
+	environment      map[string]string
+	environmentFiles []string
+	workDir          string
+	unknown          error // why the data may be elsewhere than these say
 }
 
 // readService reads a unit, its drop-ins, and their environment files. Of an invalid one it reads as much as it can, so that the
@@ -39,6 +40,9 @@ func (s *Setup) readService() service {
 		s.texts[f.Path] = f.Text
 	}
 	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
+	for _, f := range vars.Files {
+		u.environmentFiles = append(u.environmentFiles, f.Path)
+	}
 	for _, c := range commands {
 		u.command = append(u.command, commandLine(c, vars)...)
 	}

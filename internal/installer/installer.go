@@ -18,7 +18,8 @@ type Installer struct {
 
 	Mark   string // a path that only its hosts have
 	Units  string // pattern for the unit of a server, which may have --data-dir; "": none
-	Config string // YAML file that may have data-dir, and drop-ins; "": none
+	Config string // usual path of its YAML file; "": none
+	Server Server // how this host starts it
 
 	DataDir           string   // of etcd; "": not known
 	Settings          string   // configuration file of etcd; "": none

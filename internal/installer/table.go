@@ -60,7 +60,7 @@ func k0s(root, _ string) *Installer {
 	root = cmp.Or(root, "/var/lib/k0s")
 	pki := root + "/pki"
 	return &Installer{
-		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, Mark: pki, Units: "k0scontroller",
+		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, Mark: pki, Units: "k0scontroller", Config: config,
 
 		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
 		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",
