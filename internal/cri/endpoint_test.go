@@ -35,3 +35,26 @@ func TestSocket(t *testing.T) {
 		}
 	}
 }
+
+func TestChooseBetweenTwoRuntimes(t *testing.T) {
+	const containerd, docker = "/run/containerd/containerd.sock", "/run/cri-dockerd.sock"
+	for _, c := range []struct {
+		name, crictl string
+		runtimes     []string
+		want         string // "": an error
+	}{
+		{"the host before the old Nodes", docker, []string{"containerd"}, docker},
+		{"the old Nodes", "", []string{"docker"}, docker},
+		{"an outdated setting", "/run/dockershim.sock", []string{"containerd"}, containerd},
+		{"old Nodes with both", "", []string{"docker", "containerd"}, ""},
+		{"no evidence", "", nil, ""},
+	} {
+		root := fstest.MapFS{containerd[1:]: {}, docker[1:]: {}, "etc/crictl.yaml": {Data: []byte("runtime-endpoint: " + c.crictl)}}
+		if got, err := cri.Choose(root, c.runtimes); got != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("%s: got %q, %v, want %q", c.name, got, err, c.want)
+		}
+	}
+	if got, err := cri.Choose(fstest.MapFS{containerd[1:]: {}}, []string{"docker"}); got != "" || err != nil {
+		t.Errorf("with one socket: %q, %v", got, err)
+	}
+}

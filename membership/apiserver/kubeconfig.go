@@ -110,6 +110,9 @@ func (c *KubeClient) do(ctx context.Context, method, path string, body []byte, o
 	}
 	request.Header.Set("Accept", "application/json")
 	request.Header.Set("Content-Type", "application/json")
+	if method == http.MethodPatch {
+		request.Header.Set("Content-Type", "application/merge-patch+json")
+	}
 	request.Close = true // the apiserver may restart before the next request
 	answer, err := c.http.Do(request)
 	if err != nil {

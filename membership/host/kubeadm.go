@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
 )
 
 // GuardedByKubeadm returns kubeadm's ClusterConfiguration with which kubeadm upgrade starts etcd so that it bootstraps no cluster. Comments
@@ -63,10 +63,10 @@ func localEtcd(root *yaml.Node) *yaml.Node {
 	return valueIn(valueIn(root, "etcd", yaml.MappingNode), "local", yaml.MappingNode)
 }
 
-// etcdArguments returns the extra arguments of etcd. They are a map up to v1beta3, and a list of names and values since v1beta4.
+// etcdArguments returns the extra arguments of etcd: a map, or a list of names and values.
 func etcdArguments(root *yaml.Node) *yaml.Node {
 	kind := yaml.SequenceNode
-	if slices.Contains([]string{"kubeadm.k8s.io/v1beta2", "kubeadm.k8s.io/v1beta3"}, valueIn(root, "apiVersion", yaml.ScalarNode).Value) {
+	if kubeadmversion.HasArgumentMaps(valueIn(root, "apiVersion", yaml.ScalarNode).Value) {
 		kind = yaml.MappingNode
 	}
 	return valueIn(localEtcd(root), "extraArgs", kind)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
 )
 
 // Files of kubelet on a host of kubeadm.
@@ -135,15 +136,12 @@ func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeadm version: %w", err)
 	}
-	api, certificates := "v1beta4", KubeadmPKI
-	if installed.Minor() < 31 {
-		api = "v1beta3"
-	}
+	api, certificates := kubeadmversion.API(installed.Minor()), KubeadmPKI
 	if f := FindAPIServer(); f != nil {
 		if name, _ := f.Value("--kubelet-client-certificate"); name != "" {
 			certificates = path.Dir(name)
 		}
 	}
-	const form = "apiVersion: kubeadm.k8s.io/%s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
+	const form = "apiVersion: %s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
 	return &KubeadmCluster{Configuration: fmt.Sprintf(form, api, installed, certificates)}, nil
 }

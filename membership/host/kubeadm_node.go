@@ -22,6 +22,7 @@ type KubeadmNode struct {
 	Address  netip.Addr // zero: kubeadm takes that of the default route
 	Port     uint16     // of kube-apiserver; 0: kubeadm's default
 	Patches  string     // a directory, or ""
+	Socket   string     // of the container runtime, as a path; "": kubeadm detects it
 	Member   string     // name of its member of etcd; "": Name
 	PeerURLs []string   // of that member; none: kubeadm's default. They need an Address.
 }
@@ -91,6 +92,9 @@ func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map
 	registration := map[string]any{"name": n.Name, "ignorePreflightErrors": []string{"DirAvailable-" + strings.ReplaceAll(settings.DataDir, "/", "-")}}
 	if c.Untainted { // or its workloads could have no node
 		registration["taints"] = []string{}
+	}
+	if n.Socket != "" {
+		registration["criSocket"] = "unix://" + n.Socket
 	}
 	endpoint := make(map[string]any)
 	if n.Address.IsValid() {

@@ -20,13 +20,17 @@ var newAddress = netip.MustParseAddr("192.0.2.4")
 
 func TestKubeadmConfigurationOfANode(t *testing.T) {
 	c := host.KubeadmCluster{Configuration: clusterHead + "etcd:\n  local:\n    dataDir: /srv/etcd\n", Kubelet: "kind: KubeletConfiguration\nmaxPods: 50\n", Untainted: true}
-	got, err := c.For(host.KubeadmNode{Name: "cp4", Address: newAddress, Port: 7443, Patches: "/patches", Member: "4", PeerURLs: []string{"https://etcd4.example:2390"}})
+	got, err := c.For(host.KubeadmNode{
+		Name: "cp4", Address: newAddress, Port: 7443, Patches: "/patches", Socket: "/run/own.sock",
+		Member: "4", PeerURLs: []string{"https://etcd4.example:2390"},
+	})
 	want := `apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
 localAPIEndpoint:
   advertiseAddress: 192.0.2.4
   bindPort: 7443
 nodeRegistration:
+  criSocket: unix:///run/own.sock
   ignorePreflightErrors:
   - DirAvailable--srv-etcd
   name: cp4
@@ -95,7 +99,7 @@ func TestReadKubeadmCluster(t *testing.T) {
 	d.Put("/registry/pods/kube-system/kube-apiserver-cp2", pod("[2001:db8::2]:7443"))
 	d.Put("/registry/minions/w1", `{}`)
 	d.Put("/registry/minions/cp1", labelled+`,"spec":{"taints":[{"key":"node-role.kubernetes.io/control-plane"}]}}`)
-	withTaint := d.Put("/registry/minions/cp2", labelled+`}`)
+	withTaint := d.Put("/registry/minions/cp2", labelled+`,"status":{"nodeInfo":{"containerRuntimeVersion":"cri-o://1.33.0"}}}`)
 	d.Delete("/registry/minions/cp1")
 	data := d.Snapshot()
 	db, err := dbfile.Open(bytes.NewReader(data), int64(len(data)))
@@ -105,7 +109,7 @@ func TestReadKubeadmCluster(t *testing.T) {
 	for revision, untainted := range map[int64]bool{withTaint: false, math.MaxInt64: true} {
 		got, err := host.ReadKubeadmCluster(t.Context(), db, revision, "/registry", func(_, value []byte) ([]byte, error) { return value, nil })
 		want := &host.KubeadmCluster{
-			Configuration: "cluster", Kubelet: "kubelet", Untainted: untainted,
+			Configuration: "cluster", Kubelet: "kubelet", Untainted: untainted, Runtimes: []string{"cri-o"},
 			APIServers: []netip.AddrPort{netip.MustParseAddrPort("[2001:db8::2]:7443"), netip.MustParseAddrPort("192.0.2.1:6443")},
 		}
 		if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })); err != nil || diff != "" {

@@ -25,6 +25,7 @@ type KubeadmCluster struct {
 	Configuration string           // the ClusterConfiguration; "": kubeadm has not set up the cluster
 	Kubelet       string           // the KubeletConfiguration, or ""
 	APIServers    []netip.AddrPort // the one whose Pod has changed last comes first
+	Runtimes      []string         // the container runtimes of the control-plane nodes, such as containerd
 	Untainted     bool             // it has control-plane nodes, and none has the taint of one
 }
 
@@ -62,9 +63,16 @@ func ReadKubeadmCluster(ctx context.Context, db *dbfile.File, revision int64, pr
 			if _, marked := node.Labels[ControlPlaneRole]; marked {
 				tainted = tainted || slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == ControlPlaneRole })
 				c.Untainted = !tainted
+				c.addRuntime(&node)
 			}
 		}
 		return err
 	})
 	return c, err
+}
+
+func (c *KubeadmCluster) addRuntime(node *corev1.Node) {
+	if name, _, ok := strings.Cut(node.Status.NodeInfo.ContainerRuntimeVersion, "://"); ok && !slices.Contains(c.Runtimes, name) {
+		c.Runtimes = append(c.Runtimes, name)
+	}
 }

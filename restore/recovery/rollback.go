@@ -268,7 +268,7 @@ func (v *View) rollbackTasks() (all []Task) {
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Unmarked && h.Kubeadm.Kubelet && h.APIServer.File != "" }) {
 		all = append(all, Task{
 			Why:     h.Name + " was not a control-plane Node at that time. On that host",
-			Command: "systemctl restart kubelet && kubeadm init phase mark-control-plane",
+			Command: "systemctl restart kubelet && kubeadm init phase mark-control-plane && etcdha host annotate-node",
 		})
 	}
 	return all

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -73,8 +75,8 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 	}
 	commands = append(commands, h.kubeadmConfig(v.BackupArgs()...), phase("certs", "all"), phase("kubeconfig", "all"))
 	if h.Etcd.Service == "" { // kubelet must not see the manifest before the host has its data
-		here := append([]string{"env", "KUBEADM_INIT_DRYRUN_DIR=."}, phase("etcd", "local", "--dry-run").Args...)
-		commands = append(commands, command(here...), command("mv", "etcd.yaml", "/etc/kubernetes/"))
+		write, move := kubeadmversion.DryRun(phase("etcd", "local").Args, "etcd.yaml", staticpod.AsideDir)
+		commands = append(commands, command(write...), command(move...))
 	}
 	return append(commands, phase("kubelet-start"))
 }
@@ -112,8 +114,9 @@ func (v *View) isUnmarked(h *Host) bool {
 	return v.targetOf(h) != nil && h.Kubeadm.Program && h.Kubeadm.Kubelet && h.Etcd.Unmarked
 }
 
+// mark sets the label last, so that an interrupted step is repeated.
 func mark(h *Host) []remote.Command {
-	return []remote.Command{h.kubeadmConfig("--now"), phase("mark-control-plane")}
+	return []remote.Command{h.kubeadmConfig("--now"), etcdha("host annotate-node"), phase("mark-control-plane")}
 }
 
 // kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. from names the data of the cluster.

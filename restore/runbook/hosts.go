@@ -40,7 +40,7 @@ func (c *Cluster) hostsLost() Disaster {
 			{
 				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, also that of etcd. It keeps the data, and changes no restored object. " +
 					"Its settings come from the data: their controlPlaneEndpoint has to lead to this host.", On: FirstNew,
-				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml"},
+				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
 			{Note: "This prints the line with which the other hosts join.", On: FirstNew, Commands: []string{printJoin}},
 			{

@@ -5,14 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
 )
 
 // configKey is the kind of kubeadm's cluster configuration, and its key in the ConfigMap
 // kube-system/kubeadm-config.
 const configKey = "ClusterConfiguration"
-
-// kubeadmVersions are the supported versions of kubeadm.k8s.io.
-var kubeadmVersions = []string{"v1beta2", "v1beta3", "v1beta4"}
 
 // ReadKubeadm finds the endpoints of an external etcd in kubeadm's ClusterConfiguration. data
 // is a file of kubeadm, or its ConfigMap as kubectl prints it, in YAML or JSON. path is only
@@ -114,10 +113,9 @@ func (c *configuration) read() (*File, error) {
 
 // check refuses an unknown version, and a configuration whose list is not in the endpoints.
 func (c *configuration) check() error {
-	if version := versionOf(c.doc); !slices.Contains(kubeadmVersions, version) {
+	if version := versionOf(c.doc); !kubeadmversion.IsKnownAPI(version) {
 		return c.refuse(version, "has version "+version+", which is not supported", "bring it up to date with `kubeadm config migrate`")
 	}
-	// The extra arguments are a map up to v1beta3, and a list since v1beta4.
 	flag, extra := strings.TrimPrefix(FlagName, "--"), dig(c.doc, "apiServer", "extraArgs")
 	byName, _ := extra.(map[string]any)
 	listed, _ := extra.([]any)

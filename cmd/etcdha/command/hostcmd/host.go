@@ -23,7 +23,7 @@ func Command() *cli.Command {
 		Name:        "host",
 		Usage:       "stop and start the etcd and the kube-apiserver of this host",
 		Action:      cmdline.Group,
-		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand()},
+		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand(), annotateNodeCommand()},
 	}
 }
 

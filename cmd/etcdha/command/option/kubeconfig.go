@@ -3,19 +3,16 @@ package option
 import (
 	"fmt"
 	"io/fs"
-	"path"
 	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 )
-
-// kubeadmDir holds the kubeconfigs of kubeadm.
-const kubeadmDir = "/etc/kubernetes"
 
 // Kubeconfig is the file with which a command changes kubeadm's configuration in the cluster.
 type Kubeconfig string
@@ -33,8 +30,7 @@ func (o Kubeconfig) Find() string {
 	if o != "" {
 		return string(o)
 	}
-	for _, name := range []string{"super-admin.conf", "admin.conf"} {
-		name = path.Join(kubeadmDir, name)
+	for _, name := range kubeadmversion.AdminKubeconfigs {
 		if _, err := fs.Stat(host.Root, strings.TrimPrefix(name, "/")); err == nil {
 			return name
 		}

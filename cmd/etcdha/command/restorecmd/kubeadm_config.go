@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
@@ -69,6 +70,9 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 		return err
 	}
 	node.Member, node.Port = o.member, cmp.Or(uint16(o.port), node.Port)
+	if node.Socket, err = cri.Choose(host.Root, cluster.Runtimes); err != nil {
+		return err
+	}
 	if o.patches != "" {
 		if node.Patches, err = filepath.Abs(o.patches); err != nil {
 			return err

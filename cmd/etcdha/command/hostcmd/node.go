@@ -1,0 +1,73 @@
+package hostcmd
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/cri"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// nodeWait is the time for kubelet to register its Node, and for a load balancer to find the kube-apiserver. kubeadm waits as long.
+const nodeWait = 2 * time.Minute
+
+func annotateNodeCommand() *cli.Command {
+	o := new(option.Kubeconfig)
+	return &cli.Command{
+		Name:      "annotate-node",
+		Usage:     "record the container runtime on the Node, for kubeadm upgrade",
+		UsageText: "etcdha host annotate-node",
+		Description: `Run it after kubeadm init with the file of etcdha restore kubeadm-config. It changes nothing
+where kubeadm does not need the annotation.`,
+		Flags:  []cli.Flag{cmdline.DryRunFlag(), o.Flag("to change the Node")},
+		Action: cmdline.Action(annotateNode, o),
+	}
+}
+
+func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) error {
+	name, err := host.NodeName()
+	if err := cmp.Or(c.NoArgs(), err); err != nil {
+		return err
+	}
+	if !kubeadmversion.NeedsSocketAnnotation(host.Root) {
+		console.Printf(c.Stdout, "Node %s needs no annotation\n", name)
+		return nil
+	}
+	client, err := o.Client()
+	if err != nil {
+		return err
+	}
+	socket := cri.Socket(host.Root)
+	if client == nil || socket == "" {
+		return fail.WithHint(fail.Usagef("this host has no kubeconfig of kubeadm, or no container runtime"), "run kubeadm init first")
+	}
+	if c.Would("annotate Node %s with the socket %s", name, socket) {
+		return nil
+	}
+	if err := annotateWhenRegistered(ctx, client, name, socket); err != nil {
+		return fail.WithHint(err, "kubelet has to run, and the controlPlaneEndpoint has to lead to a kube-apiserver of the restored cluster")
+	}
+	console.Printf(c.Stdout, "annotated Node %s with the socket %s\n", name, socket)
+	return nil
+}
+
+func annotateWhenRegistered(ctx context.Context, client *apiserver.KubeClient, name, socket string) error {
+	waiting, cancel := context.WithTimeout(ctx, nodeWait)
+	defer cancel()
+	for {
+		err := client.AnnotateNode(ctx, name, kubeadmversion.SocketAnnotation, "unix://"+socket)
+		if err == nil || timer.Sleep(waiting, time.Second) != nil {
+			return err
+		}
+	}
+}
