@@ -34,7 +34,7 @@ func judgeWebhooks(o *observation, r *Result) {
 			continue
 		}
 		remedy := fmt.Sprintf("start its Pods; if they cannot start without it, remove it, and apply it again when they run:\n"+
-			"kubectl get %s -o yaml > webhook.yaml\nkubectl delete %s", w.config, w.config)
+			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes of %s are refused, because the webhook %s does not answer: %s", w.reviews, w.name, w.trouble)
 		if !w.all {
 			f.on(w.config) // nodes and leases are still updated

@@ -51,7 +51,7 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db of %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = installer.FreeSpace + "\netcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised"
+		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised"
 	default:
 		f.Text = fmt.Sprintf("%s has the alarm %s", label, a.Type)
 		f.Remedy = readLog

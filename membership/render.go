@@ -178,7 +178,7 @@ const beforeStart = `# Once, before the first start, where an old member ran on 
 func (n StartedMember) AsideCommand() string {
 	command := n.aside(n.DataDir + "/member")
 	if n.WALDir != "" {
-		command += "; " + n.aside(n.WALDir)
+		command += " && { " + n.aside(n.WALDir) + "; }"
 	}
 	return command
 }
@@ -213,7 +213,7 @@ func (n StartedMember) commandLine() string {
 	if n.ID == 0 {
 		return line
 	}
-	return beforeStart + n.AsideCommand() + "\n\n" + line
+	return beforeStart + n.AsideCommand() + " &&\n\n" + line
 }
 
 // unit is a systemd unit.

@@ -1,8 +1,8 @@
 # Configuration of the service etcdha. As it is, it backs up the etcd of a control-plane node that kubeadm set up. As root,
 # start the service, check this file as the user of the service, and read the log:
 #
-#   systemctl enable --now etcdha
-#   CREDENTIALS_DIRECTORY=/run/credentials/etcdha.service runuser -u etcdha -- etcdha daemon check --config /etc/etcdha/config.yaml
+#   systemctl enable --now etcdha &&
+#   CREDENTIALS_DIRECTORY=/run/credentials/etcdha.service runuser -u etcdha -- etcdha daemon check --config /etc/etcdha/config.yaml &&
 #   journalctl -u etcdha
 #
 # While the service runs, that directory has kubeadm's certificates; `systemctl cat etcdha` shows how to pass others.

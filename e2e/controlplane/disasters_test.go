@@ -14,14 +14,14 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-// script returns the lines of the scripts below a heading of docs/disasters.md.
+// script returns the blocks of commands below a heading of docs/disasters.md.
 func script(t *testing.T, heading string) []string {
 	t.Helper()
 	return fenced(t, "docs/disasters.md", heading, "sh")
 }
 
-// fenced returns the lines of the blocks in a language below a heading of a page.
-func fenced(t *testing.T, name, heading, language string) (lines []string) {
+// fenced returns the blocks in a language below a heading of a page.
+func fenced(t *testing.T, name, heading, language string) (blocks []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../" + name)
 	check(t, err)
@@ -29,16 +29,16 @@ func fenced(t *testing.T, name, heading, language string) (lines []string) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	for i, part := range strings.Split(section, "```") {
 		if block, ok := strings.CutPrefix(part, language+"\n"); ok && i%2 == 1 {
-			lines = append(lines, strings.Split(strings.TrimSpace(block), "\n")...)
+			blocks = append(blocks, strings.TrimSpace(block))
 		}
 	}
-	if len(lines) == 0 {
+	if len(blocks) == 0 {
 		t.Fatalf("%s has no block of %s below %q", name, language, heading)
 	}
-	return lines
+	return blocks
 }
 
-// recover runs a script of docs/disasters.md as an operator does: line by line, with the words in capitals replaced. The
+// recover runs a script of docs/disasters.md as an operator does: block by block, with the words in capitals replaced. The
 // operator finds the change that was bad in the output of snapshot log. It returns the revision of that change, and all output.
 func (c *cluster) recover(heading, bad string, words ...string) (revision, all string) {
 	c.t.Helper()

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -17,6 +18,7 @@ const verified = `ok +records +[1-9]\d* record`
 func TestService(t *testing.T) {
 	t.Parallel()
 	deb, rpm, archive := lines(t, "deb", 3), lines(t, "rpm", 3), lines(t, "Archive", 4)
+	unpack := pasted.Script(archive[:2]...)
 	const withoutDatabase = `rpm() { command rpm --nodeps "$@"; }` + "\n" // on Debian, rpm knows of no installed package
 	for _, f := range []form{
 		{
@@ -29,7 +31,7 @@ func TestService(t *testing.T) {
 			kept: "/etc/etcdha/config.yaml.rpmnew\n/etc/etcdha/config.yaml.rpmsave\n",
 		},
 		{
-			name: "archive", install: archive[0] + archive[1], upgrade: archive[0] + archive[1], remove: archive[2] + archive[3],
+			name: "archive", install: unpack, upgrade: unpack, remove: pasted.Script(archive[2:]...),
 			manual: "/root/work/etcdha-" + newer, licence: "etcdha-$VERSION/LICENSE", zsh: "/usr/local/share/zsh/site-functions",
 		},
 	} {
@@ -82,7 +84,7 @@ func (h *host) startService() (verify string) {
 	if header != typed[0] {
 		h.t.Errorf("the configuration says\n%sand install.md\n%s", header, typed[0])
 	}
-	h.must(header, `^/etc/etcdha/config.yaml: 1 cluster, 1 store$`, `next +snapshot`)
+	h.must(pasted.Script(header), `^/etc/etcdha/config.yaml: 1 cluster, 1 store$`, `next +snapshot`)
 	h.awaitBackup()
 	h.must(typed[1], verified)
 	return typed[1]

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
 // go install gives the tool of the archive, over an older one, and that takes a verified backup. The test compiles, so it
@@ -21,7 +23,7 @@ func TestGoInstall(t *testing.T) {
 	h.kubeadm()
 	typed := lines(t, "go install", 4)
 	h.must("cd /run/test/checkout\n" + typed[0])
-	h.must(typed[1], `^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
+	h.must(pasted.Script(typed[1]), `^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
 	h.must(typed[2]+"complete -p etcdha", `^ +etcdha snapshot save$`, "-F _etcdha etcdha$")
 	h.must("ldd /usr/local/bin/etcdha || true", "not a dynamic executable")
 
@@ -47,5 +49,6 @@ func TestImage(t *testing.T) {
 	h.download("archive", newer)
 	h.env = append(h.env, "IMAGE=etcdha")
 	h.must(`install -d -m 1777 /var/lib/images/etcdha/tmp; tar -xzf "$FILE" -C /var/lib/images/etcdha etcdha`)
-	h.must(string(docker)+lines(t, "Image", 1)[0], `^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
+	h.must(string(docker)+pasted.Script(lines(t, "Image", 1)...),
+		`^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
 }

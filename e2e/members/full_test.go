@@ -35,7 +35,7 @@ func TestFullCluster(t *testing.T) {
 	c.KillMember(m3)
 
 	_, stderr, _ := e2etest.Etcdha(t, e2etest.With(c.Flags(), "alarm", "list")...)
-	if !strings.Contains(stderr, "\n  etcdha compact --endpoints ") || !strings.Contains(stderr, "\n  etcdha member defrag --endpoints ") {
+	if !strings.Contains(stderr, "\n  etcdha compact --endpoints ") || !strings.Contains(stderr, " && etcdha member defrag --endpoints ") {
 		t.Errorf("alarm list does not say how to make space:\n%s", stderr)
 	}
 	frees := func() (stderr string) {

@@ -112,7 +112,7 @@ func (l *life) loseAll() {
 	at.write("cluster.yaml", target)
 	at.write(recoveryKey, l.outside.read(l.safe[len(l.safe)-1]))
 	block := l.manual("recover.md", "New hosts", "s3://backups/etcd", "'"+l.store+"'", "key.txt", recoveryKey)[0]
-	l.acceptLoss(l.recover(l.credentials()+find(l.t, "etcdha recover .*", block)), disaster)
+	l.acceptLoss(l.recover(l.credentials()+find(l.t, "(etcdha recover .*) &&", block)), disaster)
 	at.must("rm " + recoveryKey)
 }
 

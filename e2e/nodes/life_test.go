@@ -151,7 +151,7 @@ func (l *life) credentials() string {
 func (n *node) types(blocks ...string) (printed string) {
 	n.t.Helper()
 	for _, block := range blocks {
-		printed += n.prints("set -e; "+block, 0)
+		printed += n.prints(block, 0)
 	}
 	return printed
 }

@@ -5,6 +5,8 @@ package nodes
 import (
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
 // noCluster is what a guarded etcd logs on an empty disk.
@@ -78,7 +80,7 @@ etcdha snapshot save --store=` + store)
 	c.logf("a power cut damages the db: the lines of power-cut.md bring back every write, and so does recover")
 	lines := blocks(t, "power-cut.md", "One member")
 	cp1.cutPowerInACommit()
-	cp1.prints("set -e; "+lines[0]+lines[1], 0, "invalid database", "Every acknowledged write can be recovered")
+	cp1.prints(pasted.Script(lines[0], lines[1]), 0, "invalid database", "Every acknowledged write can be recovered")
 	c.isWhole(all, "kept", "later")
 	cp1.must("kubectl --server=https://cp1:6443 create configmap last")
 	cp1.cutPowerInACommit()

@@ -54,11 +54,12 @@ func (o operator) runsDaemonSet() {
 	o.sees("kubectl -n kube-system logs daemonset/etcdha", "this instance is active")
 
 	byHand := o.manual("A command by hand")
-	o.sees(byHand[0], "production", "cp1")
+	o.sees(byHand[0], "production")
+	o.sees(byHand[1], "cp1")
 	before := o.types("etcdha snapshot list " + store)
-	o.types(byHand[1])
+	o.types(byHand[2])
 	if after := o.types("etcdha snapshot list " + store); strings.Count(after, "\n") <= strings.Count(before, "\n") {
-		o.t.Errorf("%s has not added a backup:\n%s", byHand[1], after)
+		o.t.Errorf("%s has not added a backup:\n%s", byHand[2], after)
 	}
 	o.types(passesLivenessProbe("daemonset/etcdha"))
 	const pods = "kubectl -n kube-system get pods -l app.kubernetes.io/name=etcdha -o jsonpath="

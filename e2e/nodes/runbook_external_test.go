@@ -79,13 +79,15 @@ func (n *node) corrupt() {
 	n.must("mv /etc/kubernetes/etcd.yaml " + etcdFile) // kubeadm's etcd compares its data with the others when it starts, and ends
 }
 
-// undoChanges deletes a namespace and changes objects. The log of each first step names the revision for the second one.
+// undoChanges deletes a namespace and changes objects. The log of each first step names the revision for the others.
 func (b *book) undoChanges() {
 	n := b.apiservers[0]
 	putBack := func(title, change string) {
 		steps := b.take(title)
 		b.known = strings.NewReplacer("48213100", find(n.t, `(\d+) +deleted +`+change, b.typeStep(steps[0], nil)))
-		b.typeStep(steps[1], nil)
+		for _, step := range steps[1:] {
+			b.typeStep(step, nil)
+		}
 	}
 	n.must("kubectl create namespace shop; kubectl -n shop create configmap prices --from-literal=tea=3; kubectl delete namespace shop")
 	putBack("A namespace was deleted", "namespaces/shop")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 	"github.com/etcdha/etcdha/restore/runbook"
 )
 
@@ -27,7 +28,7 @@ type bookStep struct {
 
 var (
 	stepStart  = regexp.MustCompile(`^On (.*?)(?: \(.*\))?(?:, as root)?:\n`)
-	assignment = regexp.MustCompile(`(?m)^[A-Z_]+=\S*\n`)
+	assignment = regexp.MustCompile(`(?m)^([A-Z_]+=\S*)(?: &&)?$`)
 )
 
 // readRunbook reads a runbook as a person does.
@@ -76,8 +77,10 @@ func (b *book) typeStep(step bookStep, lost []*node) string {
 	step.lines = b.known.Replace(step.lines)
 	var typed []*command
 	for _, n := range b.hosts(step.on, lost) {
-		typed = append(typed, n.start("set -e\n"+b.variables[""]+b.variables[n.name]+step.lines))
-		b.variables[n.name] += strings.Join(assignment.FindAllString(step.lines, -1), "")
+		typed = append(typed, n.start(b.variables[""]+b.variables[n.name]+pasted.Script(step.lines)))
+		for _, set := range assignment.FindAllStringSubmatch(step.lines, -1) {
+			b.variables[n.name] += set[1] + "\n"
+		}
 		if strings.HasSuffix(string(step.on), "one after the other") {
 			typed[len(typed)-1].wait()
 		}

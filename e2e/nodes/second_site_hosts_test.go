@@ -123,12 +123,12 @@ func (s *sites) follow(name string) standbyHost {
 // withStore puts the first line of the failover, which reads the settings, before a command.
 func withStore(t *testing.T, command string) string {
 	t.Helper()
-	return failOverLines(t)[0] + "\n" + command
+	return failOverLines(t)[0] + " &&\n" + command
 }
 
 func failOverLines(t *testing.T) []string {
 	t.Helper()
-	return strings.Split(blocks(t, "second-site.md", "Fail over")[0], "\n")
+	return strings.Split(blocks(t, "second-site.md", "Fail over")[0], " &&\n")
 }
 
 // awaits waits until the standby is made from a backup, and has a revision. It returns the revision that the standby has.

@@ -16,6 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
 // A site is lost under writes, with all its disks. A host that has followed its store serves the same objects, by the lines of docs/second-site.md,
@@ -78,10 +80,11 @@ func TestSecondSite(t *testing.T) {
 // linesForNewHost returns what a runbook has for the first new host, with a word in capitals for its address.
 func linesForNewHost(t *testing.T, runbook string) string {
 	t.Helper()
-	lines := ""
+	var all []string
 	for _, block := range regexp.MustCompile(`On the first new host:\n\n((?: {4}.*\n)+)`).FindAllStringSubmatch(runbook, -1) {
-		lines += unindent(block[1])
+		all = append(all, unindent(block[1]))
 	}
+	lines := pasted.Script(all...)
 	if !strings.Contains(lines, "kubeadm init --config") {
 		t.Fatalf("the runbook has no lines for a new host:\n%s", runbook)
 	}
@@ -186,7 +189,7 @@ func (s *sites) failOver(h standbyHost) int64 {
 	s.t.Helper()
 	lines := failOverLines(s.t)
 	printed := h.must(withStore(s.t, s.filled(h.node, lines[1])))
-	h.must(withStore(s.t, s.filled(h.node, strings.Join(lines[2:], "\n"))))
+	h.must(withStore(s.t, s.filled(h.node, strings.Join(lines[2:], " &&\n"))))
 	return numberIn(s.t, restoredRevision, printed)
 }
 

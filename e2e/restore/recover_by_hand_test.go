@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
 // byHand returns the shell script in docs/recover-by-hand.md.
@@ -20,17 +21,17 @@ func byHand(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var script strings.Builder
+	var blocks []string
 	for i, part := range strings.Split(string(page), "```sh\n") {
 		block, _, closed := strings.Cut(part, "```\n")
 		if i > 0 && closed {
-			script.WriteString(block)
+			blocks = append(blocks, block)
 		}
 	}
-	if script.Len() == 0 {
+	if len(blocks) == 0 {
 		t.Fatal("the page has no commands")
 	}
-	return script.String()
+	return pasted.Script(blocks...)
 }
 
 // recoverByHand runs the script in a directory, without etcdha in the PATH.
@@ -42,7 +43,7 @@ func recoverByHand(t *testing.T, dir string) (output string, ok bool) {
 			t.Fatalf("etcdha is in %s", d)
 		}
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-eu", "-c", byHand(t))
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", byHand(t))
 	cmd.Dir, cmd.Env = dir, []string{"PATH=" + path, "HOME=" + dir, "TMPDIR=" + t.TempDir()}
 	out, err := cmd.CombinedOutput()
 	return string(out), err == nil

@@ -16,7 +16,7 @@ const (
 
 // Remedies that the findings of the members and the verdict share.
 const (
-	FreeSpace    = "etcdha compact\netcdha member defrag"
+	FreeSpace    = "etcdha compact && etcdha member defrag"
 	NearQuota    = FreeSpace + "\nor raise --quota-backend-bytes"
 	CheckPeers   = "check its network to the other members, and the peer certificates"
 	AskElsewhere = "on a host that reaches every member: etcdha member status"

@@ -178,10 +178,15 @@ func (c *Cluster) namespaceDeleted() Disaster {
 				aRevision,
 				`kubectl wait --for=delete "namespace/$NAMESPACE" --timeout=5m`,
 				`etcdha snapshot extract now.db --before "$REVISION" -n "$NAMESPACE"`+c.storeFlags+` | kubectl apply --server-side -f -`,
-				"rm -f now.db",
 			)},
+			removeNow,
 		},
 	}
+}
+
+// removeNow is a step of its own, because the pipe before it can hide a failure.
+var removeNow = Step{
+	Note: "When everything is back, remove the file: it has every Secret.", On: OneAPIServer, Commands: []string{"rm -f now.db"},
 }
 
 const (
@@ -212,10 +217,14 @@ func (c *Cluster) changed() Disaster {
 			{On: OneAPIServer, Commands: []string{saveNow, "etcdha snapshot log now.db --since 15m"}},
 			{Note: "Take the revision from its first change. Good changes after that are undone, too. " + jobBeforeLog, On: OneAPIServer, Commands: c.withKubectl(
 				aRevision,
-				`etcdha snapshot extract now.db --before "$REVISION" --missing`+c.storeFlags+` | kubectl apply --server-side -f -`,
-				`etcdha snapshot extract now.db --before "$REVISION" --changed`+c.storeFlags+` | kubectl replace -f -`,
-				"rm -f now.db",
 			)},
+			{Note: "Skip this if the job has deleted nothing.", On: OneAPIServer, Commands: []string{
+				`etcdha snapshot extract now.db --before "$REVISION" --missing` + c.storeFlags + ` | kubectl apply --server-side -f -`,
+			}},
+			{Note: "This puts back what it has changed.", On: OneAPIServer, Commands: []string{
+				`etcdha snapshot extract now.db --before "$REVISION" --changed` + c.storeFlags + ` | kubectl replace -f -`,
+			}},
+			removeNow,
 		},
 	}
 }

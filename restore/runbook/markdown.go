@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -24,8 +25,8 @@ func (c *Cluster) Write(to io.Writer) error {
 		fmt.Fprint(w, "\nIf members, the quorum or all data are lost, first run `etcdha recover` as root on a host of the cluster. "+
 			"It shows its plan, and asks. The steps below do the same without ssh between the hosts.\n")
 	}
-	fmt.Fprint(w, "\nExport the [settings](#settings) first. **If a command fails, stop there**: mend what it names, and run its lines again. "+
-		"Take the first case that fits:\n\n")
+	fmt.Fprint(w, "\nExport the [settings](#settings) first. Paste one block at a time. **A block stops at a command that fails**: "+
+		"fix the error, and go on from that command. Take the first case that fits:\n\n")
 	for _, d := range disasters {
 		fmt.Fprintf(w, "- [%s](#%s)\n", d.Title, anchor(d.Title))
 	}
@@ -137,10 +138,7 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 	if s.Note != "" {
 		fmt.Fprintf(w, "\n%s\n", s.Note)
 	}
-	fmt.Fprintf(w, "\nOn %s%s:\n\n", s.On, names)
-	for _, command := range s.Commands {
-		fmt.Fprintf(w, "    %s\n", strings.ReplaceAll(command, "\n", "\n    "))
-	}
+	fmt.Fprintf(w, "\nOn %s%s:\n\n%s", s.On, names, shell.Block(s.Commands...))
 }
 
 // plain escapes what Markdown would interpret.

@@ -68,7 +68,7 @@ type Disaster struct {
 type Step struct {
 	Note     string // before the commands; may be ""
 	On       Hosts
-	Commands []string // for a shell; those that begin with etcdha have to succeed
+	Commands []string // for a shell; each runs only if the previous one has succeeded
 }
 
 // Hosts are where commands are run.

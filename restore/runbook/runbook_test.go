@@ -143,7 +143,7 @@ func TestASaveWithoutAConfigurationAsksForEachRecipient(t *testing.T) {
 	if err := c.Write(book); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(book.String(), `RECIPIENT2=age1...
+	if !strings.Contains(book.String(), `RECIPIENT2=age1... &&
     etcdha recover --at "$AT" --encrypt-to="$RECIPIENT1" --encrypt-to="$RECIPIENT2"`) {
 		t.Error(book)
 	}

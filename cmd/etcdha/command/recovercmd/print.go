@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
@@ -65,10 +66,11 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 	hosts := make(map[string][]string)
 	var scripts []string
 	for _, h := range step.On {
-		script := ""
+		var commands []string
 		for _, command := range step.Commands(h) {
-			script += "    " + command.String() + "\n"
+			commands = append(commands, command.String())
 		}
+		script := shell.Block(commands...)
 		if hosts[script] = append(hosts[script], h.Name); len(hosts[script]) == 1 {
 			scripts = append(scripts, script)
 		}
