@@ -244,7 +244,9 @@ func judgeServers(o *observation, r *Result) {
 		value, _ := c.flag("etcd-servers")
 		_, secure := c.flag("etcd-cafile")
 		current := etcdservers.Split(value)
-		choice, err := apiserver.Choose(apiserver.Wish{Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure})
+		choice, err := apiserver.Choose(apiserver.Wish{
+			Current: current, Members: members, Addresses: o.addressesOf(c.node), Secure: secure, Answers: o.loopbackMembers(c.node),
+		})
 		strange := slices.DeleteFunc(slices.Clone(current), func(url string) bool {
 			return !slices.ContainsFunc(choice.LeftOut, func(l apiserver.LeftOut) bool { return l.What == url })
 		})

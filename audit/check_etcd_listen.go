@@ -57,7 +57,7 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 	remedy := "add an https:// URL with the address of the host to --" + l.flag
 	if l.peer {
 		r.fail(remedy, "etcd on %s listens for peers at %s only: members on other hosts cannot connect", host, strings.Join(urls, ",")).on(host)
-	} else {
+	} else if !o.isManaged() { // k0s does so by design
 		r.warn(remedy, "etcd on %s listens for clients at %s only: other hosts cannot use this member", host, strings.Join(urls, ","))
 	}
 }

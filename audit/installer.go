@@ -68,3 +68,13 @@ func adminConfig() string {
 	}
 	return kubeadmConfig
 }
+
+// isExternalAddress reports whether an address in default/kubernetes was put there by another program than the apiserver of this
+// host. k0s does so with its externalAddress, which may be a virtual IP of all controllers.
+func isExternalAddress(address string, processes []process) bool {
+	return slices.ContainsFunc(processes, func(p process) bool {
+		reconciler, _ := etcdflags.Value(p.args, "endpoint-reconciler-type")
+		own, isSet := etcdflags.Value(p.args, "advertise-address")
+		return reconciler == "none" && isSet && own != address
+	})
+}

@@ -60,7 +60,8 @@ func (o *observation) belongs() bool {
 func (o *observation) readProcesses(files *files, processes []process) {
 	for i := range o.servers {
 		s := &o.servers[i]
-		if address, _, _ := net.SplitHostPort(s.address); s.node == "" && slices.Contains(o.here.addresses, address) { // no node lists it
+		address, _, _ := net.SplitHostPort(s.address)
+		if s.node == "" && slices.Contains(o.here.addresses, address) && !isExternalAddress(address, processes) { // no node lists it
 			s.node = o.here.name
 		}
 	}

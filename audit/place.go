@@ -76,6 +76,23 @@ func (o *observation) placeOf(m *membership.Member) string {
 	return hosts[0]
 }
 
+// loopbackMembers returns the members of a host by the loopback URLs that they advertise, or nil. With k0s, only the peer URLs
+// show which member that is.
+func (o *observation) loopbackMembers(host string) map[string]uint64 {
+	members := make(map[string]uint64)
+	for _, m := range o.etcd.Listed() {
+		for _, url := range m.ClientURLs {
+			if loopbackURL(url) && o.placeOf(m) == host {
+				members[url] = uint64(m.ID)
+			}
+		}
+	}
+	if len(members) == 0 {
+		return nil
+	}
+	return members
+}
+
 // hostOf returns the node that a member of etcd runs on, or "".
 func (o *observation) hostOf(m *membership.Member) string {
 	for _, host := range etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...) {

@@ -1,0 +1,40 @@
+package audit
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/installer"
+)
+
+// The controllers of k0s are not nodes, and their members serve clients on loopback only.
+func TestHealthyK0sHasNoFinding(t *testing.T) {
+	const loopback = "https://127.0.0.1:2379"
+	for flag, servers := range map[string][]server{
+		"": {{address: "192.0.2.1:6443"}, {address: "192.0.2.2:6443"}, {address: "192.0.2.3:6443"}},
+		// With an externalAddress, k0s publishes only that. Here it is a virtual IP that this host has.
+		"--endpoint-reconciler-type=none": {{address: "192.0.2.100:6443"}},
+	} {
+		o := sound(t)
+		o.nodes, o.components, o.etcdPorts, o.servers = nil, nil, nil, servers
+		o.here = node{name: "controller-1", addresses: []string{"192.0.2.1", "192.0.2.100"}}
+		o.installer = &installer.Installer{Name: "k0s", RunsEtcd: true}
+		for i := range o.etcd.Members {
+			o.etcd.Members[i].ClientURLs = []string{loopback}
+		}
+		o.readProcesses(&files{t.Context(), slog.New(slog.DiscardHandler)}, []process{
+			{args: strings.Fields("etcd --listen-peer-urls=https://192.0.2.1:2380 --listen-client-urls=" + loopback)},
+			{args: strings.Fields("kube-apiserver --advertise-address=192.0.2.1 --etcd-servers=" + loopback + " " + flag)},
+		})
+		checks, err := choose([]string{"nodes-count", "etcd-servers", "etcd-listen"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range run(o, checks, nil) {
+			for _, f := range r.Findings {
+				t.Errorf("with %q: %s: %s", flag, r.ID, f.Text)
+			}
+		}
+	}
+}
