@@ -69,7 +69,12 @@ func CheckHasEtcd() error {
 // run another etcd, too. Next is the etcd that kubelet or systemd runs, and then what kubeadm writes.
 func FindEtcd(f *etcdservers.File, setup *etcdflags.Setup, pki string) (found etcdclient.Config, source string) {
 	if i := setup.Installer; i != nil && HasContent(i.Cert) {
-		return etcdclient.Config{Endpoints: []string{"https://" + DefaultEndpoint}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
+		// During a reset, k3s runs a temporary etcd without TLS.
+		listening := slices.DeleteFunc(etcdflags.Values(setup.Flags, "listen-client-urls"), IsNotHTTPS)
+		if len(listening) == 0 {
+			listening = []string{"https://" + DefaultEndpoint}
+		}
+		return etcdclient.Config{Endpoints: []string{ownURL(listening)}, CACert: i.CACert, Cert: i.Cert, Key: i.Key}, i.Name
 	}
 	kubeadm, isKubeadm := etcdclient.Kubeadm(pki)
 	if f != nil {

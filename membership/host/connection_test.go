@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -46,6 +47,19 @@ func TestEtcdOfHost(t *testing.T) {
 		got, source := FindEtcd(c.apiserver, &etcdflags.Setup{Flags: c.flags}, c.pki)
 		if !slices.Equal(got.Endpoints, c.want) || got.Cert != c.cert || (source == "") != (c.want == nil) {
 			t.Errorf("%s: %+v from %q, expected %q with %q", c.name, got, source, c.want, c.cert)
+		}
+	}
+}
+
+func TestEtcdOfAnInstallerIsAskedWhereItListens(t *testing.T) {
+	for listening, want := range map[string]string{
+		"https://[2001:db8::1]:2379,https://[::1]:2379": "https://[::1]:2379",
+		"http://127.0.0.1:2399":                         "https://127.0.0.1:2379",
+		"":                                              "https://127.0.0.1:2379",
+	} {
+		setup := &etcdflags.Setup{Flags: []string{"--listen-client-urls=" + listening}, Installer: &installer.Installer{Cert: "connection.go"}}
+		if got, _ := FindEtcd(nil, setup, ""); got.Endpoints[0] != want {
+			t.Errorf("%q: got %v, want %s", listening, got.Endpoints, want)
 		}
 	}
 }
