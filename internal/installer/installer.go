@@ -24,7 +24,7 @@ type Installer struct {
 	DataDir           string   // of etcd; "": not known
 	Settings          string   // configuration file of etcd; "": none
 	SQLite            string   // database of a host without etcd
-	CACert, Cert, Key string   // for a client at 127.0.0.1:2379
+	CACert, Cert, Key string   // for a client on loopback
 	Kubeconfig        string   // of an administrator
 	Keep              []string // files that a restore on new hosts needs
 	KeepIfPresent     []string
@@ -33,17 +33,6 @@ type Installer struct {
 	Members, Configure, Renew string
 	Log                       string    // command that prints the log of etcd, if RunsEtcd
 	Recovery                  *Recovery // nil: it has no lines for a runbook
-}
-
-// SnapshotFile is the name under which [Recovery.Restore] finds the snapshot, in the working directory.
-const SnapshotFile = "etcd-snapshot.db"
-
-// Recovery has the commands of an installer for a runbook.
-type Recovery struct {
-	Start, Stop, SetAside []string
-	Restore, Rejoin       []string // on the first host, and then on each other one
-	RestoreNote           string
-	RejoinNote            string
 }
 
 // A Row returns an installation that has its files below root, and is started by a unit. For "", it uses the usual ones.

@@ -15,7 +15,6 @@ var Table = []Row{rke2, k3s, k0s, talos, openShift, kubespray}
 func rancher(name, root, unit, joinPort string) *Installer {
 	word := strings.ToLower(name)
 	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
-	start := "systemctl start --no-block " + unit
 	return &Installer{
 		Name: name, Page: "docs/k3s.md", RunsEtcd: true, Mark: server, Config: config,
 
@@ -28,15 +27,7 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Members:   "members come and go with the servers of " + name + ": remove one with kubectl delete node NAME, and add one with server: and token: in " + config,
 		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
 		Renew:     fmt.Sprintf("on one server after the other: systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word),
-		Recovery: &Recovery{
-			Start: []string{start}, Stop: []string{"systemctl stop " + unit}, SetAside: []string{setAside(server + "/db")},
-			RestoreNote: "Remove the key server from " + config + " on this host, if it is there. A token in that file has to be the old one.",
-			Restore: []string{
-				fmt.Sprintf(`%s server --cluster-reset --cluster-reset-restore-path="$PWD/%s" --etcd-s3=false --data-dir=%s`, word, SnapshotFile, text.Quote(root)), start,
-			},
-			RejoinNote: "**First make sure that " + config + " has the token, and `server: https://HOST:" + joinPort + "` with a host that serves.** Without that key, " + name + " bootstraps an empty cluster.",
-			Rejoin:     []string{"systemctl start " + unit},
-		},
+		Recovery:  rancherRecovery(name, root, unit, config, joinPort),
 	}
 }
 
@@ -72,16 +63,7 @@ func k0s(root, _ string) *Installer {
 		Members:   "members come and go with the controllers of k0s: remove one with k0s etcd leave --peer-address ADDRESS, and add one with a token of k0s token create --role=controller",
 		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
 		Renew:     "k0s renews it at each start; on one controller after the other: systemctl restart k0scontroller",
-		Recovery: &Recovery{
-			Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"}, SetAside: []string{setAside(root + "/etcd")},
-			RestoreNote: "The addresses in " + config + " have to be those of this host, and externalAddress the old one.",
-			Restore: []string{
-				"(umask 077; tar -czf k0s-backup.tar.gz " + SnapshotFile + " $([ ! -e " + config + " ] || echo -C /etc/k0s k0s.yaml))",
-				"k0s restore --data-dir=" + text.Quote(root) + " k0s-backup.tar.gz", "rm k0s-backup.tar.gz", "systemctl start k0scontroller",
-			},
-			RejoinNote: "**First run `k0s token create --role=controller` on a host that serves, and put its output into the --token-file of the unit here.** Without a token, k0s bootstraps an empty cluster.",
-			Rejoin:     []string{setAside(pki), "systemctl start k0scontroller"}, // with a CA, earlier versions do not join
-		},
+		Recovery:  k0sRecovery(root),
 	}
 }
 
@@ -119,9 +101,4 @@ func kubespray(_, _ string) *Installer {
 		Configure: "with Kubespray, keep it in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, kube_kubeadm_apiserver_extra_args and so on",
 		Renew:     `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
 	}
-}
-
-// setAside returns a command that renames a directory, if it exists.
-func setAside(dir string) string {
-	return fmt.Sprintf(`[ ! -e %s ] || mv %[1]s %[1]s."$(date +%%s)"`, text.Quote(dir))
 }

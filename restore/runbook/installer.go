@@ -21,7 +21,7 @@ func (c *Cluster) installerDisasters() []Disaster {
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
 			Title: "A member is lost, and the others serve", When: "Remove its member first. The " + plain(c.Installer.Members) + ".",
-			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.SetAside, r.Rejoin)}},
+			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
@@ -45,14 +45,29 @@ func (c *Cluster) installerDataLost() Disaster {
 			c.Installer.Name + " as before, and do not start it.",
 	}
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags
-	get := []string{getSnapshot("now") + ofLineage}
+	steps := c.installerRestore(OneMember, getSnapshot("now")+ofLineage)
 	if c.Backup.Files {
-		get = append(get, "[ -e "+text.Quote(c.Installer.Keep[0])+" ] || etcdha restore files latest --apply"+ofLineage)
+		steps = slices.Insert(steps, 1, c.installerFiles(ofLineage)) // after the stop
 	} else {
 		d.When += " **The backups lack files that new hosts need**: " + plain(strings.Join(c.Installer.Keep, ", ")) + "."
 	}
-	d.Steps = append(c.chooseLineage(), c.installerRestore(OneMember, get...)...)
+	d.Steps = append(c.chooseLineage(), steps...)
 	return d
+}
+
+// installerFiles returns the step that brings back the kept files. It moves no key before it has seen that the backup has one.
+func (c *Cluster) installerFiles(flags string) Step {
+	const restore = "etcdha restore files latest"
+	key := text.Quote(c.Installer.Keep[0])
+	commands := []string{restore + flags + " | grep -F " + key + " || ! echo not found in the backup: " + key}
+	for _, name := range c.Installer.Recovery.Generated {
+		commands = append(commands, installer.SetAside(name))
+	}
+	return Step{
+		Note: "Skip this step if the host still has all its old files. If " + c.Installer.Name + " has started on a new host, " +
+			"it has made other keys: these lines replace them.",
+		On: OneMember, Commands: append(commands, restore+" --apply"+flags),
+	}
 }
 
 func getSnapshot(from string) string {
@@ -62,12 +77,13 @@ func getSnapshot(from string) string {
 // installerRestore returns the steps around the commands that make the snapshot. No data are moved before that exists.
 func (c *Cluster) installerRestore(on Hosts, get ...string) []Step {
 	r := c.Installer.Recovery
+	restore := []string{"etcdha host restore " + installer.SnapshotFile, "rm " + installer.SnapshotFile, r.StartRestored}
 	steps := []Step{
 		{On: RunningMembers, Commands: r.Stop},
-		{Note: r.RestoreNote, On: on, Commands: slices.Concat(get, r.SetAside, r.Restore, []string{"rm " + installer.SnapshotFile})},
+		{Note: r.RestoreNote, On: on, Commands: slices.Concat(get, restore)},
 	}
 	if len(c.Members) > 1 {
-		steps = append(steps, Step{Note: r.RejoinNote, On: OtherMembers, Commands: slices.Concat(r.SetAside, r.Rejoin)})
+		steps = append(steps, Step{Note: r.RejoinNote, On: OtherMembers, Commands: r.Rejoin})
 	}
 	return steps
 }

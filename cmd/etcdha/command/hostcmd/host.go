@@ -20,10 +20,13 @@ import (
 // Command returns etcdha host.
 func Command() *cli.Command {
 	return &cli.Command{
-		Name:        "host",
-		Usage:       "stop and start the etcd and the kube-apiserver of this host",
-		Action:      cmdline.Group,
-		Subcommands: []*cli.Command{stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand(), annotateNodeCommand()},
+		Name:   "host",
+		Usage:  "stop and start the etcd and the kube-apiserver of this host",
+		Action: cmdline.Group,
+		Subcommands: []*cli.Command{
+			stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand(),
+			annotateNodeCommand(), restoreCommand(),
+		},
 	}
 }
 

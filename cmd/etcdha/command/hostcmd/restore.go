@@ -1,0 +1,46 @@
+package hostcmd
+
+import (
+	"context"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+)
+
+func restoreCommand() *cli.Command {
+	return &cli.Command{
+		Name:      "restore",
+		Usage:     "let k0s, k3s or RKE2 restore a snapshot, with the settings of this host",
+		UsageText: "etcdha host restore etcd-snapshot.db",
+		ArgsUsage: "FILE",
+		Description: `Write FILE with snapshot get --kubernetes, and stop the installer on all hosts. Old data are
+renamed. k3s and RKE2 get the flags and variables of their unit. k0s gets its configuration, or
+its defaults. The command does not start the unit. All steps: docs/k0s.md, docs/k3s.md.`,
+		Flags:  []cli.Flag{cmdline.DryRunFlag()},
+		Action: cmdline.Action(restoreByInstaller, struct{}{}),
+	}
+}
+
+func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error {
+	file, err := c.OneArg("FILE")
+	if err != nil {
+		return err
+	}
+	r, err := prepareRestore(ctx, c.Log, file)
+	if err != nil {
+		return err
+	}
+	i := r.by
+	if c.Would("set aside %s, and let %s restore %s", i.Recovery.Data, i.Name, file) {
+		return nil
+	}
+	if err := r.run(ctx, option.AsideSuffix(), c.Stderr); err != nil {
+		return err
+	}
+	console.Printf(c.Stdout, "%s has restored %s\n", i.Name, file)
+	console.PrintNext(c.Stderr, "%s", i.Recovery.StartRestored)
+	return nil
+}

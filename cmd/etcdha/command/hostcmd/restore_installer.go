@@ -1,0 +1,156 @@
+package hostcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+const (
+	// restoreLimit is enough for the largest database on a slow disk, and for the images that RKE2 pulls.
+	restoreLimit = time.Hour
+	// exitLimit is the time for an installer to end after a signal, and for its children to close their output.
+	exitLimit = 10 * time.Second
+)
+
+// installerRestore is the restore of a snapshot by the installer of this host.
+type installerRestore struct {
+	by                *installer.Installer
+	program, snapshot string // absolute paths
+}
+
+// prepareRestore makes all checks, and changes nothing.
+func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *installerRestore, err error) {
+	i := etcdflags.OfHost("/").Installer
+	if i == nil || i.Recovery == nil {
+		return nil, fail.WithHint(fail.Usagef("this is not a host of k0s, k3s or RKE2"), "install it first, or see docs/restore.md")
+	}
+	if datadir.InUse(datadir.In(i.DataDir).DB) {
+		stop := strings.Join(i.Recovery.Stop, " && ")
+		return nil, fail.WithHint(fail.Unsafef("the etcd of %s is running", i.Name), "on every host: %s", stop)
+	}
+	if err := checkSettings(ctx, i); err != nil {
+		return nil, err
+	}
+	if !slices.Contains(i.Server.Args, "server") && !slices.Contains(i.Server.Args, "controller") {
+		log.Warn("no unit shows the flags of "+i.Name+": the restore runs without them", "hint", "put them into "+i.Server.Config)
+	}
+	r := &installerRestore{by: i}
+	if r.program, err = exec.LookPath(i.Word()); err != nil {
+		return nil, fail.WithHint(err, "add the directory of %s to PATH", i.Word())
+	}
+	r.snapshot, err = snapshotOutside(file, i.Recovery.Data)
+	return r, err
+}
+
+// checkSettings refuses the settings of another host. The restore would succeed with them, and etcd would not start.
+func checkSettings(ctx context.Context, i *installer.Installer) error {
+	if i.Server.Unknown != nil {
+		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
+	}
+	names := i.Recovery.PeerAddress
+	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
+	if address == "" || host.IsNamed(ctx, strings.TrimSpace(address)) {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("%s of %s is %s, which is not an address of this host", names[0], i.Name, address),
+		"the settings may be those of another host: correct all addresses and names in %s",
+		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and "))
+}
+
+// snapshotOutside returns the absolute path of a snapshot, which must not be in the directory that is set aside.
+func snapshotOutside(file, dir string) (string, error) {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+		return "", fail.WithHint(fail.Usagef("%s is not a file", file), "etcdha snapshot get now %s --kubernetes", installer.SnapshotFile)
+	}
+	path, err := filepath.Abs(file)
+	if strings.HasPrefix(path, dir+"/") {
+		return "", fail.WithHint(fail.Usagef("%s is in %s, which is set aside", file, dir), "copy it to another directory")
+	}
+	return path, err
+}
+
+// run renames the old data with a suffix, and runs the installer, which prints to out.
+func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer) error {
+	ctx, cancel := context.WithTimeout(ctx, restoreLimit)
+	defer cancel()
+	cmd := r.command(ctx, out)
+	if r.by.Recovery.TakesArchive {
+		work, err := os.MkdirTemp(filepath.Dir(r.snapshot), ".etcdha-restore-")
+		if err != nil {
+			return err
+		}
+		defer func() { _ = os.RemoveAll(work) }()
+		archive, err := r.pack(ctx, work, out)
+		if err != nil {
+			return fmt.Errorf("pack the archive for %s: %w", r.by.Name, err)
+		}
+		cmd.Dir = work // k0s leaves a copy of its configuration there
+		cmd.Args = append(cmd.Args, "restore", "--data-dir="+r.by.Recovery.Root, archive)
+	} else {
+		cmd.Args = append(cmd.Args, r.by.ResetArgs(r.snapshot)...)
+	}
+	data := r.by.Recovery.Data
+	switch err := os.Rename(data, data+"."+suffix); {
+	case err == nil:
+		fmt.Fprintf(out, "set aside: %s.%s\n", data, suffix)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return fail.WithHint(fmt.Errorf("the restore of %s failed: %w", r.by.Name, errors.Join(err, ctx.Err())),
+			"fix the error, then repeat this command; do not start %s before, as it would bootstrap an empty cluster", r.by.Name)
+	}
+	return nil
+}
+
+// command returns the installer with the variables of its unit.
+func (r *installerRestore) command(ctx context.Context, out io.Writer, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, r.program, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.Env = "/", out, out, os.Environ()
+	for name, value := range r.by.Server.Environment {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGTERM) }, exitLimit
+	return cmd
+}
+
+// pack writes the archive for k0s into a directory, and returns its path. k0s refuses an archive without a configuration.
+func (r *installerRestore) pack(ctx context.Context, dir string, out io.Writer) (string, error) {
+	const configName = "k0s.yaml"
+	config, err := os.ReadFile(r.by.Server.Config)
+	if errors.Is(err, fs.ErrNotExist) {
+		defaults := r.command(ctx, out, "config", "create")
+		defaults.Stdout = nil
+		config, err = defaults.Output()
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := os.WriteFile(filepath.Join(dir, configName), config, 0o600); err != nil {
+		return "", err
+	}
+	if err := os.Symlink(r.snapshot, filepath.Join(dir, installer.SnapshotFile)); err != nil {
+		return "", err
+	}
+	archive := filepath.Join(dir, "k0s-backup.tar.gz")
+	tar := exec.CommandContext(ctx, "tar", "-chzf", archive, "-C", dir, installer.SnapshotFile, configName)
+	tar.Stderr = out
+	return archive, tar.Run()
+}
