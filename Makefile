@@ -20,6 +20,11 @@ HELM       := bin/helm
 AZURITE    := bin/azurite/azurite-blob
 GORELEASER := bin/goreleaser
 
+# The versions of the lab. $(call programs_of,VERSIONS) is what they need besides the newest one.
+VERSIONS    := $(shell cut -d ' ' -f 1 e2e/lab/files/versions)
+programs_of  = $(foreach v,$(1),$(or $(shell awk '$$1 == "$(v)" { print "bin/" $$2 "/kubeadm bin/" $$3 "/etcd" }' e2e/lab/files/versions), \
+  $(error unknown version $(v) of Kubernetes: see e2e/lab/files/versions)))
+
 LINT  := bin/golangci-lint
 VULN  := bin/govulncheck
 TYPES := bin/gopackages
@@ -35,7 +40,7 @@ PACKAGES := age openssl zstd zip ip=iproute2 $(if $(shell command -v apt-get 2>/
 LAB := ip=iproute2 haproxy nginx=libnginx-mod-stream openssl
 
 # Programs that run on the nodes of e2e/lab. busybox must be the static one.
-NODES := age buildah containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
+NODES := age buildah conntrack containerd curl dbus-daemon=dbus haproxy ip=iproute2 iptables openssl ps=procps runc ssh=openssh-client \
   sshd=openssh-server sudo systemctl=systemd tcsh /usr/lib/cni/ptp=containernetworking-plugins /var/lib/dpkg/info/busybox-static.list=busybox-static
 
 # Programs that run on the hosts of e2e/install.
@@ -97,7 +102,7 @@ static-programs:
 # vets the tests.
 gotest = e2e/batch.sh $(TESTLOG) run bin/events/$@$(addprefix .,$(1)).json go test $(addprefix -C=,$(2)) -json -vet=off -ldflags=-s
 
-test test-long test-ceph test-race test-page test-kubernetes test-nodes test-install test-chaos soak: $(TESTLOG)
+test test-long test-ceph test-race test-page test-kubernetes test-nodes test-versions test-install test-chaos soak: $(TESTLOG)
 
 # Tests have limits in real time, so a target that tests several packages compiles all of them first. go test reports the
 # errors. It also links: Go does not keep test binaries, so linking first would double that work.
@@ -190,27 +195,41 @@ test-kubernetes: static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(say) test './e2e/controlplane'
 	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons TestCauses|TestAudit)
 
-NODE_QUEUES := TestRandomLives TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts TestRewiring|TestOneNode|TestEtcd34 \
+NODE_QUEUES := TestRandomLives|TestUpgrade TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts TestRewiring|TestOneNode|TestEtcd34 \
   TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine \
   TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack
 
 # Needs root. Six stories at a time keep two cores busy; with eight, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
 .PHONY: test-nodes
-test-nodes: lab-programs $(VERSITYGW) bin/etcd34/etcd
+test-nodes: story-programs
 	$(Q)$(static) $(compile) ./e2e/nodes
 	$(say) test './e2e/nodes'
 	$(Q)$(call queues,-timeout 50m -count=1 ./e2e/nodes,$(NODE_QUEUES))
 
+# A pattern that selects stories, such as TestOneNode.
+STORY := .
+
+.PHONY: test-versions
+test-versions: story-programs ## run the stories of real nodes on each version of Kubernetes, or on VERSIONS='1.29 1.33'; as root
+	$(Q)$(static) $(hurry) go test -vet=off -ldflags=-s -c -o bin/nodes.test ./e2e/nodes
+	$(say) test './e2e/nodes on $(VERSIONS)'
+	$(Q)e2e/batch.sh e2e/nodes/versions.sh '$(VERSIONS)' '$(STORY)' $(subst |, ,$(NODE_QUEUES))
+
+# TestUpgrade ends on 1.34.
+.PHONY: story-programs
+story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) bin/etcd34/etcd
+
 # CONTROL_PLANES=0 starts a lab without a cluster.
 CONTROL_PLANES := 3
+LAB_VERSION    := $(lastword $(VERSIONS))
 
 .PHONY: lab
-lab: lab-programs ## start a cluster of real kubeadm nodes to try things in; as root
-	$(Q)$(static) e2e/batch.sh go run ./e2e/lab/up -nodes $(CONTROL_PLANES)
+lab: lab-programs $(call programs_of,$(LAB_VERSION)) ## start real kubeadm nodes to try things in; LAB_VERSION=1.29 for older ones; as root
+	$(Q)$(static) e2e/batch.sh go run ./e2e/lab/up -nodes $(CONTROL_PLANES) -kubernetes $(LAB_VERSION)
 
 .PHONY: lab-programs
-lab-programs: static-programs packages $(KUBERNETES) $(HELM)
+lab-programs: static-programs packages $(KUBERNETES) $(HELM) bin/crictl
 	$(Q)e2e/packages.sh $(NODES)
 
 # Needs root: each host boots systemd. The hosts have no network, and take the modules from this machine. Never from the
@@ -236,7 +255,7 @@ packages: ## install the Debian packages that make test can use; as root
 tools: example $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(PROMTOOL) $(HELM) ## build what the tests run: etcd versions, S3 servers, Azurite, promtool, helm
 
 .PHONY: kubernetes
-kubernetes: $(KUBERNETES)
+kubernetes: $(KUBERNETES) bin/crictl $(call programs_of,$(VERSIONS))
 
 # The stories are random; -chaos-seed, -daemons-seed, -first-disaster and -first-life repeat one.
 .PHONY: test-chaos
@@ -396,6 +415,13 @@ bin/etcd%/etcdutl: e2e/tools/etcd%/go.mod e2e/tools/etcd%/go.sum
 bin/kubernetes/%: e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
 	$(call tool,kubernetes,k8s.io/kubernetes/cmd/$*,-ldflags=-X=k8s.io/component-base/version.gitVersion=v1.37.3)
 
+# Older releases come from conda-forge. Without micromamba, copy the programs of that release to the directory.
+bin/kubernetes-%/kubeadm:
+	$(call conda,$(foreach p,client node server,kubernetes-$(p)=$*),$(filter-out kubeadm,$(notdir $(KUBERNETES))))
+
+bin/crictl: e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
+	$(call tool,kubernetes,sigs.k8s.io/cri-tools/cmd/crictl)
+
 $(HELM): e2e/tools/kubernetes/go.mod e2e/tools/kubernetes/go.sum
 	$(call tool,kubernetes,helm.sh/helm/v4/cmd/helm)
 
@@ -441,12 +467,13 @@ bin/weed:
 bin/traefik:
 	$(call conda,traefik=3.7.1)
 
+# $(call conda,PACKAGES,OTHER PROGRAMS) fetches the target, and puts the other programs beside it.
 define conda
 	$(say) fetch $@
 	$(Q)command -v micromamba >/dev/null || { echo 'cannot fetch $(1): install micromamba, or copy the program to $@' >&2; exit 1; }
 	$(Q)mkdir -p $@.conda
 	$(Q)HOME='$(CURDIR)/$@.conda' micromamba create -q -y -r '$(CURDIR)/$@.conda/root' -n tool --override-channels -c conda-forge --no-deps $(1)
-	$(Q)cp $@.conda/root/envs/tool/bin/$(@F) $@
+	$(Q)cp $(addprefix $@.conda/root/envs/tool/bin/,$(2) $(@F)) $(@D)
 	$(Q)rm -rf $@.conda
 endef
 

@@ -37,7 +37,7 @@ const stageLimit = 30 * time.Minute
 // measureOutage measures how long three real nodes have no API after a loss of all disks of etcd.
 func (t *tools) measureOutage(ctx context.Context, w io.Writer) (err error) {
 	t.o.progress("starting the lab")
-	l, err := lab.Start(ctx, t.o.bin)
+	l, err := lab.Start(ctx, t.o.bin, lab.Newest())
 	if err != nil {
 		return err
 	}

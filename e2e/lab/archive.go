@@ -65,12 +65,8 @@ func (i image) archive() ([]byte, error) {
 }
 
 func (i image) layer() ([]byte, error) {
-	copies := maps.Clone(i.copies)
-	for _, library := range libraries(slices.Collect(maps.Values(i.copies))) {
-		copies[library] = library
-	}
 	content := map[string][]byte{}
-	for place, source := range copies {
+	for place, source := range i.copies {
 		data, err := os.ReadFile(source)
 		if err != nil {
 			return nil, err
@@ -89,14 +85,14 @@ func (i image) layer() ([]byte, error) {
 
 var libraryLine = regexp.MustCompile(`(?m)^\t(?:\S+ => )?(/\S+) \(`)
 
-// libraries returns the shared libraries that programs need, and their loader.
-func libraries(programs []string) []string {
+// addLibraries adds the shared libraries that the image's programs need, and the loader. Some programs of conda-forge need only the
+// loader, and ldd lists nothing for them, so it also gets a program that is known to be dynamic.
+func (i image) addLibraries() {
+	programs := slices.AppendSeq([]string{"/bin/true"}, maps.Values(i.copies))
 	out, _ := exec.Command("ldd", programs...).Output() // it fails if one of them is static
-	var found []string
-	for _, match := range libraryLine.FindAllSubmatch(out, -1) {
-		found = append(found, string(match[1]))
+	for _, match := range libraryLine.FindAllStringSubmatch(string(out), -1) {
+		i.copies[match[1]] = match[1]
 	}
-	return found
 }
 
 // tarOf returns an archive of executable files, and of entries without content.

@@ -18,6 +18,7 @@ type boot struct {
 	dir, name string
 	switchPID string
 	pause     string // the name of the sandbox image
+	version   string
 }
 
 // kubeletSettings are the settings of the kernel that kubelet sets, or it exits. A node has plain files with these values.
@@ -41,7 +42,7 @@ func (b boot) run() error {
 	if err != nil {
 		return err
 	}
-	system, err := newSystem(b.dir, h, b.pause)
+	system, err := b.newSystem(h)
 	if err != nil {
 		return err
 	}

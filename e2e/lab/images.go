@@ -34,8 +34,8 @@ type images struct {
 	cache   string // containerd's state with all of them imported
 }
 
-func findImages(bin string) (images, error) {
-	kubeadm := filepath.Join(bin, "kubernetes/kubeadm")
+func findImages(bin string, v Version) (images, error) {
+	kubeadm := filepath.Join(bin, v.Kubernetes, "kubeadm")
 	version, err := words(kubeadm, "version", "-o", "short")
 	if err != nil {
 		return images{}, fmt.Errorf("%w\nhint: make lab and make test-nodes build and install what the lab runs", err)
@@ -50,9 +50,7 @@ func findImages(bin string) (images, error) {
 		return images{}, err
 	}
 	for _, name := range append(names, Busybox) {
-		if i, ok := describeImage(name, bin, applets); ok {
-			found.all = append(found.all, i)
-		}
+		found.all = append(found.all, describeImage(name, bin, v, applets))
 		if strings.Contains(name, "/pause:") {
 			found.pause = name
 		}
@@ -62,15 +60,15 @@ func findImages(bin string) (images, error) {
 	return found, err
 }
 
-// describeImage returns the content of an image, or false for CoreDNS.
-func describeImage(name, bin string, applets []string) (image, bool) {
+// describeImage returns the content of an image. That of CoreDNS has no program: it never runs, but an old kubeadm would pull it.
+func describeImage(name, bin string, v Version, applets []string) image {
 	i := image{name: name, copies: map[string]string{}, scripts: map[string]string{}, links: map[string]string{}}
 	switch program, _, _ := strings.Cut(path.Base(name), ":"); program {
 	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
-		i.add(filepath.Join(bin, "kubernetes", program))
+		i.add(filepath.Join(bin, v.Kubernetes, program))
 	case "etcd":
-		for _, p := range []string{"etcd", "etcdctl", "etcdutl"} {
-			i.add(filepath.Join(bin, "etcd37", p))
+		for _, p := range v.etcdPrograms() {
+			i.add(filepath.Join(bin, p))
 		}
 	case "kube-proxy":
 		i.add(busybox)
@@ -79,7 +77,7 @@ func describeImage(name, bin string, applets []string) (image, bool) {
 		for _, e := range extensions {
 			i.copies[e] = e
 		}
-		i.copies["/opt/kube-proxy"] = filepath.Join(bin, "kubernetes", program)
+		i.copies["/opt/kube-proxy"] = filepath.Join(bin, v.Kubernetes, program)
 		i.scripts[imagePath+"/kube-proxy"] = string(embedded("files/kube-proxy"))
 	case "pause":
 		i.add(busybox)
@@ -87,10 +85,9 @@ func describeImage(name, bin string, applets []string) (image, bool) {
 		i.entrypoint = []string{"/pause"}
 	case "busybox":
 		i.add(busybox, applets...)
-	default:
-		return image{}, false
 	}
-	return i, true
+	i.addLibraries()
+	return i
 }
 
 // key changes when an image would. It is the same for all checkouts that link to the same programs.
@@ -120,14 +117,8 @@ func (l *Lab) cacheImages(ctx context.Context) error {
 	if err := n.start(ctx); err != nil {
 		return err
 	}
-	for _, i := range l.images.all {
-		archive, err := i.archive()
-		if err != nil {
-			return err
-		}
-		if _, err := n.output(ctx, "ctr -n k8s.io images import -", bytes.NewReader(archive)); err != nil {
-			return err
-		}
+	if err := n.importImages(ctx, l.images); err != nil {
+		return err
 	}
 	if _, err := n.Output(ctx, "systemctl stop containerd"); err != nil {
 		return err
@@ -139,6 +130,19 @@ func (l *Lab) cacheImages(ctx context.Context) error {
 		return err
 	}
 	return n.Destroy()
+}
+
+func (n *Node) importImages(ctx context.Context, s images) error {
+	for _, i := range s.all {
+		archive, err := i.archive()
+		if err != nil {
+			return err
+		}
+		if _, err := n.output(ctx, "ctr -n k8s.io images import -", bytes.NewReader(archive)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // words runs a program of the machine, and returns the words of its output.

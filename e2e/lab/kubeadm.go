@@ -18,8 +18,9 @@ const ignored = " --ignore-preflight-errors=SystemVerification"
 // of an idle node.
 const Patches = "/etc/lab/patches"
 
-// Kubeadm runs kubeadm with the lab's configuration, and skips no phase. Cluster, Init and Join are YAML that is merged into that
-// configuration: maps are merged, null removes a key, and any other value replaces the lab's.
+// Kubeadm runs kubeadm with the lab's configuration. Cluster, Init and Join are YAML that is merged into that
+// configuration: maps are merged, null removes a key, and any other value replaces the lab's. They have the form of v1beta4, which is
+// converted for an older kubeadm.
 type Kubeadm struct {
 	NoEndpoint bool   // omit controlPlaneEndpoint, which is otherwise [Endpoint]
 	Cluster    string // for the ClusterConfiguration
@@ -31,7 +32,7 @@ type object = map[string]any
 
 // InitCluster runs kubeadm init with /root/kubeadm-init.yaml, and waits until the node is Ready.
 func (k Kubeadm) InitCluster(ctx context.Context, n *Node) error {
-	config, err := k.initConfig(n.lab.images.version)
+	config, err := k.initConfig(n.lab)
 	if err != nil {
 		return err
 	}
@@ -44,17 +45,26 @@ func (k Kubeadm) InitCluster(ctx context.Context, n *Node) error {
 	return waitUntilReady(ctx, n, n)
 }
 
-func (k Kubeadm) initConfig(version string) (string, error) {
-	base := object{"kubernetesVersion": version} // or kubeadm would ask the Internet
+// ClusterConfiguration returns that document for the kubeadm of a lab.
+func (k Kubeadm) ClusterConfiguration(l *Lab) (string, error) {
+	base := object{"kubernetesVersion": l.images.version} // or kubeadm would ask the Internet
 	if !k.NoEndpoint {
 		base["controlPlaneEndpoint"] = Endpoint
 	}
-	cluster, err := document(base, string(embedded("files/cluster.yaml")), k.Cluster)
+	return l.document(base, string(embedded("files/cluster.yaml")), k.Cluster)
+}
+
+func (k Kubeadm) initConfig(l *Lab) (string, error) {
+	cluster, err := k.ClusterConfiguration(l)
 	if err != nil {
 		return "", err
 	}
-	node, err := document(ofKind("InitConfiguration"), k.Init)
-	return strings.Join([]string{node, cluster, string(embedded("files/components.yaml"))}, "---\n"), err
+	components, err := render("files/components.yaml", l.version)
+	if err != nil {
+		return "", err
+	}
+	node, err := l.document(ofKind("InitConfiguration"), k.Init)
+	return strings.Join([]string{node, cluster, string(components)}, "---\n"), err
 }
 
 // JoinControlPlane runs kubeadm join --control-plane on n with a token from via, and waits until n is Ready.
@@ -78,7 +88,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 	}
 	line = strings.TrimSpace(line) + " --patches=" + Patches
 	if k.Join != "" {
-		config, err := k.joinConfig(strings.Fields(line))
+		config, err := k.joinConfig(n.lab, strings.Fields(line))
 		if err != nil {
 			return err
 		}
@@ -94,7 +104,7 @@ func (k Kubeadm) join(ctx context.Context, n, via *Node, printLine string) error
 }
 
 // joinConfig turns the line that kubeadm prints into a configuration.
-func (k Kubeadm) joinConfig(line []string) (string, error) {
+func (k Kubeadm) joinConfig(l *Lab, line []string) (string, error) {
 	after := func(word string) string { return line[slices.Index(line, word)+1] }
 	config := ofKind("JoinConfiguration")
 	config["discovery"] = object{"bootstrapToken": object{
@@ -103,10 +113,10 @@ func (k Kubeadm) joinConfig(line []string) (string, error) {
 		"caCertHashes":      []string{after("--discovery-token-ca-cert-hash")},
 	}}
 	if !slices.Contains(line, "--control-plane") {
-		return document(config, k.Join, "controlPlane: null")
+		return l.document(config, k.Join, "controlPlane: null")
 	}
 	config["controlPlane"] = object{"certificateKey": after("--certificate-key")}
-	return document(config, k.Join)
+	return l.document(config, k.Join)
 }
 
 func waitUntilReady(ctx context.Context, n, via *Node) error {
@@ -117,11 +127,11 @@ func waitUntilReady(ctx context.Context, n, via *Node) error {
 }
 
 func ofKind(kind string) object {
-	return object{"apiVersion": "kubeadm.k8s.io/v1beta4", "kind": kind, "patches": object{"directory": Patches}}
+	return object{"kind": kind, "patches": object{"directory": Patches}}
 }
 
 // document merges patches into base, and returns it as YAML.
-func document(base object, patches ...string) (string, error) {
+func (l *Lab) document(base object, patches ...string) (string, error) {
 	for _, text := range patches {
 		var patch object
 		if err := yaml.Unmarshal([]byte(text), &patch); err != nil {
@@ -129,6 +139,7 @@ func document(base object, patches ...string) (string, error) {
 		}
 		merge(base, patch)
 	}
+	l.version.convert(base)
 	text, err := yaml.Marshal(base)
 	return string(text), err
 }

@@ -26,13 +26,10 @@ import (
 // does nothing on a tmpfs, so it must be on a real disk.
 const home = "/var/cache/etcdha-lab"
 
-// programs are in the PATH of every node. Their names are relative to the directory in which make builds.
-var programs = []string{
-	"etcdha", "helm", "etcd37/etcd", "etcd37/etcdctl", "etcd37/etcdutl", "kubernetes/kubeadm", "kubernetes/kubectl", "kubernetes/kubelet",
-}
-
 // A Lab is a network with a load balancer, in which nodes can boot. Different nodes may be used concurrently.
 type Lab struct {
+	bin     string
+	version Version
 	dir     string
 	cgroups cgroups
 	images  images
@@ -44,16 +41,16 @@ type Lab struct {
 }
 
 // Start starts a lab without nodes. bin is the directory in which make has built etcdha, etcd, helm and Kubernetes.
-func Start(ctx context.Context, bin string) (*Lab, error) {
+func Start(ctx context.Context, bin string, v Version) (*Lab, error) {
 	if os.Geteuid() != 0 {
 		return nil, errors.New("the lab needs root")
 	}
-	l := &Lab{}
+	l := &Lab{bin: bin, version: v}
 	for _, h := range hosts() {
 		l.nodes = append(l.nodes, &Node{host: h, lab: l})
 	}
 	var err error
-	if l.images, err = findImages(bin); err != nil {
+	if l.images, err = findImages(bin, v); err != nil {
 		return nil, err
 	}
 	// While this lock is held, no other lab fills the cache, or takes the new directory for an abandoned one.
@@ -63,7 +60,7 @@ func Start(ctx context.Context, bin string) (*Lab, error) {
 	}
 	defer lock.Close()
 	removeAbandoned()
-	if err := l.open(bin); err != nil {
+	if err := l.open(); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	if err := l.cacheImages(ctx); err != nil {
@@ -72,11 +69,11 @@ func Start(ctx context.Context, bin string) (*Lab, error) {
 	return l, nil
 }
 
-func (l *Lab) open(bin string) (err error) {
+func (l *Lab) open() (err error) {
 	if l.dir, err = os.MkdirTemp(home, labPrefix); err != nil {
 		return err
 	}
-	if err := l.fillDirectory(bin); err != nil {
+	if err := l.fillDirectory(); err != nil {
 		return err
 	}
 	if l.cgroups, err = planCgroups(l.dir); err != nil {
@@ -88,17 +85,14 @@ func (l *Lab) open(bin string) (err error) {
 	return l.cgroups.create()
 }
 
-func (l *Lab) fillDirectory(bin string) error {
-	for _, name := range []string{"bin", "disk", "share", "upper"} {
+func (l *Lab) fillDirectory() error {
+	for _, name := range []string{"disk", "share", "upper"} {
 		if err := os.Mkdir(filepath.Join(l.dir, name), 0o755); err != nil {
 			return err
 		}
 	}
-	// With links of its own, a lab is not affected by a build while it runs.
-	for _, name := range programs {
-		if err := linkOrCopy(filepath.Join(bin, name), filepath.Join(l.dir, "bin", filepath.Base(name))); err != nil {
-			return err
-		}
+	if err := l.linkPrograms(l.version, filepath.Join(l.dir, "bin")); err != nil {
+		return err
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -108,6 +102,15 @@ func (l *Lab) fillDirectory(bin string) error {
 		return err
 	}
 	return run("", "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "lab", "-f", filepath.Join(l.dir, "key"))
+}
+
+// linkPrograms puts the programs of a version into dir. With links of its own, a lab is not affected by a build while it runs.
+func (l *Lab) linkPrograms(v Version, dir string) error {
+	errs := []error{mkdirs(dir)}
+	for _, name := range v.programs() {
+		errs = append(errs, linkOrCopy(filepath.Join(l.bin, name), filepath.Join(dir, filepath.Base(name))))
+	}
+	return errors.Join(errs...)
 }
 
 func (l *Lab) startKeeper() error {
@@ -160,6 +163,9 @@ func (l *Lab) Close() error {
 	}
 	return remove(l.dir)
 }
+
+// Version returns the version that a new host has.
+func (l *Lab) Version() Version { return l.version }
 
 // Share returns the directory of the machine that is /share on every node.
 func (l *Lab) Share() string { return filepath.Join(l.dir, "share") }

@@ -44,7 +44,7 @@ func (n *Node) PowerOn(ctx context.Context) error {
 func (n *Node) start(ctx context.Context) error {
 	l := n.lab
 	args := []string{"--target", l.switchPID, "--mount", "--pid", "unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--fork"}
-	cmd := exec.Command("nsenter", append(args, part(l.dir, "boot", n.Name, l.switchPID, l.images.pause)...)...)
+	cmd := exec.Command("nsenter", append(args, part(l.dir, "boot", n.Name, l.switchPID, l.images.pause, l.version.String())...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	log := filepath.Join(l.dir, n.Name+".log")
 	announced, err := startPart(cmd, log)
@@ -79,6 +79,22 @@ func (n *Node) start(ctx context.Context) error {
 		return fmt.Errorf("boot %s: %w\n%s", n.Name, err, text)
 	}
 	return l.flushNeighbour(n.Address)
+}
+
+// Install gives the node the programs and the images of another version, for an upgrade. It restarts nothing.
+func (n *Node) Install(ctx context.Context, v Version) error {
+	found, err := findImages(n.lab.bin, v)
+	if err != nil {
+		return err
+	}
+	dir := "/var/lib/lab/" + v.String()
+	if err := n.lab.linkPrograms(v, n.Disk(dir)); err != nil {
+		return err
+	}
+	if _, err := n.Output(ctx, fmt.Sprintf("ln -sf %s/* /usr/bin && ln -sf %[1]s/* /usr/local/bin", dir)); err != nil {
+		return err
+	}
+	return n.importImages(ctx, found)
 }
 
 // IsOn reports whether the node was powered on, and not off again.

@@ -37,6 +37,7 @@ type system struct {
 	Host      host
 	Hosts     []host
 	MachineID string
+	Version   Version
 	Pause     string
 	FrugalGo  string
 
@@ -45,16 +46,20 @@ type system struct {
 	privateKey []byte
 }
 
-func newSystem(dir string, h host, pause string) (system, error) {
-	id := make([]byte, 16)
-	_, _ = rand.Read(id) // it never fails
-	private, err := os.ReadFile(filepath.Join(dir, "key"))
+func (b boot) newSystem(h host) (system, error) {
+	v, err := FindVersion(b.version)
 	if err != nil {
 		return system{}, err
 	}
-	public, err := os.ReadFile(filepath.Join(dir, "key.pub"))
+	id := make([]byte, 16)
+	_, _ = rand.Read(id) // it never fails
+	private, err := os.ReadFile(filepath.Join(b.dir, "key"))
+	if err != nil {
+		return system{}, err
+	}
+	public, err := os.ReadFile(filepath.Join(b.dir, "key.pub"))
 	return system{
-		Host: h, Hosts: hosts(), MachineID: hex.EncodeToString(id), Pause: pause, FrugalGo: strings.Join(FrugalGo, " "),
+		Host: h, Hosts: hosts(), MachineID: hex.EncodeToString(id), Version: v, Pause: b.pause, FrugalGo: strings.Join(FrugalGo, " "),
 		PublicKey: strings.TrimSpace(string(public)), privateKey: private,
 	}, err
 }
@@ -77,7 +82,7 @@ func (s system) install() error {
 		writeFile("/root/.bashrc", []byte("[[ $- != *i* ]] || export TERM=xterm\n"), 0o644), // for a person's shell
 		fs.WalkDir(files, "files/root", s.installFile),
 	)
-	for name, target := range symlinks() {
+	for name, target := range s.symlinks() {
 		errs = append(errs, os.RemoveAll(name), mkdirs(filepath.Dir(name)), os.Symlink(target, name))
 	}
 	return errors.Join(errs...)
@@ -88,7 +93,7 @@ func (s system) installFile(name string, entry fs.DirEntry, err error) error {
 		return err
 	}
 	text, err := render(name, s)
-	if err != nil {
+	if err != nil || len(text) == 0 { // an empty file is for other versions
 		return err
 	}
 	name = strings.TrimPrefix(name, "files/root")
@@ -96,7 +101,7 @@ func (s system) installFile(name string, entry fs.DirEntry, err error) error {
 }
 
 // symlinks returns the target of each link.
-func symlinks() map[string]string {
+func (s system) symlinks() map[string]string {
 	const wants = unitDir + "/multi-user.target.wants/"
 	links := map[string]string{
 		"/var/run":                   "/run",
@@ -109,7 +114,7 @@ func symlinks() map[string]string {
 	for _, unit := range maskedUnits {
 		links[filepath.Join(unitDir, unit)] = os.DevNull
 	}
-	for _, program := range programs {
+	for _, program := range s.Version.programs() {
 		name := filepath.Base(program)
 		links["/usr/bin/"+name] = filepath.Join(programDir, name)
 		links["/usr/local/bin/"+name] = filepath.Join(programDir, name)

@@ -14,6 +14,8 @@ import (
 // store is a directory that every node has, as with a mounted file system.
 const store = "/share/store"
 
+const backupID = `\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}`
+
 // prints runs a line that has to end with an exit code, and to print all parts. It returns what was printed.
 func (n *node) prints(line string, code int, parts ...string) string {
 	n.t.Helper()

@@ -34,10 +34,10 @@ type cluster struct {
 // newLab returns a lab without nodes, which ends with the test.
 func newLab(t *testing.T) *cluster {
 	t.Helper()
-	l, err := lab.Start(t.Context(), bin)
+	l, err := lab.Start(t.Context(), bin, versionOf(t))
 	check(t, err)
 	c := &cluster{t: t, lab: l, began: time.Now()}
-	c.logf("the lab has cgroups in the %s layout", l.Cgroups())
+	c.logf("the lab has Kubernetes %s, and cgroups in the %s layout", l.Version(), l.Cgroups())
 	t.Cleanup(func() {
 		if t.Failed() {
 			c.diagnose()

@@ -55,12 +55,12 @@ func (c *cluster) bootEtcdHost(name string, ca *node) *node {
 // kubeadmPhases runs phases of kubeadm init. etcdArgs are items of etcd.local.extraArgs.
 func (n *node) kubeadmPhases(etcdArgs string, phases ...string) {
 	n.t.Helper()
-	n.must(fmt.Sprintf(`cat >phases.yaml <<END
----
-{apiVersion: kubeadm.k8s.io/v1beta4, kind: ClusterConfiguration, kubernetesVersion: $(kubeadm version -o short), encryptionAlgorithm: ECDSA-P256,
-  etcd: {local: {extraArgs: [{name: heartbeat-interval, value: "300"}, {name: election-timeout, value: "3000"}, %s]}}}
-END
-for phase in '%s'; do kubeadm init phase $phase --config=phases.yaml; done`, etcdArgs, strings.Join(phases, "' '")))
+	const timeouts = `{name: heartbeat-interval, value: "300"}, {name: election-timeout, value: "3000"}, `
+	kubeadm := lab.Kubeadm{NoEndpoint: true, Cluster: "etcd: {local: {extraArgs: [" + timeouts + etcdArgs + "]}}"}
+	config, err := kubeadm.ClusterConfiguration(n.cluster.lab)
+	check(n.t, err)
+	n.write("phases.yaml", config)
+	n.must("for phase in '" + strings.Join(phases, "' '") + "'; do kubeadm init phase $phase --config=phases.yaml; done")
 }
 
 // asStaticPod follows kubeadm's guide for an external etcd: a kubelet without an apiserver runs kubeadm's manifest.

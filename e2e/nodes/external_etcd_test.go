@@ -130,7 +130,7 @@ func (m *move) toStacked() {
 func (n *node) hasKubeadmsEtcd() {
 	n.t.Helper()
 	n.must(`mkdir again; KUBEADM_INIT_DRYRUN_DIR=$PWD/again kubeadm init phase etcd local --config /etc/kubernetes/kubeadm.yaml --dry-run
-		diff -I --initial-cluster= again/etcd.yaml ` + etcdFile)
+		diff -I --initial-cluster= "$(find again -name etcd.yaml)" ` + etcdFile)
 	n.runsWith("etcd", "--election-timeout=3000", "--initial-cluster-state=existing")
 }
 

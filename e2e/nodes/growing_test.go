@@ -4,7 +4,6 @@ package nodes
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -17,7 +16,7 @@ import (
 const nodesPage = "control-plane-nodes.md"
 
 // A control plane grows from one node to three, and shrinks again, by the lines of control-plane-nodes.md. In between, an apiserver gets
-// other servers by hand. The last node is guarded and upgraded.
+// other servers by hand.
 func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, lab.Kubeadm{NoEndpoint: true})
@@ -55,7 +54,7 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	c.consistsOf(cp1)
 	cp2.must("test ! -e /var/lib/etcd/member; test ! -e /etc/kubernetes/pki/ca.key")
 
-	c.upgradeKeepsTheGuard(cp1)
+	c.canUpgrade(cp1)
 }
 
 // joinByLine runs the line that kubeadm has printed, with the flags that the lab needs.
@@ -107,33 +106,5 @@ func (c *cluster) rewiresWithoutEtcd(n, other, another *node) {
 	}
 	if got := n.read(apiserverFile); got != stacked {
 		t.Errorf("the manifest after the rollback:\n%s\nwant:\n%s", got, stacked)
-	}
-}
-
-// upgradeKeepsTheGuard guards the only node, and lets kubeadm upgrade write the manifest of etcd again.
-func (c *cluster) upgradeKeepsTheGuard(n *node) {
-	t := c.t
-	if out := n.must(blocks(t, nodesPage, "Guard the nodes")[0]); !strings.Contains(out, "done: ") {
-		t.Errorf("member guard has changed nothing: %s", out)
-	}
-	c.consistsOf(n) // the load balancer has to notice that the apiserver is back
-	c.upgradeKubernetes(4000, n)
-	n.runsWith("etcd", "--election-timeout=4000", "--initial-cluster-state=existing", "--initial-cluster="+n.name+"=https://"+n.address+":2380")
-	if out := n.must("etcdha member guard"); !strings.HasPrefix(out, "nothing to do: ") {
-		t.Errorf("after the upgrade, member guard prints: %s", out)
-	}
-}
-
-// upgradeKubernetes runs kubeadm upgrade on each node. The lab has one version of Kubernetes. With a new election timeout, in
-// milliseconds, kubeadm replaces the manifest of etcd all the same.
-func (c *cluster) upgradeKubernetes(timeout int, nodes ...*node) {
-	const flags = " --certificate-renewal=false --patches=" + lab.Patches +
-		" --ignore-preflight-errors=SystemVerification,CoreDNSUnsupportedPlugins,CoreDNSMigration"
-	nodes[0].must(fmt.Sprintf(`kubectl -n kube-system get configmap kubeadm-config -o yaml |
-  sed -E 's/value: "[0-9]{4}"/value: "%d"/' | kubectl replace -f -`, timeout))
-	command := `upgrade apply "$(kubeadm version -o short)" --yes`
-	for _, n := range nodes {
-		c.runKubeadm(n, "upgrade", func(context.Context) error { return n.run("kubeadm " + command + flags).err() })
-		command = "upgrade node"
 	}
 }

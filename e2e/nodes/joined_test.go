@@ -43,7 +43,7 @@ kubectl get node "$NODE" -o go-template='{{range $k, $v := .metadata.labels}}lab
 {{end}}{{range .spec.taints}}taint {{.key}}:{{.effect}}
 {{end}}' | grep -v -e '^taint node.kubernetes.io/' -e '^annotation node.alpha.kubernetes.io/ttl'
 stat -c '%n %a %U' *.conf manifests/* pki/*.* pki/etcd/* /var/lib/etcd | grep -v -e '^super-admin.conf' -e '^pki/sa.pub'
-grep '' manifests/* /var/lib/kubelet/{config.yaml,instance-config.yaml,kubeadm-flags.env} | grep -v -e --initial-cluster=
+grep '' manifests/* /var/lib/kubelet/{*config.yaml,kubeadm-flags.env} | grep -v -e --initial-cluster=
 grep -E 'server:|client-certificate:|client-key:' {admin,controller-manager,scheduler,kubelet}.conf
 for file in pki/{apiserver,etcd/server,etcd/peer}.crt /var/lib/kubelet/pki/kubelet-client-current.pem; do
   openssl x509 -in $file -noout -subject -ext subjectAltName | tr , '\n' | sed "s|^ *|$file |"

@@ -61,7 +61,10 @@ func (l *life) upgrade() {
 	for _, n := range l.members {
 		n.types("FILE=/share/etcdha_0.deb; " + blocks(l.t, "install.md", "deb")[1])
 	}
-	l.upgradeKubernetes(3001+l.random.IntN(999), l.members...)
+	// The version stays the same. With a new election timeout, kubeadm replaces the manifest of etcd all the same.
+	l.members[0].must(fmt.Sprintf(`kubectl -n kube-system get configmap kubeadm-config -o yaml |
+  sed -E 's/(value|election-timeout): "[0-9]{4}"/\1: "%d"/' | kubectl replace -f -`, 3001+l.random.IntN(999)))
+	l.upgradeKubernetes(l.members...)
 	for _, n := range l.members {
 		n.prints("etcdha member guard --dry-run", 0, "nothing to do: ")
 	}

@@ -37,6 +37,7 @@ func TestRandomLives(t *testing.T) {
 					l.isProtected()
 					l.logf("event %d has passed: %s", i+1, e.name)
 				}
+				l.canUpgrade(l.members...)
 			})
 		})
 	}

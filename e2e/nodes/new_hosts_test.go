@@ -70,6 +70,7 @@ echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin; rm "$(type -P etcdh
 		}
 		return nil
 	})
+	c.canUpgrade(cp2, cp3)
 }
 
 const daemonOfNewHosts = `stores: {here: {url: /var/backups/etcd}}

@@ -42,7 +42,7 @@ etcdha snapshot save --store=` + store)
 	cp1.prints("etcdha member guard --yes", 0, "kube-apiserver of this host uses only this etcd", "done: ")
 	cp1.must("kubectl --server=https://" + cp1.address + ":6443 get --raw /readyz")
 	cp1.isGuardedHost()
-	if config := cp1.eventually("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, "value: existing\n") != 1 {
+	if config := cp1.eventually("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, ": existing\n") != 1 {
 		t.Errorf("kubeadm's configuration in the cluster:\n%s", config)
 	}
 
@@ -107,6 +107,7 @@ etcdha snapshot save --store=` + store)
 	c.cutPower(all)
 	cp1.recovers("--identity=key.txt", "cp1: write the certificates", "No backup of the restored cluster was taken", "save --encrypt-to KEY --with-files kubeadm")
 	c.isWhole(all, "kept", "later")
+	c.canUpgrade(cp1)
 }
 
 // processOf returns a line that prints the id of the process in a static pod.

@@ -30,6 +30,7 @@ func TestRecoverAnExternalEtcd(t *testing.T) {
 	r.fromTheLog()
 	r.whileKilled()
 	r.withoutEvents()
+	c.canUpgrade(r.cp1)
 }
 
 // A recovery is a control plane with an external etcd.

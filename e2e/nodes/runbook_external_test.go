@@ -45,6 +45,7 @@ func TestRunbookOfAnExternalEtcd(t *testing.T) {
 			cp1.eventually("kubectl --server=https://" + n.address + ":6443 --request-timeout=10s get configmap kept")
 		}
 	}
+	c.canUpgrade(cp1)
 	if len(b.steps) > 0 {
 		t.Errorf("not typed: %q", slices.Collect(maps.Keys(b.steps)))
 	}
@@ -57,7 +58,6 @@ func (n *node) runAPIServerLike(other *node) {
 	n.write("/etc/systemd/system/kube-apiserver.service",
 		"[Install]\nWantedBy=multi-user.target\n[Service]\nRestart=always\nRestartSec=5\nTimeoutStopSec=10\nExecStart=/usr/bin/kube-apiserver "+flags)
 	n.must(`systemctl disable --now kubelet; cd /etc/kubernetes; rmdir manifests
-cp /var/lib/containerd/*/snapshots/*/fs/usr/local/bin/kube-apiserver /usr/bin
 scp -r ` + other.name + `:{/etc/kubernetes/pki,kubeadm-init.yaml} .; rm pki/apiserver.{crt,key}
 kubeadm init phase certs apiserver --config=kubeadm-init.yaml; systemctl enable --now kube-apiserver`)
 	other.lists(apiserverAddresses, other.address, n.address)

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -90,7 +89,7 @@ func (s *sites) toStore(command string) string {
 
 func (s *sites) save() {
 	s.t.Helper()
-	s.backup = regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}`).FindString(s.first.must(s.toStore("save --with-files=kubeadm")))
+	s.backup = find(s.t, backupID, s.first.must(s.toStore("save --with-files=kubeadm")))
 }
 
 // filled replaces the words in capitals in lines of the manual for a host. kubeadm refuses the cgroups of some machines.

@@ -51,6 +51,7 @@ func TestSecondSite(t *testing.T) {
 	joined := s.joinedPortrait(cp3, second.node)
 	second.equals(joined)
 	s.serves()
+	s.canUpgrade(second.node)
 
 	second.destroy()
 	cp3.destroy()
@@ -67,6 +68,7 @@ func TestSecondSite(t *testing.T) {
 		}
 		n.hasUnchanged(before)
 		n.equals(joined)
+		s.canUpgrade(n)
 		n.destroy()
 	}
 

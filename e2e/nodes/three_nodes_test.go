@@ -78,6 +78,7 @@ done`, "/etc/kubernetes/pki/etcd"))
 	c.serves()
 
 	c.survivesDamage(all, "unsaved")
+	c.canUpgrade(all...)
 }
 
 // survivesDamage cuts off every db in a power cut. The backup and the WALs together have every write, also a new ConfigMap.

@@ -1,8 +1,7 @@
-apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 networking:
   serviceSubnet: 203.0.113.0/24
-# The lab has no image of CoreDNS.
+# The lab does not have CoreDNS.
 dns:
   disabled: true
 # RSA keys take seconds of CPU for each node.

@@ -1,6 +1,6 @@
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
-failCgroupV1: false
+{{if .RefusesCgroupsV1}}failCgroupV1: false{{end}}
 # The disk is the machine's, and others fill it. kubelet must not evict pods, nor delete images, which it could not pull again.
 imageGCHighThresholdPercent: 100
 evictionHard: {nodefs.available: "0%", nodefs.inodesFree: "0%", imagefs.available: "0%"}

@@ -31,12 +31,17 @@ func main() {
 func run() error {
 	bin := flag.String("bin", "bin", "`DIR` in which make has built the programs")
 	count := flag.Int("nodes", 3, "`NUMBER` of control-plane nodes; with 0, kubeadm does not run")
+	name := flag.String("kubernetes", lab.Newest().String(), fmt.Sprint("`VERSION` of Kubernetes: one of ", lab.Versions()))
 	socket := flag.String("control", "", "send the arguments to the lab that listens on this `SOCKET`")
 	flag.Parse()
 	if *socket != "" {
 		return control(*socket, flag.Args())
 	}
 
+	version, err := lab.FindVersion(*name)
+	if err != nil {
+		return err
+	}
 	script := filepath.Join(*bin, "lab")
 	if isUp(script) {
 		return fmt.Errorf("a lab is already up\nhint: %s down ends it", script)
@@ -44,7 +49,7 @@ func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	fmt.Println("starting the lab; the first start makes the images")
-	l, err := lab.Start(ctx, *bin)
+	l, err := lab.Start(ctx, *bin, version)
 	if err != nil {
 		return err
 	}

@@ -44,6 +44,9 @@ func Built(t T, name string) string {
 	path := filepath.Join(Bin(), name)
 	if _, err := os.Stat(path); err != nil {
 		entry, _, _ := strings.Cut(name, "/")
+		if strings.HasPrefix(entry, "kubernetes-") {
+			entry = "kubernetes"
+		}
 		missing(t, "bin/"+name, cmp.Or(builtBy[entry], "tools"))
 	}
 	return path

@@ -1,1 +1,3 @@
+{{if .Version.HasReadinessProbes -}}
 spec: {containers: [{name: etcd, readinessProbe: {periodSeconds: 15}}]}
+{{end -}}
