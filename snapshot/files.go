@@ -13,8 +13,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -51,6 +49,10 @@ type HostFile struct {
 	UID, GID int
 	Modified time.Time
 	Data     []byte
+
+	// Backups of earlier versions lack these.
+	User, Group string                   // "" if the id had no name
+	Directories map[string]HostDirectory // above the file, by absolute path
 }
 
 // ReadFiles reads files of this host. The error names each file that cannot be read.
@@ -92,11 +94,9 @@ func addFile(w *tar.Writer, name string) error {
 	if !fi.Mode().IsRegular() || fi.Size() > maxFiles {
 		return fmt.Errorf("%s is not a small regular file", name)
 	}
-	header := &tar.Header{
-		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(name, "/"), Mode: int64(fi.Mode().Perm()), Size: fi.Size(), ModTime: fi.ModTime(), Format: tar.FormatPAX,
-	}
-	if stat, ok := fi.Sys().(*syscall.Stat_t); ok {
-		header.Uid, header.Gid = int(stat.Uid), int(stat.Gid)
+	header, err := headerOf(name, fi)
+	if err != nil {
+		return err
 	}
 	if err := w.WriteHeader(header); err != nil {
 		return err
@@ -120,12 +120,14 @@ func (f *Files) All() ([]HostFile, error) {
 		if h.Typeflag != tar.TypeReg || !filepath.IsLocal(h.Name) || path.Clean(h.Name) != h.Name {
 			return nil, fail.Verificationf("archive of files: %q is not a file", h.Name)
 		}
+		dirs, dirsErr := directoriesIn(h)
 		data, err := io.ReadAll(r)
-		if err != nil {
+		if err := errors.Join(dirsErr, err); err != nil {
 			return nil, fail.As(fail.ErrVerification, fmt.Errorf("archive of files: %w", err))
 		}
 		all = append(all, HostFile{
 			Name: "/" + h.Name, Mode: h.FileInfo().Mode().Perm(), UID: h.Uid, GID: h.Gid, Modified: h.ModTime, Data: data,
+			User: h.Uname, Group: h.Gname, Directories: dirs,
 		})
 	}
 }

@@ -22,7 +22,7 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			return nil, fail.As(fail.ErrUsage, err)
 		}
 		if len(omitted) > 0 {
-			w.Log.Warn("not kept in the backup, but named by a static pod", "files", omitted)
+			w.Log.Warn("not kept in the backup, but named by the control plane", "files", omitted)
 		}
 		return snapshot.ReadFiles(names...)
 	})
@@ -30,7 +30,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 		err = w.checkKeptFiles()
 	}
 	if err != nil {
-		return nil, fail.WithHint(err, "the daemon needs the files on each host on which it runs, and the right to read them")
+		return nil, fail.WithHint(err, "the daemon needs the files on each host on which it runs, and the right to read them; "+
+			"etcdha init gives that to the service")
 	}
 	return files, nil
 }

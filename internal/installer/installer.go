@@ -27,7 +27,10 @@ type Installer struct {
 	CACert, Cert, Key string   // for a client on loopback
 	Kubeconfig        string   // of an administrator
 	Keep              []string // files that a restore on new hosts needs
-	KeepIfPresent     []string
+	KeepIfPresent     []string // files that it reads although no setting names them
+	Unshared          []string // prefixes of the settings whose files are output, or belong to one host or to pods
+	Reissued          string   // pattern for [Installer.Reissues]
+	WorkDir           string   // of kube-apiserver
 
 	// Hints for its own way to change members, to change settings, and to renew certificates.
 	Members, Configure, Renew string

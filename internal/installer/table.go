@@ -23,6 +23,10 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Kubeconfig: "/etc/rancher/" + word + "/" + word + ".yaml",
 		Keep:       []string{server + "/token"},
 
+		KeepIfPresent: []string{server + "/cred/encryption-config.json", "/etc/rancher/" + word + "/registries.yaml"},
+		Unshared:      []string{"write-kubeconfig", "kubeconfig-output", "log", "cluster-reset"},
+		WorkDir:       server,
+
 		Log:       "journalctl -u " + unit,
 		Members:   "members come and go with the servers of " + name + ": remove one with kubectl delete node NAME, and add one with server: and token: in " + config,
 		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
@@ -55,9 +59,10 @@ func k0s(root, _ string) *Installer {
 
 		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
 		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",
-		Kubeconfig:    pki + "/admin.conf",
-		Keep:          []string{pki + "/ca.crt", pki + "/ca.key", pki + "/sa.key", pki + "/sa.pub", pki + "/etcd/ca.crt", pki + "/etcd/ca.key"},
-		KeepIfPresent: []string{config},
+		Kubeconfig: pki + "/admin.conf",
+		Keep:       []string{pki + "/ca.crt", pki + "/ca.key", pki + "/sa.key", pki + "/sa.pub", pki + "/etcd/ca.crt", pki + "/etcd/ca.key"},
+		Unshared:   []string{"token-file", "spec.extensions", "spec.network", "spec.workerProfiles"},
+		WorkDir:    root,
 
 		Log:       "journalctl -u k0scontroller",
 		Members:   "members come and go with the controllers of k0s: remove one with k0s etcd leave --peer-address ADDRESS, and add one with a token of k0s token create --role=controller",
@@ -94,7 +99,7 @@ func kubespray(_, _ string) *Installer {
 	const ssl = "/etc/ssl/etcd/ssl"
 	return &Installer{
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
-		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"},
+		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, Reissued: ssl + "/node-*.pem",
 
 		Members: "Kubespray writes the members (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the group etcd of its inventory: " +
 			"change that group, too, and set etcd_member_name for each host",

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/filesearch"
 	"github.com/etcdha/etcdha/internal/staticpod"
 )
 
@@ -45,12 +46,6 @@ const Patches = dir + "/patches"
 // certificates are made with them.
 var shared = []string{"ca.crt", "ca.key", "sa.pub", "sa.key", "front-proxy-ca.crt", "front-proxy-ca.key", "etcd/ca.crt", "etcd/ca.key"}
 
-// flags of kube-apiserver that name files which nothing else can make again.
-var flags = []string{
-	"encryption-provider-config", "service-account-key-file", "service-account-signing-key-file", "client-ca-file",
-	"requestheader-client-ca-file", "authentication-config", "authorization-config", "admission-control-config-file", "audit-policy-file",
-}
-
 // webhooks are flags that name the kubeconfigs of webhooks. These may be missing, as in pods that mount only the directories of the
 // other files.
 var webhooks = []string{"authentication-token-webhook-config-file", "authorization-webhook-config-file", "audit-webhook-config-file"}
@@ -71,15 +66,10 @@ func Files(root string) (files, omitted []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	named := namedIn(p, flags)
-	certificates := dir + "/pki"
-	for _, name := range named {
-		if path.Base(name) == "sa.key" { // kubeadm always names it, in its certificatesDir
-			certificates = path.Dir(name)
-		}
-	}
+	named := namedIn(p, filesearch.EssentialFlags)
+	dirs := certificateDirs(p)
 	var names []string
-	for _, at := range slices.Compact([]string{dir + "/pki", certificates}) { // a rotated sa.key can be elsewhere
+	for _, at := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 		for _, name := range shared {
 			names = append(names, path.Join(at, name))
 		}
@@ -92,17 +82,29 @@ func Files(root string) (files, omitted []string, err error) {
 	if files, err = existing(root, names, named); err != nil {
 		return nil, nil, err
 	}
-	s := &search{root: root, certificates: certificates, seen: make(map[string]bool)}
+	s := newSearch(root, dirs[len(dirs)-1])
 	if err := s.pods(); err != nil {
 		return nil, nil, err
 	}
 	s.patches()
-	for _, name := range slices.Sorted(slices.Values(s.found)) {
+	for _, name := range slices.Sorted(slices.Values(s.Found)) {
 		if !slices.Contains(names, name) {
 			files = append(files, filepath.Join(root, name))
 		}
 	}
-	return files, s.omitted, nil
+	return files, s.Omitted, nil
+}
+
+// certificateDirs returns the directories that may have [shared] files. The last one is kubeadm's certificatesDir. A rotated
+// sa.key can be elsewhere, so the certificate for kubelets decides.
+func certificateDirs(p *staticpod.Pod) []string {
+	dirs := []string{dir + "/pki"}
+	for _, name := range slices.Concat(namedIn(p, filesearch.EssentialFlags), namedIn(p, []string{"kubelet-client-certificate"})) {
+		if base := path.Base(name); base == "sa.key" || base == "apiserver-kubelet-client.crt" {
+			dirs = append(dirs, path.Dir(name))
+		}
+	}
+	return dirs
 }
 
 // existing returns the existing files below root. named has the files that kube-apiserver reads.

@@ -80,6 +80,19 @@ func TestOtherDirectory(t *testing.T) {
 	}
 }
 
+func TestOtherDirectoryWithARotatedKey(t *testing.T) {
+	const client = "/srv/pki/apiserver-kubelet-client.crt"
+	root := writeHost(t, map[string]string{
+		manifest: "spec: {containers: [{command: [kube-apiserver, --kubelet-client-certificate=" + client +
+			", --service-account-signing-key-file=/srv/rotated/sa.key]}]}",
+		client: "", "/srv/pki/ca.key": "", "/srv/rotated/sa.key": "",
+	})
+	got, _, err := Files(root)
+	if want := []string{root + "/srv/pki/ca.key", root + "/srv/rotated/sa.key"}; err != nil || !slices.Equal(got, want) {
+		t.Errorf("%q, %v; want %q", got, err, want)
+	}
+}
+
 // A container can lack what the kube-apiserver of its host reads. Without it, the backup would look complete.
 func TestMissingFile(t *testing.T) {
 	root := t.TempDir()

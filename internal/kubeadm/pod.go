@@ -28,7 +28,3 @@ func namedIn(p *staticpod.Pod, flags []string) (names []string) {
 	}
 	return names
 }
-
-func within(name, dir string) bool {
-	return name == dir || strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
-}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/filesearch"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -67,9 +68,11 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		if i == nil || i.Word() != name {
 			return nil, nil, fail.WithHint(fmt.Errorf("this is not a host of %s", name), "name each file in its place, or write ./%s for a file of that name", name)
 		}
-		names = slices.Concat(names, i.Keep, slices.DeleteFunc(i.KeepIfPresent, func(name string) bool { return !HasContent(name) }))
+		found, skipped := filesearch.OfInstaller("/", i)
+		names, omitted = append(names, found...), append(omitted, skipped...)
 	}
-	return kubeadm.Resolve(names)
+	names, skipped, err := kubeadm.Resolve(names)
+	return names, append(omitted, skipped...), err
 }
 
 // SplitKeptFiles separates the entries of a list for [KeptFiles] whose files can all be read on this host from the others.

@@ -83,7 +83,11 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 			return err
 		}
 	}
-	if changed, err := s.writeDropIn(dirs); err != nil || !changed {
+	changed, err := s.writeDropIn(dirs)
+	if err != nil {
+		return err
+	}
+	if shown, err := s.showKeptFiles(f); err != nil || !changed && !shown {
 		return err
 	}
 	return cmdline.RunShell(ctx, "systemctl daemon-reload && systemctl try-restart etcdha", nil, s.Stderr)

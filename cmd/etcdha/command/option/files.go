@@ -90,7 +90,7 @@ func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 		c.Log.Info("keeping in the backup", "file", name)
 	}
 	for _, name := range omitted {
-		c.Log.Warn("not kept in the backup, but named by a static pod", "file", name)
+		c.Log.Warn("not kept in the backup, but named by the control plane", "file", name)
 	}
 	return snapshot.ReadFiles(names...)
 }

@@ -1,20 +1,15 @@
 package restorecmd
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -64,9 +59,16 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if err != nil {
 		return err
 	}
+	return o.placeAll(c, files, b.ID)
+}
+
+// placeAll prints the state of each file of a backup.
+func (o *restoreFilesOptions) placeAll(c *cmdline.Call, files []snapshot.HostFile, id string) error {
+	p := newPlacer(c.Log, o.apply)
+	p.spareOwnConfig(files, id)
 	tab, differ, missing := console.NewColumns(c.Stdout), 0, 0
 	for _, f := range files {
-		state, err := place(f, o.apply)
+		state, err := p.place(f)
 		if err != nil {
 			return errors.Join(tab.Flush(), fmt.Errorf("restore %s: %w", f.Name, err))
 		}
@@ -80,67 +82,10 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	}
 	_ = tab.Flush()
 	if missing > 0 {
-		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", b.ID, o.source.Store.Repeat(c))
+		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
 	}
 	if differ > 0 && o.apply {
 		return fail.WithHint(fmt.Errorf("not restored, because this host has other files with these names: %d", differ), "move the existing files to another place if you do not need them, and repeat the command")
 	}
 	return nil
-}
-
-// States of a kept file on this host.
-const (
-	fileSame    = "same"
-	fileDiffers = "differs"
-	fileMissing = "missing"
-	fileWritten = "written"
-)
-
-// place compares a file with that of this host, and writes it if that is missing.
-func place(f snapshot.HostFile, write bool) (state string, err error) {
-	there, err := os.ReadFile(f.Name)
-	switch {
-	case err == nil && bytes.Equal(there, f.Data):
-		return fileSame, nil
-	case err == nil:
-		return fileDiffers, nil
-	case !errors.Is(err, fs.ErrNotExist):
-		return "", err
-	case !write:
-		return fileMissing, nil
-	}
-	if err := makeDirectory(filepath.Dir(f.Name), f); err != nil {
-		return "", err
-	}
-	out, err := atomicfile.Create(f.Name)
-	if err != nil {
-		return "", err
-	}
-	defer out.Abort()
-	if _, err := out.Write(f.Data); err != nil {
-		return "", err
-	}
-	if os.Geteuid() == 0 {
-		if err := out.Chown(f.UID, f.GID); err != nil {
-			return "", err
-		}
-	}
-	if err := out.Chmod(f.Mode); err != nil {
-		return "", err
-	}
-	return fileWritten, out.CommitNew()
-}
-
-// makeDirectory creates a missing directory, and those above it, for the owner of a file alone: their modes are not kept.
-func makeDirectory(dir string, f snapshot.HostFile) error {
-	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := makeDirectory(filepath.Dir(dir), f); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o700); err != nil || os.Geteuid() != 0 {
-		return err
-	}
-	return os.Chown(dir, f.UID, f.GID)
 }

@@ -1,0 +1,198 @@
+package restorecmd
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// States of a kept file on this host.
+const (
+	fileSame     = "same"
+	fileDiffers  = "differs"
+	fileMissing  = "missing"
+	fileWritten  = "written"
+	fileReissued = "reissued"
+)
+
+// A placer writes kept files on this host.
+type placer struct {
+	apply     bool
+	log       *slog.Logger
+	installer *installer.Installer // empty without one
+}
+
+func newPlacer(log *slog.Logger, apply bool) placer {
+	return placer{apply, log, cmp.Or(etcdflags.OfHost("/").Installer, new(installer.Installer))}
+}
+
+// spareOwnConfig renames the kept configuration of the installer if this host has another one. That has the addresses of this
+// host, which a kept drop-in would override.
+func (p placer) spareOwnConfig(files []snapshot.HostFile, id string) {
+	isOwn := func(name string) bool {
+		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
+	}
+	if !slices.ContainsFunc(p.installer.Server.Configs, isOwn) {
+		return
+	}
+	for i, f := range files {
+		if p.installer.IsConfig(f.Name) && !isOnHost(f) {
+			files[i].Name += ".from-" + id
+			p.log.Warn("this host keeps its own configuration: copy the settings of the cluster into it, such as the flags of kube-apiserver",
+				"from", files[i].Name)
+		}
+	}
+}
+
+func isOnHost(f snapshot.HostFile) bool {
+	there, err := os.ReadFile(f.Name)
+	return err == nil && bytes.Equal(there, f.Data)
+}
+
+// place compares a file with that of this host, and writes it if that is missing.
+func (p placer) place(f snapshot.HostFile) (state string, err error) {
+	there, err := os.ReadFile(f.Name)
+	switch {
+	case err == nil && bytes.Equal(there, f.Data):
+		return fileSame, nil
+	case err == nil && p.installer.Reissues(f.Name):
+		return fileReissued, nil
+	case err == nil:
+		return fileDiffers, nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return "", err
+	case !p.apply:
+		return fileMissing, nil
+	}
+	if dir := filepath.Dir(f.Name); isMissing(dir) {
+		if err := p.makeDirectories(dir, f); err != nil {
+			return "", err
+		}
+		if !isMissing(f.Name) { // a restored link leads to it
+			return p.place(f)
+		}
+	}
+	return fileWritten, p.write(f)
+}
+
+func isMissing(name string) bool {
+	_, err := os.Stat(name)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+func (p placer) write(f snapshot.HostFile) error {
+	out, err := atomicfile.Create(f.Name)
+	if err != nil {
+		return err
+	}
+	defer out.Abort()
+	if _, err := out.Write(f.Data); err != nil {
+		return err
+	}
+	if os.Geteuid() == 0 {
+		if err := out.Chown(p.owner(f.Name, closedDirectory(f))); err != nil {
+			return err
+		}
+	}
+	if err := out.Chmod(f.Mode); err != nil {
+		return err
+	}
+	if err := out.CommitNew(); err != nil {
+		return err
+	}
+	return os.Chtimes(f.Name, time.Time{}, f.Modified) // k3s refuses a file that differs from its copy in etcd, and is newer
+}
+
+// closedDirectory returns a directory for the owner of a file alone.
+func closedDirectory(f snapshot.HostFile) snapshot.HostDirectory {
+	return snapshot.HostDirectory{Mode: 0o700, UID: f.UID, GID: f.GID, User: f.User, Group: f.Group}
+}
+
+// makeDirectories creates a missing directory of a file, and its parents.
+func (p placer) makeDirectories(dir string, f snapshot.HostFile) error {
+	if !isMissing(dir) {
+		return nil
+	}
+	if err := p.makeDirectories(filepath.Dir(dir), f); err != nil {
+		return err
+	}
+	d, isKept := f.Directories[dir]
+	if !isKept {
+		d = closedDirectory(f)
+	}
+	if d.Link == "" {
+		return p.makeDirectory(dir, d)
+	}
+	if err := p.makeDirectory(filepath.Join(filepath.Dir(dir), d.Link), d); err != nil || !isMissing(dir) {
+		return err
+	}
+	return os.Symlink(d.Link, dir)
+}
+
+func (p placer) makeDirectory(dir string, d snapshot.HostDirectory) error {
+	if !isMissing(dir) {
+		return nil
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	if os.Geteuid() != 0 {
+		return os.Chmod(dir, fs.FileMode(d.Mode)&0o755|0o700) // it has another owner and group than before
+	}
+	uid, gid := p.owner(dir, d)
+	if err := os.Chown(dir, uid, gid); err != nil {
+		return err
+	}
+	return os.NewSyscallError("chmod "+dir, syscall.Chmod(dir, d.Mode))
+}
+
+// owner returns the ids that the owner of d has on this host. Root replaces an unknown name, because its old id may
+// belong to somebody else here.
+func (p placer) owner(name string, d snapshot.HostDirectory) (uid, gid int) {
+	uid, hasUser := userID(d.User, d.UID)
+	gid, hasGroup := groupID(d.Group, d.GID)
+	if !hasUser || !hasGroup {
+		owner := cmp.Or(d.User, strconv.Itoa(uid)) + ":" + cmp.Or(d.Group, strconv.Itoa(gid))
+		p.log.Warn("this host lacks a user or group, and root takes its place: create it, then run the command",
+			"command", fmt.Sprintf("chown %s %s", text.Quote(owner), text.Quote(name)))
+	}
+	return uid, gid
+}
+
+func userID(name string, old int) (id int, ok bool) {
+	if name == "" || old == 0 {
+		return old, true
+	}
+	u, err := user.Lookup(name)
+	if err == nil {
+		id, err = strconv.Atoi(u.Uid)
+	}
+	return id, err == nil
+}
+
+func groupID(name string, old int) (id int, ok bool) {
+	if name == "" || old == 0 {
+		return old, true
+	}
+	g, err := user.LookupGroup(name)
+	if err == nil {
+		id, err = strconv.Atoi(g.Gid)
+	}
+	return id, err == nil
+}

@@ -1,0 +1,39 @@
+package installer
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// SharedSettings returns the values of the settings and variables that can name files which a new host needs.
+func (i *Installer) SharedSettings() (values []string) {
+	args := slices.Concat(i.Server.Configured, i.Server.Args)
+	for _, variable := range slices.Sorted(maps.Keys(i.Server.Environment)) {
+		if name, ok := strings.CutPrefix(variable, strings.ToUpper(i.Name)+"_"); ok {
+			args = append(args, "--"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+i.Server.Environment[variable])
+		}
+	}
+	name := ""
+	for _, value := range args {
+		if strings.HasPrefix(value, "-") {
+			name, value, _ = strings.Cut(strings.TrimLeft(value, "-"), "=")
+		}
+		if !slices.ContainsFunc(i.Unshared, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
+// IsConfig reports whether a file is the configuration of the installer on this host, or a drop-in of it.
+func (i *Installer) IsConfig(name string) bool {
+	return name == i.Server.Config || path.Dir(name) == i.Server.Config+".d"
+}
+
+// Reissues reports whether the installer replaces a certificate or its key at each run.
+func (i *Installer) Reissues(name string) bool {
+	matches, _ := path.Match(i.Reissued, name) // the pattern is a constant
+	return matches
+}

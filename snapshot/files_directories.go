@@ -1,0 +1,95 @@
+package snapshot
+
+import (
+	"archive/tar"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// directoriesRecord is the PAX record of a file that describes the directories above it. Earlier versions of etcdha refuse
+// entries for directories, and tar warns of any keyword of our own.
+const directoriesRecord = "comment"
+
+// HostDirectory is a directory above a [HostFile].
+type HostDirectory struct {
+	Mode  uint32 `json:"mode"` // as for chmod(2)
+	UID   int    `json:"uid"`
+	GID   int    `json:"gid"`
+	User  string `json:"user,omitempty"`
+	Group string `json:"group,omitempty"`
+	// Link is set for a symbolic link to a directory beside it, and is the name of that. The other fields describe the target.
+	Link string `json:"link,omitempty"`
+}
+
+// headerOf returns the header for a file with this absolute path.
+func headerOf(name string, info fs.FileInfo) (*tar.Header, error) {
+	dirs := make(map[string]HostDirectory)
+	for dir := filepath.Dir(name); dir != "/"; dir = filepath.Dir(dir) {
+		d, err := readDirectory(dir)
+		if err != nil {
+			return nil, err
+		}
+		dirs[dir] = d
+	}
+	record, err := json.Marshal(dirs)
+	if err != nil {
+		return nil, err
+	}
+	owner, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return nil, err
+	}
+	return &tar.Header{
+		Typeflag: tar.TypeReg, Name: strings.TrimPrefix(name, "/"), Mode: int64(info.Mode().Perm()), Size: info.Size(), ModTime: info.ModTime(),
+		Uid: owner.Uid, Gid: owner.Gid, Uname: owner.Uname, Gname: owner.Gname,
+		Format: tar.FormatPAX, PAXRecords: map[string]string{directoriesRecord: string(record)},
+	}, nil
+}
+
+func readDirectory(dir string) (HostDirectory, error) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return HostDirectory{}, err
+	}
+	h, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return HostDirectory{}, err
+	}
+	return HostDirectory{
+		Mode: uint32(h.Mode & 0o7777), UID: h.Uid, GID: h.Gid, User: h.Uname, Group: h.Gname, Link: linkBeside(dir, info),
+	}, nil
+}
+
+// linkBeside returns [HostDirectory.Link]. Other links may lead to a disk that a new host lacks, so they count as directories.
+func linkBeside(dir string, target fs.FileInfo) string {
+	link, err := os.Readlink(dir)
+	if err != nil {
+		return ""
+	}
+	name := filepath.Base(link)
+	if beside, err := os.Lstat(filepath.Join(filepath.Dir(dir), name)); err != nil || !os.SameFile(beside, target) || !isBaseName(name) {
+		return ""
+	}
+	return name
+}
+
+func isBaseName(name string) bool { return name != "." && name != ".." && !strings.Contains(name, "/") }
+
+// directoriesIn returns [HostFile.Directories].
+func directoriesIn(h *tar.Header) (dirs map[string]HostDirectory, _ error) {
+	if record, ok := h.PAXRecords[directoriesRecord]; ok {
+		if err := json.Unmarshal([]byte(record), &dirs); err != nil {
+			return nil, fmt.Errorf("directories of %q: %w", h.Name, err)
+		}
+	}
+	for name, d := range dirs {
+		if !isBaseName(d.Link) {
+			return nil, fmt.Errorf("%q has the invalid link %q", name, d.Link)
+		}
+	}
+	return dirs, nil
+}
