@@ -527,6 +527,12 @@ var troubles = []trouble{
 		o.stores[0].Backups[0].Started, o.stores[0].files = now.Add(-200*day), false
 		o.stores = append(o.stores, store{Store: status.Store{URL: "/var/backups", Read: now, Backups: []status.Backup{{ID: "b2", Started: now.Add(-time.Hour), Rung: status.Rehearsed}}}, directory: true, files: true})
 	}},
+	{"the kept files lack a key of Secrets", func(_ *testing.T, o *observation) {
+		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "the kept files lack a key", LacksKeys: true}
+	}},
+	{"a KMS has the key of Secrets", func(_ *testing.T, o *observation) {
+		o.stores[0].Backups[0].Encryption = status.Stage{Verdict: "not-comparable", Detail: "a backup cannot hold the key of the KMS"}
+	}},
 	{"no backup has the keys of kubeadm", func(_ *testing.T, o *observation) {
 		o.stores[0].files = false
 		const pki = "/etc/kubernetes/pki/"

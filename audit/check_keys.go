@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // keyFlags name the files without which a restored database is of little use.
@@ -12,9 +15,20 @@ var keyFlags = []string{
 	"service-account-key-file", "service-account-signing-key-file", "service-account-private-key-file", "encryption-provider-config",
 }
 
-// judgeKeys passes if any files are kept outside of this host: a backup names them only to those who can decrypt it. Copies
-// elsewhere cannot be seen, and the operator has to confirm them.
 func judgeKeys(o *observation, r *Result) {
+	c := o.cluster(o.stores)
+	for _, reason := range status.JudgeEncryption(*c) {
+		r.fail(reason.Hint, "%s", reason.Text)
+	}
+	judgeKeptFiles(o, r)
+	if stage := c.Encryption(); stage.Verdict == string(snapshot.NotComparable) {
+		r.needs("your confirmation that a new host gets all keys, as --skip %s=WHERE: %s", r.ID, stage.Detail)
+	}
+}
+
+// judgeKeptFiles passes if any files are kept outside of this host: a backup names them only to those who can decrypt it. Copies
+// elsewhere cannot be seen, and the operator has to confirm them.
+func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {
 		return
 	}

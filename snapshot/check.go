@@ -28,6 +28,8 @@ const (
 	RungRecords   = "records"
 	RungLive      = "live"
 	RungFiles     = "files" // those that are kept beside the snapshot
+
+	RungEncryption = "encryption" // the kept files decrypt the objects; only in a rehearsal
 )
 
 // Check is the result of one check.
@@ -36,6 +38,10 @@ type Check struct {
 	Verdict Verdict `json:"verdict"`
 	Detail  string  `json:"detail"`
 	Seconds float64 `json:"seconds"` // duration
+
+	// LacksKeys is set if the kept files do not decrypt every object. The verdict is then NotComparable: after a Mismatch, every
+	// version would take the snapshot for damaged, and would neither choose nor keep it.
+	LacksKeys bool `json:"lacksKeys,omitempty"`
 }
 
 // Checks are the checks of a verification or a rehearsal, in order.

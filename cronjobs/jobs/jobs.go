@@ -46,6 +46,9 @@ type Options struct {
 	// Now has to be monotonic, as time.Now is.
 	Now func() time.Time
 	Log *slog.Logger
+
+	// OnEncryption gets the check [snapshot.RungEncryption] of each rehearsal, in place of the log. It may be nil.
+	OnEncryption func(snapshot.Check)
 }
 
 // Worker does the jobs of one cluster. It is a [cronjobs.Worker].

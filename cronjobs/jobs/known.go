@@ -56,7 +56,7 @@ func (w *Worker) know(ctx context.Context, c *vault, l snapshot.Listing, before 
 	k.Backup = observed.Backup(b)
 	k.Verified, k.Rehearsed, k.Rehearsal, k.RehearsalTime = before.Verified, before.Rehearsed, before.Rehearsal, before.RehearsalTime
 	if before.ID != "" {
-		k.Rung = before.Rung
+		k.Rung, k.Encryption = before.Rung, before.Encryption
 	}
 	k.objects, k.isWhole = snapshot.Manifest{Stored: b.Stored, Files: b.Files}, l.HasObjectsOf(b.Manifest)
 	k.err = observed.Prove(ctx, c.Catalog, b, &k.Backup)

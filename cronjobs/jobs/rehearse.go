@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -118,16 +119,7 @@ func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) 
 	if err := rehearsal.Check(b.DB.Size, b.DB.Size, o); err != nil { // before it is downloaded
 		return err
 	}
-	found, spool, err := v.VerifyBackup(ctx, b, w.SpoolDir, w.Now)
-	if err != nil {
-		return err
-	}
-	size := int64(0)
-	if spool != nil {
-		defer spool.Close()
-		size = spool.Size()
-	}
-	checks, logs, err := rehearsal.RunVerified(ctx, found, spool, size, o)
+	checks, logs, err := source.FromBackup(v.Catalog, b, w.Now).Rehearse(ctx, o)
 	w.keepLogs(v.name, logs)
 	if err != nil {
 		return err
@@ -156,6 +148,17 @@ func (w *Worker) rehearsalOptions() rehearsal.Options {
 	}
 	return rehearsal.Options{
 		Members: r.Members, Command: command, Dir: w.SpoolDir, Kubernetes: r.Kubernetes,
-		Now: w.Now, Random: w.Random, Log: w.Log,
+		Now: w.Now, Random: w.Random, Log: w.Log, OnCheck: w.reportEncryption,
+	}
+}
+
+// reportEncryption hands on or logs what a rehearsal has found about keys. A CronJob has no page that would show it.
+func (w *Worker) reportEncryption(check snapshot.Check) {
+	switch {
+	case check.Name != snapshot.RungEncryption:
+	case w.OnEncryption != nil:
+		w.OnEncryption(check)
+	case check.LacksKeys:
+		w.Log.Warn("a new host could not decrypt all objects", "reason", check.Detail, "hint", installer.KeepKeys)
 	}
 }

@@ -28,6 +28,9 @@ func (s *scrape) cluster(c *status.Cluster) {
 	if c.KeyErr != "" {
 		s.put(wrongIdentity, 1, c.Name)
 	}
+	if c.Encryption().LacksKeys {
+		s.put(lacksKeys, 1, c.Name)
+	}
 	for _, v := range c.Coverages(s.now) {
 		s.capture(c.Name, &v)
 	}

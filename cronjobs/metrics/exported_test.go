@@ -47,6 +47,7 @@ func everything(t *testing.T) *world {
 	w.of().Findings = []status.Finding{{Severity: "critical", Code: "two-clusters"}}
 	w.of().Emergency = &status.Emergency{}
 	w.of().KeyErr = "no identity opens it"
+	w.of().Latest(status.Rehearsed).Encryption.LacksKeys = true
 	w.of().Stores[0].Tampering.Searched, w.of().Stores[0].Expires = true, noon
 	captured(w.of())
 	w.Use([]config.Webhook{{Name: "on-call"}})

@@ -56,6 +56,7 @@ var (
 	clusterMargin   = gauge("cluster_quorum_margin", "Number of voters that can fail without loss of quorum; negative without a quorum.", "cluster")
 	dataLost        = gauge("cluster_data_lost", "1 if the cluster lacks the data of its newest trusted backup.", "cluster")
 	wrongIdentity   = gauge("cluster_wrong_identity", "1 if the identities of this instance do not open its backups. Absent otherwise.", "cluster")
+	lacksKeys       = gauge("cluster_lacks_keys", "1 if the newest rehearsed backup lacks a key of its objects. Absent otherwise.", "cluster")
 	clusterAlarm    = gauge("cluster_alarm", "Always 1; absent unless etcd has the alarm.", "cluster", "alarm", "member")
 	clusterFinding  = gauge("cluster_finding", "Always 1 for each problem of the members. code and severity (critical or warning) are those of etcdha member status -w json.", "cluster", "code", "severity")
 	memberHealthy   = gauge("member_healthy", "1 if the member answers, follows the leader and is up to date.", "cluster", "member")

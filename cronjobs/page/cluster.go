@@ -205,9 +205,12 @@ func lastRehearsal(c *status.Cluster, now time.Time) *rehearsal {
 	var total, longest float64
 	for _, s := range last.Rehearsal {
 		total, longest = total+s.Seconds, max(longest, s.Seconds)
-		r.Passed = r.Passed && s.Verdict != "mismatch"
 	}
 	for _, s := range last.Rehearsal {
+		if s.LacksKeys {
+			s.Verdict = "mismatch"
+		}
+		r.Passed = r.Passed && s.Verdict != "mismatch"
 		r.Stages = append(r.Stages, stage{s, fmt.Sprintf("%.2f s", s.Seconds), percent(100 * s.Seconds / max(longest, 1e-9))})
 	}
 	r.Total = took(time.Duration(total * float64(time.Second)))

@@ -62,6 +62,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 	j.backups()
 	j.sameKeys()
 	j.restore()
+	j.encryption()
 	j.stores()
 	j.foreignStore()
 	j.namesakes()

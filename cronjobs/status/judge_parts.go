@@ -23,6 +23,13 @@ func JudgeDaemons(c Cluster, now time.Time) []Reason {
 	return j.reasons
 }
 
+// JudgeEncryption returns the reasons of [Judge] about keys of Secrets that the backups lack.
+func JudgeEncryption(c Cluster) []Reason {
+	j := &judgement{Cluster: &c}
+	j.encryption()
+	return j.reasons
+}
+
 // JudgeJob returns the reasons of [Judge] about results of snapshot, verify or rehearse that are missing or overdue in the stores.
 func JudgeJob(c Cluster, name jobname.Name, now time.Time) []Reason {
 	j := &judgement{Cluster: &c, now: now}

@@ -163,6 +163,7 @@ type Backup struct {
 	Rehearsed         time.Time // zero: never
 	Rehearsal         []Stage   // of the newest rehearsal
 	RehearsalTime     time.Time // time of that rehearsal, whether it passed or not; zero: never, or not known
+	Encryption        Stage     // of that rehearsal; zero: no object was found to be encrypted at rest
 	Held              bool
 	Encrypted         bool
 	Recipients        []string // fingerprints of the keys that open it
@@ -174,6 +175,8 @@ type Stage struct {
 	Verdict string // match, mismatch, not-comparable, not-asked
 	Detail  string
 	Seconds float64
+
+	LacksKeys bool // the kept files do not decrypt every object
 }
 
 // Certificate is a certificate in use, with its expiry.

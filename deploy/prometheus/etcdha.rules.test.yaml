@@ -1260,6 +1260,21 @@ tests:
         description: >-
           They can still be restored. Replace the credentials of the store. To see what was done and when: etcdha status
 
+- name: EtcdhaBackupLacksKeys fires after a rehearsal has missed a key
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_cluster_lacks_keys{cluster="edge", instance="a"}', values: _ _ 1x3}
+  alert_rule_test:
+  - {eval_time: 1m, alertname: EtcdhaBackupLacksKeys}
+  - eval_time: 4m
+    alertname: EtcdhaBackupLacksKeys
+    exp_alerts:
+    - exp_labels: {cluster: edge, severity: critical}
+      exp_annotations:
+        summary: The backup of edge lacks a key of the encryption at rest.
+        description: >-
+          If all hosts are lost, its Secrets cannot be decrypted. To see which key, and how to keep it: etcdha status
+
 - name: EtcdhaStoreCredentialsExpire fires when its limit is passed
   interval: 1m
   input_series:

@@ -70,6 +70,7 @@ func TestLostObjectsComeBack(t *testing.T) {
 	}
 	c.editsAreLogged()
 	c.oldVersionsComeBack()
+	c.keptFilesDecrypt()
 }
 
 func onlyChosenPort(manifest string) bool {

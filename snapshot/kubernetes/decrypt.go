@@ -7,7 +7,7 @@ import (
 	"crypto/cipher"
 	"errors"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"golang.org/x/crypto/nacl/secretbox"
 
@@ -32,14 +32,37 @@ var ciphers = map[string]func(secret []byte) (open func(sealed, etcdKey []byte) 
 	"aescbc": aesCBC, "aesgcm": aesGCM, "secretbox": secretBox,
 }
 
-const encryptedPrefix = "k8s:enc:"
+const (
+	encryptedPrefix = "k8s:enc:"
+	kmsProvider     = "kms"
+)
 
 // Decrypt returns the plain value of a key of etcd. A value that is not encrypted is returned as it is.
 func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	if !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return value, nil
 	}
-	var wrong error
+	plain, wrong := d.open(key, value)
+	if plain != nil {
+		return plain, nil
+	}
+	if wrong != nil {
+		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong), "use the --encryption-config from the time of the snapshot")
+	}
+	provider, name := keyOf(value)
+	if provider == kmsProvider {
+		return nil, fail.WithHint(fail.Usagef("encrypted by the KMS plugin %q, which only kube-apiserver can ask", name),
+			"restore the snapshot into a new cluster whose kube-apiserver has the plugin, and read the objects there")
+	}
+	if d.file != "" {
+		return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s, which %s does not have", name, provider, d.file), "use the --encryption-config from the time of the snapshot")
+	}
+	return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s", name, provider),
+		"give --encryption-config with the file of kube-apiserver's --encryption-provider-config")
+}
+
+// open decrypts an encrypted value. Both results are nil if no key has its name.
+func (d *Decrypter) open(key, value []byte) (_ []byte, wrong error) {
 	for _, k := range d.keys {
 		sealed, ok := bytes.CutPrefix(value, []byte(k.prefix))
 		if !ok {
@@ -51,20 +74,19 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		}
 		wrong = cmp.Or(err, errSealed) // kube-apiserver also tries the other keys of this name
 	}
-	if wrong != nil {
-		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong), "use the --encryption-config from the time of the snapshot")
+	return nil, wrong
+}
+
+// keyPrefix matches the provider and the name of a key. k3s ends the names of rotated keys with a time, which has colons.
+var keyPrefix = regexp.MustCompile(`^` + encryptedPrefix + `(\w+):\w+:([^:[:cntrl:]]*(?::\d\d:\d\d(?:Z|[+-]\d\d:\d\d))?):`)
+
+// keyOf returns the key that an encrypted value names, and nothing of the rest of the value.
+func keyOf(value []byte) (provider, name string) {
+	found := keyPrefix.FindSubmatch(value[:min(len(value), 512)])
+	if found == nil {
+		return "unknown", "unknown"
 	}
-	parts := strings.SplitN(string(value[len(encryptedPrefix):min(len(value), 512)]), ":", 4)
-	provider, name := parts[0], parts[min(2, len(parts)-1)]
-	if provider == "kms" {
-		return nil, fail.WithHint(fail.Usagef("encrypted by the KMS plugin %q, which only kube-apiserver can ask", name),
-			"restore the snapshot into a new cluster whose kube-apiserver has the plugin, and read the objects there")
-	}
-	if d.file != "" {
-		return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s, which %s does not have", name, provider, d.file), "use the --encryption-config from the time of the snapshot")
-	}
-	return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s", name, provider),
-		"give --encryption-config with the file of kube-apiserver's --encryption-provider-config")
+	return string(found[1]), string(found[2])
 }
 
 // isStored reports whether a value has one of the forms in which kube-apiserver stores objects.

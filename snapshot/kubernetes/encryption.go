@@ -35,6 +35,10 @@ func ReadEncryptionConfig(file string) (*Decrypter, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseEncryptionConfig(file, content)
+}
+
+func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 	var config encryptionConfiguration
 	if err := yaml.Unmarshal(content, &config); err != nil {
 		return nil, fail.Usagef("%s is not an EncryptionConfiguration: %s", file, causeOf(err, content))

@@ -234,11 +234,21 @@ const encryption = `{kind: EncryptionConfiguration, resources: [{resources: [sec
 
 // seal encrypts a value as a provider of kube-apiserver does.
 func seal(t *testing.T, provider, key, value string) string {
-	block, err := aes.NewCipher([]byte("0123456789abcdef"))
+	secret := "0123456789abcdef"
+	if provider == "secretbox" {
+		secret += secret
+	}
+	return storageKey{provider, "key1", secret}.seal(t, key, value)
+}
+
+type storageKey struct{ provider, name, secret string }
+
+func (k storageKey) seal(t *testing.T, key, value string) string {
+	block, err := aes.NewCipher([]byte(k.secret))
 	must(t, err)
 	nonce := bytes.Repeat([]byte{7}, 24)
 	sealed := ""
-	switch provider {
+	switch k.provider {
 	case "aescbc":
 		padding := aes.BlockSize - len(value)%aes.BlockSize
 		padded := append([]byte(value), bytes.Repeat([]byte{byte(padding)}, padding)...)
@@ -249,10 +259,10 @@ func seal(t *testing.T, provider, key, value string) string {
 		must(t, err)
 		sealed = string(gcm.Seal(nonce[:12], nonce[:12], []byte(value), []byte("/registry/"+key)))
 	case "secretbox":
-		secret := [32]byte([]byte("0123456789abcdef0123456789abcdef"))
+		secret := [32]byte([]byte(k.secret))
 		sealed = string(secretbox.Seal(nonce, []byte(value), (*[24]byte)(nonce), &secret))
 	}
-	return "k8s:enc:" + provider + ":v1:key1:" + sealed
+	return "k8s:enc:" + k.provider + ":v1:" + k.name + ":" + sealed
 }
 
 func TestEncryptedAtRest(t *testing.T) {

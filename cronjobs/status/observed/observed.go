@@ -62,7 +62,7 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 		return err
 	}
 	seen.Rung, seen.Verified, seen.Rehearsed = status.Listed, time.Time{}, time.Time{}
-	seen.Rehearsal, seen.RehearsalTime = nil, time.Time{}
+	seen.Rehearsal, seen.RehearsalTime, seen.Encryption = nil, time.Time{}, status.Stage{}
 	if verified != nil && verified.Sound() {
 		seen.Rung = status.Sampled
 		if verified.Reached(snapshot.RungStructure) {
@@ -71,6 +71,11 @@ func Prove(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup, seen *s
 	}
 	if rehearsed != nil {
 		seen.Rehearsal, seen.RehearsalTime = stages(rehearsed.Checks), rehearsed.Time
+	}
+	for _, stage := range seen.Rehearsal {
+		if stage.Name == snapshot.RungEncryption {
+			seen.Encryption = stage
+		}
 	}
 	if rehearsed != nil && rehearsed.Sound() {
 		seen.Rung, seen.Rehearsed = status.Rehearsed, rehearsed.Time
@@ -97,7 +102,7 @@ func damaged(r, other *snapshot.Report) bool {
 func stages(checks snapshot.Checks) []status.Stage {
 	var out []status.Stage
 	for _, c := range checks {
-		out = append(out, status.Stage{Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds})
+		out = append(out, status.Stage{Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds, LacksKeys: c.LacksKeys})
 	}
 	return out
 }

@@ -71,6 +71,13 @@ var Situations = []Situation{
 			b.Rehearsal[6].Verdict, b.Rehearsal[6].Detail = "mismatch", "m2 has 41 keys less than the snapshot"
 		})
 	}},
+	{"key of Secrets missing", status.Danger, "a new host could not decrypt: the kept files lack the key", func(c *status.Cluster) {
+		b := c.Latest(status.Rehearsed)
+		b.Encryption = status.Stage{
+			Name: "encryption", Verdict: "not-comparable", Detail: "the kept files lack the key aescbc:key2 (31 objects)", LacksKeys: true,
+		}
+		b.Rehearsal = append(b.Rehearsal, b.Encryption)
+	}},
 	{"rehearsed by hand since", status.Safe, "can restore to 21 minutes ago", func(c *status.Cluster) {
 		failed(c.Job(jobname.Rehearse), "verification", "keys: m2 has 41 keys less than the snapshot", "compare it with the backup before it")
 		eachStore(c, func(s *status.Store) {

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -23,8 +24,14 @@ var marks = map[snapshot.Verdict]struct{ text, colour string }{
 // PrintCheck prints a check when it is done.
 func PrintCheck(w io.Writer, check snapshot.Check) {
 	mark := marks[check.Verdict]
+	if check.LacksKeys {
+		mark.text, mark.colour = "RISK", Red
+	}
 	took := Elapsed(w, time.Duration(check.Seconds*float64(time.Second)))
 	fmt.Fprintf(w, "  %s  %-15s %s%s\n", Paint(w, mark.colour, mark.text), check.Name, text.Line(check.Detail), took)
+	if check.LacksKeys {
+		PrintIndented(w, "        ", installer.KeepKeys)
+	}
 }
 
 // PrintChecks prints one line for each check.

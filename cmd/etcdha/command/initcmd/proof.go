@@ -3,6 +3,7 @@ package initcmd
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -78,6 +79,9 @@ func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) err
 	if err != nil {
 		return err
 	}
+	var found keyChecks
+	service.Jobs.OnEncryption = found.add
+	defer found.each(p.report)
 	stop := p.Waiting(func() string { return string(job) })
 	defer stop()
 	return service.Once(ctx, func(r daemon.Outcome) {
@@ -85,4 +89,28 @@ func (p proof) runJob(ctx context.Context, f *config.File, job jobname.Name) err
 			p.report(snapshot.Check{Name: string(job), Verdict: snapshot.Match, Detail: r.Summary})
 		}
 	})
+}
+
+// keyChecks collects what the rehearsals in all stores find about the keys of Secrets. A missing key does not end the setup: backups
+// without it are better than none.
+type keyChecks struct {
+	mu     sync.Mutex
+	checks snapshot.Checks
+}
+
+func (k *keyChecks) add(check snapshot.Check) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	check.Seconds = 0
+	if !slices.Contains(k.checks, check) {
+		k.checks = append(k.checks, check)
+	}
+}
+
+func (k *keyChecks) each(report func(snapshot.Check)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, check := range k.checks {
+		report(check)
+	}
 }

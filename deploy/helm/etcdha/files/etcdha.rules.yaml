@@ -55,6 +55,14 @@ groups:
       description: >-
         Nothing proves that anybody can restore them. Give the private key of one of the recipients in identityFiles.
 
+  - alert: EtcdhaBackupLacksKeys
+    expr: max by (cluster) (etcdha_cluster_lacks_keys) == 1
+    labels: {severity: critical}
+    annotations:
+      summary: The backup of {{ $labels.cluster }} lacks a key of the encryption at rest.
+      description: >-
+        If all hosts are lost, its Secrets cannot be decrypted. To see which key, and how to keep it: etcdha status
+
   - alert: EtcdhaBackupSuspicious
     expr: max by (cluster, store) (etcdha_backup_suspicious) == 1
     labels: {severity: warning}

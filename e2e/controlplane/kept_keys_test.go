@@ -1,0 +1,32 @@
+//go:build linux
+
+package controlplane
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+)
+
+// keptFilesDecrypt rehearses a backup that keeps the file of kube-apiserver, and another in which two of its three keys are changed.
+func (c *cluster) keptFilesDecrypt() {
+	c.t.Helper()
+	key, err := age.GenerateX25519Identity()
+	check(c.t, err)
+	identity, kept := filepath.Join(c.dir, "identity"), filepath.Join(c.dir, "kept.yaml")
+	check(c.t, os.WriteFile(identity, []byte(key.String()), 0o600))
+	rehearseWith := func(config string) string {
+		store := "--store=" + c.t.TempDir()
+		check(c.t, os.WriteFile(kept, []byte(config), 0o600))
+		c.must("etcdha", "snapshot", "save", store, "--with-files="+kept, "--encrypt-to="+key.Recipient().String())
+		return c.must("etcdha", "restore", "rehearse", "latest", store, "--members=1", "--identity="+identity)
+	}
+	expect.Contains(c.t, rehearseWith(encryptedAtRest), "ok    encryption", "with the keys aescbc:key1, aesgcm:key1 and secretbox:key2")
+	changed := strings.NewReplacer("secret: MDEy", "secret: AAAA", "key2", "key3").Replace(encryptedAtRest)
+	expect.Contains(c.t, rehearseWith(changed),
+		"RISK  encryption", "another key under the name aescbc:key1", "lack the key secretbox:key2", "with the key aesgcm:key1")
+}

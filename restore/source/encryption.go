@@ -1,0 +1,101 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
+	"github.com/etcdha/etcdha/storage/seal"
+)
+
+// checkEncryption decrypts the objects of a backup with its kept files alone. It returns no check if nothing is encrypted at rest.
+func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) (snapshot.Checks, error) {
+	isReadable := v.Report != nil && v.Checks.ContentErr() == nil
+	if s.Backup == nil || !isReadable || len(v.Report.Values.Encrypted) == 0 {
+		return nil, nil
+	}
+	start := s.now()
+	files, err := s.keptFiles(ctx)
+	isUnknown := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
+	if err != nil && !isUnknown {
+		return nil, err
+	}
+	uses, err := kubernetes.TryKeys(ctx, v.DB, files)
+	if err != nil || len(uses) == 0 {
+		return nil, err
+	}
+	var check snapshot.Check
+	switch {
+	case s.Backup.Files == nil:
+		check.Verdict, check.Detail = snapshot.NotAsked, "the backup keeps no files; a new host needs "+nameKeys(uses)
+	case isUnknown:
+		check.Verdict, check.Detail = snapshot.NotComparable, "the kept files cannot be read here; a new host needs "+nameKeys(uses)
+	default:
+		check = judgeKeys(uses)
+	}
+	check.Name, check.Seconds = snapshot.RungEncryption, s.now().Sub(start).Seconds()
+	return snapshot.Checks{check}, nil
+}
+
+// keptFiles returns the contents of the files of the backup by path.
+func (s *Source) keptFiles(ctx context.Context) (map[string][]byte, error) {
+	files := make(map[string][]byte)
+	if s.Backup.Files == nil {
+		return files, nil
+	}
+	archive, err := s.Catalog.Files(ctx, s.Backup)
+	if err != nil {
+		return nil, err
+	}
+	all, err := archive.All()
+	for _, f := range all {
+		files[f.Name] = f.Data
+	}
+	return files, err
+}
+
+// judgeKeys names keys, but neither objects nor files: reports are not encrypted.
+func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
+	var lacking, plugins []string
+	var proven []kubernetes.KeyUse
+	var decrypted int64
+	for _, u := range uses {
+		key := fmt.Sprintf("%s (%s)", u.Name, text.Count(u.Unread, "object"))
+		switch {
+		case u.IsKMS:
+			plugins = append(plugins, "a backup cannot hold the key of the KMS plugin "+key)
+		case u.Differs:
+			lacking = append(lacking, "the kept files have another key under the name "+key)
+		case u.Unread > 0:
+			lacking = append(lacking, "the kept files lack the key "+key)
+		default:
+			proven, decrypted = append(proven, u), decrypted+u.Objects
+		}
+	}
+	check := snapshot.Check{Verdict: snapshot.Match, LacksKeys: len(lacking) > 0}
+	parts := slices.Concat(lacking, plugins)
+	if len(parts) > 0 {
+		check.Verdict = snapshot.NotComparable
+	}
+	if len(proven) > 0 {
+		parts = append(parts, fmt.Sprintf("the kept files decrypt %s, with %s", text.Count(decrypted, "object"), nameKeys(proven)))
+	}
+	check.Detail = strings.Join(parts, "; ")
+	return check
+}
+
+func nameKeys(uses []kubernetes.KeyUse) string {
+	var names []string
+	for _, u := range uses {
+		names = append(names, u.Name)
+	}
+	return english.PluralWord(len(names), "the key ", "the keys ") + english.WordSeries(names, "and")
+}
