@@ -69,6 +69,7 @@ func setUpScript(env *testscript.Env) error {
 	env.Values[testKey{}] = env.T()
 	env.Setenv("PATH", strings.Join([]string{e2etest.Bin, e2etest.Tool("etcd37"), os.Getenv("PATH")}, string(os.PathListSeparator)))
 	env.Setenv("BIN", e2etest.Bin)
+	env.Setenv("CHART", filepath.Join(e2etest.Bin, "../deploy/helm/etcdha"))
 	env.Setenv("TMPDIR", filepath.Join(env.WorkDir, ".tmp"))
 	env.Setenv("NO_COLOR", "1")
 	return nil

@@ -5,7 +5,8 @@
 // renders them without Helm.
 //
 // What always holds: the same input renders the same bytes, and no object contains a
-// secret. A container has no capabilities. It can write only to its spool and to stores that
+// secret. A container has no capabilities, except to read the keys of an installer other than
+// kubeadm. It can write only to its spool and to stores that
 // are directories. It is root only if it uses files of the node. It has no rights in
 // Kubernetes, unless the job audit reads the Kubernetes in which it runs.
 package manifest

@@ -1,8 +1,10 @@
 package manifest_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -11,10 +13,11 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // Helm cannot read the tables of the Go code: which jobs a CronJob can run, with their deadlines and keys, how much memory a run
-// needs, and the defaults of the configuration. The chart has a template that is made from them.
+// needs, the defaults of the configuration, and the installers. The chart has a template that is made from them.
 func TestTablesOfTheChart(t *testing.T) {
 	generated(t, "../../deploy/helm/etcdha/templates/_tables.tpl", tables(t))
 }
@@ -64,7 +67,9 @@ func tables(t *testing.T) string {
 			Members     int    `json:"members"` // of a rehearsal
 			DataDir     string `json:"dataDir"`
 		} `json:"defaults"`
+		Installers map[string]installerRow `json:"installers"`
 	}
+	content.Installers = installers()
 	for _, name := range jobname.All {
 		if traits := name.Traits(); traits.CronJob {
 			content.Jobs = append(content.Jobs, job{name, short(traits.Deadline), strings.Join(config.Unused(name), " ")})
@@ -81,11 +86,35 @@ func tables(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return `{{/* Made from cronjobs/jobname, cronjobs/config, internal/footprint and internal/datadir by: go test ./cronjobs/manifest -args -update */}}
+	return `{{/* Made from the tables of the Go code by: go test ./cronjobs/manifest -args -update */}}
 {{- define "etcdha.tables" -}}
 ` + string(data) + `
 {{- end -}}
 `
+}
+
+type installerRow struct {
+	Keys     string   `json:"keys"`               // their usual directory
+	CA       string   `json:"ca"`                 // of etcd, below that
+	Settings []string `json:"settings,omitempty"` // directories
+	RunsEtcd bool     `json:"runsEtcd"`
+}
+
+func installers() map[string]installerRow {
+	all := make(map[string]installerRow)
+	for _, row := range installer.Table {
+		i := row("", "")
+		if !installer.IsWord(i.Word()) {
+			continue
+		}
+		r := installerRow{Keys: path.Dir(i.Keep[0]), RunsEtcd: i.RunsEtcd}
+		r.CA = strings.TrimPrefix(cmp.Or(i.CACert, i.Mark), r.Keys)
+		if i.Config != "" {
+			r.Settings = []string{path.Dir(i.Config), "/etc/systemd/system"}
+		}
+		all[i.Word()] = r
+	}
+	return all
 }
 
 // short writes a duration without zeros at its end, such as 10m.

@@ -7,6 +7,7 @@ import (
 
 // Server is how a host starts an installer that runs etcd.
 type Server struct {
+	UnitFile         string   // "" if none was found
 	Args             []string // of its unit, after the program
 	Environment      map[string]string
 	EnvironmentFiles []string

@@ -34,6 +34,13 @@ image:
   # Always, IfNotPresent or Never. "": the default of Kubernetes.
   pullPolicy: ""
 
+# The files of the node for which a word in "files" stands, such as kubeadm or k3s, and the settings that name them. Needed for
+# files outside of the usual directories. `etcdha init --print values` prints the list. They are mounted read-only.
+keptFiles: []
+
+# SELinux type of the pods that mount something of the node. "": the default of the runtime, for which you have to label the files.
+seLinuxType: spc_t
+
 # Size of the largest expected db in GiB, usually its quota. The memory of the containers depends on it.
 dbSizeGiB: 2
 

@@ -260,7 +260,7 @@ func (s *setup) printReminders(f *config.File) {
 func (s *setup) printNext(ctx context.Context, f *config.File) error {
 	switch {
 	case s.print == printValues:
-		return s.printValues()
+		return s.printValues(f)
 	case len(s.namedHosts()) > 0:
 		console.PrintNext(s.out, "etcdha status")
 	case s.wantsService() && len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // instances could not elect one

@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/duration"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
@@ -19,17 +20,21 @@ import (
 	"github.com/etcdha/etcdha/storage/s3"
 )
 
-// printValues prints the values of the chart, which are the text of the configuration.
-func (s *setup) printValues() error {
+// printValues prints the values of the chart: the text of the configuration, and the files to mount.
+func (s *setup) printValues(f *config.File) error {
+	kept, err := keptFilesValue(f)
+	if err != nil {
+		return err
+	}
 	content, err := os.ReadFile(s.config)
 	if err != nil {
 		return err
 	}
 	values := "config: |\n"
 	for line := range strings.Lines(string(textfile.Decode(content))) {
-		values += "  " + line
+		values += "  " + strings.TrimSuffix(line, "\n") + "\n"
 	}
-	if _, err := io.WriteString(console.DataWriter(s.Stdout), values); err != nil {
+	if _, err := io.WriteString(console.DataWriter(s.Stdout), values+kept); err != nil {
 		return err
 	}
 	console.Printf(s.out, "\nThe chart takes the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha --from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))

@@ -54,7 +54,7 @@ file, such as password and passwordFile, override each other.
 
 {{/*
 The cluster of (list defaults cluster) with its defaults filled in, as JSON. A section overrides that of the defaults key by
-key, except zones, whose keys are names of members.
+key, except zones, whose keys are names of members. The added key installer is also for jobs that do not read the key files.
 */}}
 {{- define "etcdha.cluster" -}}
 {{- /* Other templates read these sections, so every cluster has them. */ -}}
@@ -67,7 +67,7 @@ key, except zones, whose keys are names of members.
 {{- $_ := set $cluster $key (include (eq $key "jobs" | ternary "etcdha.jobs" "etcdha.section") (list $below $above) | fromJson) -}}
 {{- end -}}
 {{- end -}}
-{{- toJson $cluster -}}
+{{- set $cluster "installer" (include "etcdha.installer" $cluster) | toJson -}}
 {{- end -}}
 
 {{/* The configuration with the defaults filled into the clusters, as JSON. */}}

@@ -136,12 +136,10 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $files := dict -}}
 {{- range include "etcdha.files" $config | splitList "\n" -}}{{- $_ := set $files . $single -}}{{- end -}}
 {{- range $config.stores -}}{{- $_ := set $files (include "etcdha.caFile" .url) $single -}}{{- end -}}
-{{- $secrets := dict -}}{{- $directories := list -}}{{- $alone := list -}}
-{{- /* Files that backups keep. All that kubeadm and its documentation use is below one directory. */ -}}
+{{- $kept := include "etcdha.kept" (list .root $config.clusters $spool) | fromJson -}}
+{{- $secrets := dict -}}{{- $directories := concat $kept.directories $kept.optional -}}{{- $alone := $kept.alone -}}
+{{- range $kept.named -}}{{- $_ := set $files . false -}}{{- end -}}
 {{- range $config.clusters -}}
-{{- range kindIs "string" .files | ternary (list .files) .files -}}
-{{- if eq . "kubeadm" -}}{{- $directories = append $directories "/etc/kubernetes" -}}{{- else -}}{{- $_ := set $files . false -}}{{- end -}}
-{{- end -}}
 {{- /* A kubeconfig can name files beside it. */ -}}
 {{- $_ := set $files (.audit.kubeconfigFile | default "") false -}}
 {{- end -}}
@@ -158,9 +156,10 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- end -}}
 {{- end -}}
 {{- /* The data directory of the member on the node, to copy its db. A pod that uses nothing else of the node does without. */ -}}
-{{- $data := list -}}{{- $usual := (include "etcdha.tables" . | fromJson).defaults.dataDir -}}
+{{- $data := list -}}{{- $tables := include "etcdha.tables" . | fromJson -}}
 {{- range $cluster := $config.clusters -}}
-{{- if and .local (ne (.snapshotFrom | default "auto") "stream") (or .dataDir $directories $alone $writable) -}}
+{{- $usual := dig .installer "runsEtcd" false $tables.installers | ternary "" $tables.defaults.dataDir -}}
+{{- if and .local (or .dataDir $usual) (ne (.snapshotFrom | default "auto") "stream") (or .dataDir $directories $alone $writable) -}}
 {{- $directory := include "etcdha.path" (.dataDir | default $usual) -}}
 {{- include "etcdha.checkDirectory" (list (printf "dataDir: %s" $directory) $directory $spool "set snapshotFrom: stream") -}}
 {{- $data = append $data $directory -}}
@@ -171,6 +170,10 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- range $directories | uniq | sortAlpha -}}
 {{- if not (include "etcdha.inside" (list . (concat $readable $writable))) -}}{{- $readable = append $readable . -}}{{- end -}}
 {{- end -}}
+
+{{- /* Installers other than kubeadm give keys to users such as etcd and kube-apiserver. */ -}}
+{{- $otherOwners := false -}}
+{{- range $config.clusters -}}{{- if and .installer $readable -}}{{- $otherOwners = true -}}{{- end -}}{{- end -}}
 
 {{- /* The job audit reads the Kubernetes in which the pod runs, unless the cluster has a kubeconfig. */ -}}
 {{- $api := false -}}
@@ -188,5 +191,5 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $server := dict -}}
 {{- if ne $kind "CronJob" -}}{{- $server = include "etcdha.server" (list $config $hostNetwork) | fromJson -}}{{- end -}}
 {{- dict "kind" $kind "spool" $spool "variables" ($variables | uniq | sortAlpha) "secrets" $secrets "readable" $readable "writable" $writable "data" $data "files" $alone
-      "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
+      "optional" $kept.optional "otherOwners" $otherOwners "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
 {{- end -}}

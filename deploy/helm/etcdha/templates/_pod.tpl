@@ -37,6 +37,11 @@ securityContext:
   {{- end }}
   runAsUser: 0
   runAsGroup: 0
+  {{- with .root.Values.seLinuxType }}
+  # SELinux denies the files of the node to ordinary containers.
+  seLinuxOptions:
+    type: {{ toYaml . }}
+  {{- end }}
   {{- else }}
   runAsNonRoot: true
   runAsUser: 65532
@@ -87,6 +92,10 @@ containers:
       readOnlyRootFilesystem: true
       capabilities:
         drop: [ALL]
+        {{- if $needs.otherOwners }}
+        # Keys can belong to other users. Their mounts stay read-only.
+        add: [DAC_OVERRIDE]
+        {{- end }}
     {{- with .ports }}
     ports:
       {{- toYaml . | nindent 6 }}
@@ -134,6 +143,9 @@ volumes:
       path: {{ $dir | quote }}
       {{- if has $dir $needs.data }}
       # A node whose member has its data elsewhere must not stop the pod.
+      type: DirectoryOrCreate
+      {{- else if has $dir $needs.optional }}
+      # A node without these settings must not stop the pod.
       type: DirectoryOrCreate
       {{- else if has $dir $needs.files }}
       type: File

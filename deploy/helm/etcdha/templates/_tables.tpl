@@ -1,4 +1,4 @@
-{{/* Made from cronjobs/jobname, cronjobs/config, internal/footprint and internal/datadir by: go test ./cronjobs/manifest -args -update */}}
+{{/* Made from the tables of the Go code by: go test ./cronjobs/manifest -args -update */}}
 {{- define "etcdha.tables" -}}
 {
   "jobs": [
@@ -47,6 +47,40 @@
     "concurrency": 4,
     "members": 3,
     "dataDir": "/var/lib/etcd"
+  },
+  "installers": {
+    "k0s": {
+      "keys": "/var/lib/k0s/pki",
+      "ca": "/etcd/ca.crt",
+      "settings": [
+        "/etc/k0s",
+        "/etc/systemd/system"
+      ],
+      "runsEtcd": true
+    },
+    "k3s": {
+      "keys": "/var/lib/rancher/k3s/server",
+      "ca": "/tls/etcd/server-ca.crt",
+      "settings": [
+        "/etc/rancher/k3s",
+        "/etc/systemd/system"
+      ],
+      "runsEtcd": true
+    },
+    "kubespray": {
+      "keys": "/etc/ssl/etcd/ssl",
+      "ca": "/ca.pem",
+      "runsEtcd": false
+    },
+    "rke2": {
+      "keys": "/var/lib/rancher/rke2/server",
+      "ca": "/tls/etcd/server-ca.crt",
+      "settings": [
+        "/etc/rancher/rke2",
+        "/etc/systemd/system"
+      ],
+      "runsEtcd": true
+    }
   }
 }
 {{- end -}}

@@ -1,0 +1,38 @@
+package initcmd
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// keptFilesValue returns the value keptFiles as YAML, or "". The chart cannot look at a node, and knows only the usual directories.
+func keptFilesValue(f *config.File) (string, error) {
+	var words []string
+	for _, c := range f.Clusters {
+		words = append(words, c.WithFiles...)
+	}
+	words = slices.DeleteFunc(words, func(entry string) bool { return entry != kubeadm.Word && !installer.IsWord(entry) })
+	names, _, err := host.KeptFiles(words)
+	if err != nil || len(names) == 0 {
+		return "", err
+	}
+	if i := etcdflags.OfHost("/").Installer; i != nil && i.Server.UnitFile != "" {
+		names = slices.Concat(names, []string{i.Server.UnitFile}, i.Server.EnvironmentFiles)
+	}
+	var items []string
+	for _, name := range names {
+		if target, err := filepath.EvalSymlinks(name); err == nil { // a unit can name optional files
+			items = append(items, fmt.Sprintf("- %q\n", name), fmt.Sprintf("- %q\n", target))
+		}
+	}
+	slices.Sort(items)
+	return "keptFiles:\n" + strings.Join(slices.Compact(items), ""), nil
+}
