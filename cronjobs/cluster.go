@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -22,12 +24,13 @@ const (
 
 // cluster is a cluster of the configuration. When its configuration changes, a new one replaces it.
 type cluster struct {
-	o      *Options
-	gate   *gate // of the daemon
-	file   *config.File
-	config config.Cluster
-	since  time.Time // when this configuration of the cluster came into use
-	log    *slog.Logger
+	o       *Options
+	gate    *gate         // of the daemon
+	retries *rate.Limiter // of the daemon
+	file    *config.File
+	config  config.Cluster
+	since   time.Time // when this configuration of the cluster came into use
+	log     *slog.Logger
 
 	accepting context.Context // ends first: no attempt starts after that
 	refuse    context.CancelFunc
@@ -66,7 +69,7 @@ type cluster struct {
 }
 
 func newCluster(d *Daemon, file *config.File, cc config.Cluster) *cluster {
-	c := &cluster{o: &d.o, gate: &d.gate, file: file, config: cc, since: d.o.Now(), log: d.o.Log.With("cluster", cc.Name),
+	c := &cluster{o: &d.o, gate: &d.gate, retries: d.retries, file: file, config: cc, since: d.o.Now(), log: d.o.Log.With("cluster", cc.Name),
 		done: make(chan struct{}), again: make(chan struct{}, 1), look: make(chan struct{}, 1),
 		exclusive: make(chan struct{}, 1), captures: make(map[string]*status.Capture)}
 	c.accepting, c.refuse = context.WithCancel(context.Background())

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/notify"
@@ -72,8 +74,9 @@ type Elector interface {
 
 // Daemon runs the jobs of all clusters of a configuration.
 type Daemon struct {
-	o    Options
-	gate gate
+	o       Options
+	gate    gate
+	retries *rate.Limiter
 
 	reloading sync.Mutex // held by a reload
 
@@ -106,7 +109,7 @@ func New(o Options) (*Daemon, error) {
 	if o.Try == nil {
 		o.Try = func(*config.File, config.Cluster) error { return nil }
 	}
-	d := &Daemon{o: o}
+	d := &Daemon{o: o, retries: newRetryBudget()}
 	file, err := o.Load()
 	if err != nil {
 		return nil, err // it names file and lines

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/cronjobs/schedule"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -19,11 +18,10 @@ const (
 	askPeriod = 5 * time.Minute
 )
 
-// observe observes the cluster at once, each minute, and after each run; while a member is not healthy, more often. The
-// clusters of a fleet are observed at different seconds of the minute. observe returns when ctx ends or the cluster is stopped.
+// observe observes the cluster at once, each minute, and after each run; while a member is not healthy, more often.
+// It returns when ctx ends or the cluster is stopped.
 func (o *opened) observe(ctx context.Context) {
 	c := o.cluster
-	phase := schedule.Jitter(observePeriod, c.config.Name)
 	look := o.worker.Observe
 	for ctx.Err() == nil && c.accepting.Err() == nil {
 		c.contain("observation", func() {
@@ -32,9 +30,9 @@ func (o *opened) observe(ctx context.Context) {
 			o.catchUp()
 		})
 		look = o.worker.Observe
-		now := c.o.Now().Add(-phase)
-		pause := observePeriod - now.Sub(now.Truncate(observePeriod))
-		if w, ok := o.worker.(memberObserver); ok && pause > troubledPeriod && c.troubled() {
+		pause := c.untilTurn(observePeriod)
+		isUrgent := pause > troubledPeriod && c.troubled()
+		if w, ok := o.worker.(memberObserver); ok && isUrgent && c.mayRetry() {
 			look, pause = w.ObserveMembers, troubledPeriod
 		}
 		select {

@@ -67,15 +67,17 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 			return
 		}
 		hasChanged := c.noteReach(canSave, err != nil)
-		pause = reachPeriod
-		if err != nil {
+		pause = c.untilTurn(reachPeriod)
+		if err != nil && c.mayRetry() {
 			pause = reachRetry
 		}
 		if hasChanged && err != nil {
 			c.log.Warn("cannot reach the members or a store", "error", err, "hint", fail.Hint(err))
 		} else if hasChanged {
 			c.log.Info("reaches the members and the stores again")
-			signal(c.look)
+			if c.mayRetry() {
+				signal(c.look)
+			}
 		}
 	}
 }

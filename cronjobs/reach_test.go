@@ -3,6 +3,7 @@ package cronjobs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -107,5 +108,44 @@ func TestAllAreFitAfterACommonFailure(t *testing.T) {
 		w.change(func() { w.do = nil })
 		time.Sleep(5 * time.Minute)
 		first.staysActive()
+	})
+}
+
+type failingWorker struct {
+	Worker
+	checks *atomic.Int32
+}
+
+func (w failingWorker) Reach(context.Context) (bool, error) {
+	w.checks.Add(1)
+	return false, errors.New("no answer")
+}
+
+func TestFailedChecksOfAFleetAddLittleLoad(t *testing.T) {
+	tell(t, "2026-03-10T08:50:00Z", func(w *world) {
+		var fleet []config.Cluster
+		for i := range 100 {
+			fleet = append(fleet, named(fmt.Sprint("c", i)))
+		}
+		var checks atomic.Int32
+		n := w.node("a", fleet...)
+		n.o.Open = func(f *config.File, c config.Cluster) (Worker, error) {
+			worker, err := n.open(f, c)
+			return failingWorker{worker, &checks}, err
+		}
+		(&table{}).seat(n)
+		n.run()
+		defer n.stop()
+		time.Sleep(time.Minute)
+		checks.Store(0)
+		var total, peak int32
+		for range 60 {
+			time.Sleep(time.Second)
+			count := checks.Swap(0)
+			total, peak = total+count, max(peak, count)
+		}
+		if total < 400 || total > 470 || peak > 20 {
+			t.Errorf("%d checks in a minute, up to %d in a second; a healthy fleet has 400", total, peak)
+		}
 	})
 }
