@@ -2,8 +2,11 @@ package datadir
 
 import (
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/procfs"
 )
@@ -15,6 +18,25 @@ import (
 // Only the user of a process, and root, can see its files. On systems without /proc,
 // Running finds nothing.
 func Running() []Files {
+	before := scans.begun.Load()
+	scans.Lock()
+	defer scans.Unlock()
+	if scans.begun.Load() == before { // a scan that has begun after the call is current enough
+		scans.begun.Add(1)
+		scans.found = scanProcesses()
+	}
+	return slices.Clone(scans.found)
+}
+
+// scans lets concurrent callers share one scan. It reads every file descriptor of the host, and a daemon asks for each member of
+// each cluster.
+var scans struct {
+	sync.Mutex
+	begun atomic.Uint64
+	found []Files
+}
+
+func scanProcesses() []Files {
 	processes, err := procfs.AllProcs()
 	if err != nil {
 		return nil
