@@ -118,6 +118,7 @@ func withQuorum(ctx context.Context, config etcdclient.Config, url string, fn fu
 		}
 	case recovery.Answers:
 	}
+	config.DialTimeout = max(config.DialTimeout, answerTimeout) // a busy host needs seconds to hash a password
 	client, err := config.Dial(url)
 	if errors.Is(err, etcdclient.ErrLoginNeedsQuorum) || errors.Is(err, etcdclient.ErrLearnerLogin) {
 		return nil
