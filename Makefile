@@ -121,7 +121,10 @@ beside = printf '%s\n' '$(call gotest,stories,) $(2) $(filter $(1),$(STORIES))' 
   '$(4) $(call gotest,others,) $(3) $(filter-out $(STORIES),$(1))' | xargs -P 2 -L 1 env
 
 short := -timeout 15m -skip _long$$
-long  := -timeout 40m -run _long$$
+long   = -timeout 40m -run _long$$ -skip $(FLEET)
+
+# This test runs alone. Its 200 clients have limits in real time, and need more than their share of two busy cores.
+FLEET := TestAHundredClusters_long
 
 packages = $(filter-out ./e2e/controlplane ./e2e/install ./e2e/nodes,$(patsubst $(shell go list -m)/%,./%,$(shell go list ./...)))
 
@@ -148,7 +151,8 @@ test-long: bin/etcdha packages tools
 	$(Q)e2e/packages.sh prometheus-alertmanager
 	$(Q)$(compile) $(with_long)
 	$(say) test 'the tests that make test skips'
-	$(Q)$(call beside,$(with_long),$(long) -p 2 -parallel 3,$(long) -p 1 -parallel 4)
+	$(Q)$(call beside,$(with_long),$(long) -p 2 -parallel 3,$(long) -p 1 -parallel 4); \
+	status=$$?; $(call gotest,fleet,) -timeout 20m ./e2e/daemon -run $(FLEET) && exit $$status
 
 # Never from the cache: go does not see that Ceph has changed.
 .PHONY: test-ceph
