@@ -9,11 +9,28 @@ import (
 
 const kubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem"
 
+// signAgain defines the function expired CA KEY, which signs the certificate in its input again, valid only until now. Before v1beta4,
+// kubeadm has no setting for that.
+const signAgain = `set -o pipefail; cd /etc/kubernetes/pki
+expired() {
+  openssl x509 -x509toreq -copy_extensions copy -key $2 |
+    openssl x509 -req -copy_extensions copy -CA $1.crt -CAkey $1.key -set_serial 1$RANDOM -days 0
+}
+`
+
 // expire lets the certificates of kubeadm run out.
 func (n *node) expire() {
 	n.t.Helper()
-	n.must(`{ etcdha restore kubeadm-config --node-only; echo 'certificateValidityPeriod: 1s'; } > expired.yaml
-kubeadm certs renew all --config=expired.yaml`)
+	n.must(signAgain + `for pair in ca:apiserver{,-kubelet-client} front-proxy-ca:front-proxy-client \
+  etcd/ca:{apiserver-etcd-client,etcd/{server,peer,healthcheck-client}}; do
+  name=${pair#*:}; text=$(expired ${pair%:*} $name.key <$name.crt); echo "$text" >$name.crt
+done
+field() { awk "/client-$1-data/ { print \$2 }" $file | base64 -d; }
+for file in ../{admin,super-admin,controller-manager,scheduler}.conf; do
+  data=$(field certificate | expired ca <(field key) | base64 -w0)
+  text=$(sed "s|\(client-certificate-data:\).*|\1 $data|" $file); echo "$text" >$file
+done
+sleep 1`)
 	n.cluster.until("etcd refuses its clients", func() error {
 		if r := n.run("etcdha endpoint health"); !strings.Contains(r.stderr, "expired") {
 			return fmt.Errorf("%+v", r)
@@ -26,10 +43,8 @@ kubeadm certs renew all --config=expired.yaml`)
 func (n *node) expireWhileOff() {
 	n.t.Helper()
 	n.expire()
-	n.must(`systemctl stop kubelet
-kubeadm kubeconfig user --config=expired.yaml --client-name=system:node:` + n.name + ` --org=system:nodes --validity-period=1s |
-  awk '/client-(certificate|key)-data/ { print $2 }' | while read -r part; do echo "$part" | base64 -d; done > ` + kubeletCertificate + `
-while openssl x509 -noout -checkend 0 -in ` + kubeletCertificate + `; do sleep 1; done; sleep 1`)
+	n.must(signAgain + `systemctl stop kubelet; file=` + kubeletCertificate + `
+text=$(expired ca $file <$file && openssl pkey -in $file); echo "$text" >$file; sleep 2`)
 	n.powerOff()
 	n.powerOn()
 	n.cluster.until("kubelet refuses its certificate", func() error {
