@@ -78,6 +78,9 @@ type Options struct {
 	// text appended to their names. With "", such a directory is refused.
 	SetAside string
 
+	// CheckVersion gets the storage version of the verified db, and can refuse it before any old data are moved. It may be nil.
+	CheckVersion func(storage string) error
+
 	SkipHashCheck bool // accept a db without a digest trailer, such as a copy from a data directory
 	BumpRevision  uint64
 	MarkCompacted bool
@@ -115,6 +118,9 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 	}
 	defer target.abort()
 	report, digest, err := p.writeDB(ctx, in, target.dbPath())
+	if err == nil && p.CheckVersion != nil {
+		err = p.CheckVersion(report.StorageVersion)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ func (s *Setup) enterContainer(u service) service {
 	if len(inside.command) == 0 || strings.HasPrefix(inside.command[0], "-") {
 		inside.command = append([]string{"etcd"}, inside.command...)
 	}
+	s.unitImage = u.command[image]
 	s.addVolumes(options)
 	for _, file := range options["env-file"] {
 		maps.Copy(inside.environment, assignments(s.read(file)))

@@ -32,6 +32,8 @@ type Setup struct {
 	command []string          // of a unit
 	workDir string            // of a unit; "": not known
 	volumes staticpod.Mounts  // of a container
+
+	unitImage string // of a container that a unit runs
 }
 
 // mainName is the usual name of the unit or the manifest.

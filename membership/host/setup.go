@@ -9,12 +9,12 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/mountpoint"
 )
@@ -49,15 +49,8 @@ func OtherClientURLs(flags []string) (urls []string) {
 	return urls
 }
 
-var imageTag = regexp.MustCompile(`:v?(\d+\.\d+\.\d+)[^/]*$`)
-
 // ImageVersion returns the version of etcd in the tag of an image, or "".
-func ImageVersion(image string) string {
-	if found := imageTag.FindStringSubmatch(image); found != nil {
-		return found[1]
-	}
-	return ""
-}
+func ImageVersion(image string) string { return etcdversion.OfImage(image) }
 
 // Directories returns the data directory of an etcd that etcdha may change, and its WAL directory if that is set. A host without any etcd
 // gets the usual data directory. If one of them is not known, the error is a [fail.ErrUsage]. An error of [CheckDisk] comes

@@ -18,6 +18,7 @@ type Snapshot struct {
 	voters   []string
 
 	Kubernetes bool
+	Storage    string // the storage version of its db
 }
 
 // ReadSnapshot reads what a snapshot had. Unless it is a backup with a manifest, it is verified in spoolDir.
@@ -38,12 +39,15 @@ func ReadSnapshot(ctx context.Context, src *source.Source, spoolDir string) (*Sn
 				return nil, err
 			}
 		}
-		return &Snapshot{revision: r.CurrentRevision(), highest: highest, keys: r.TotalKeys, leases: &r.Leases, voters: votersOf(r), Kubernetes: r.Values.HasKubernetes()}, nil
+		return &Snapshot{
+			revision: r.CurrentRevision(), highest: highest, keys: r.TotalKeys, leases: &r.Leases, voters: votersOf(r),
+			Kubernetes: r.Values.HasKubernetes(), Storage: r.StorageVersion,
+		}, nil
 	}
 	b := src.Backup
 	highest, err := src.HighestRevision(ctx)
 	was := &Snapshot{revision: b.Revision, highest: highest, keys: b.TotalKeys, leases: b.Leases, Kubernetes: b.Values.HasKubernetes()}
-	was.voters = votersOfBackup(ctx, src, spoolDir)
+	was.voters, was.Storage = votersOfBackup(ctx, src, spoolDir), b.StorageVersion
 	return was, err
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -74,6 +75,8 @@ type Etcd struct {
 	WALDir     string   `json:"walDir,omitempty"`  // if it is not in DataDir
 	WALFree    int64    `json:"walFree,omitempty"` // bytes on its disk
 	User       string   `json:"user,omitempty"`    // of its unit
+
+	Server etcdversion.Server `json:"server,omitzero"`
 
 	Enabled  bool   `json:"enabled"`            // it runs, or would be started again
 	Runs     bool   `json:"runs"`               // it has a process now

@@ -90,7 +90,7 @@ func (v *View) joinObstacle(h *Host, s *source) error {
 			return fmt.Errorf("%s cannot join: %w", h.Name, err)
 		}
 	}
-	return h.checkRoom(s.state.Size)
+	return h.checkTakes(s.state)
 }
 
 // checkRemovable returns an error unless a member has lost its data or its host, or a recovery has only begun to add it.

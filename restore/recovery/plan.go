@@ -111,7 +111,7 @@ func (v *View) restore(s *source) (*Step, error) {
 	if step, err := v.certify(s); step != nil || err != nil {
 		return step, err
 	}
-	return cmp.Or(stop(v.Hosts), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkRoom(s.state.Size)
+	return cmp.Or(stop(v.Hosts), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkTakes(s.state)
 }
 
 func (v *View) checkRestore(s *source) error {
@@ -136,12 +136,13 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 	if s.way == salvages {
 		preferred = slices.Concat(filter(s.hosts, func(h *Host) bool { return slices.Contains(readers, h) }), readers, s.hosts, group)
 	}
+	preferred = append(withOldestEtcd(preferred, group), preferred...)
 	for _, h := range filter(preferred, func(h *Host) bool { return slices.Contains(group, h) }) {
-		full := h.checkRoom(s.state.Size)
-		if full == nil {
+		unfit := h.checkTakes(s.state)
+		if unfit == nil {
 			return h, nil
 		}
-		err = cmp.Or(err, full)
+		err = cmp.Or(err, unfit)
 	}
 	if err == nil && len(group) > 0 {
 		return nil, fail.WithHint(fail.Usagef("no host of etcd can read backup %s: %s", v.Backup.ID, cmp.Or(group[0].BackupErr, "they have older ones")),

@@ -118,6 +118,7 @@ func (v *View) predictEtcd(k Kind, s *source, h *Host) {
 		e.Service, e.Enabled, e.Runs, e.Aside = cmp.Or(e.Service, membership.RenderStaticPod), true, true, false
 	case Restore:
 		d := &Data{State: *s.state}
+		d.Storage = v.restoredStorage(s)
 		d.Revision, d.Empty, e.Data = v.highestRevision()+2*RestoredRevision, false, d
 		id := math.MaxUint64 - uint64(d.Revision) // each restore gives new ids
 		d.Cluster, d.Member, d.Members = id, id, []dbfile.Member{h.member(id)}

@@ -213,7 +213,7 @@ func (v *View) goBack(s *source) (*Step, error) {
 		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so no backup of the present can be taken"), "%s", hint)
 	}
 	past := source{way: s.way, state: new(*s.state)}
-	past.state.Size = v.Backup.state().Size
+	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
 	if s.way == salvages { // the salvage is not used
 		past.way = starts
 	}

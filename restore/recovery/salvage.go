@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -63,6 +64,7 @@ func (s *Salvage) completed(state State) *State {
 		state.UID, state.InstalledAt, state.APIServers = s.Content.UID, s.Content.InstalledAt, s.Content.APIServers
 		state.Size = max(state.Size, s.Content.Size)
 	}
+	state.Storage = cmp.Or(s.Content.Storage, state.Storage)
 	return &state
 }
 

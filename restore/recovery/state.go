@@ -20,6 +20,8 @@ type State struct {
 	Size     int64           `json:"size"`           // bytes of the db
 	Keys     int64           `json:"keys,omitempty"` // 0: not counted
 
+	Storage string `json:"storage,omitempty"` // the storage version of the db
+
 	// UID and InstalledAt are those of the namespace kube-system, which a restore keeps. They are zero without Kubernetes.
 	UID         string    `json:"uid,omitempty"`
 	InstalledAt time.Time `json:"born,omitzero"`

@@ -142,6 +142,7 @@ func (c *Cluster) dataLost() Disaster {
 		When:  "The newest backup comes back, with the changes that were captured after it. What was written after that is lost. " + ifDamaged,
 		Steps: slices.Concat(
 			c.chooseLineage(),
+			[]Step{c.tryRestore(newest)},
 			c.stopAll(),
 			[]Step{{On: OneMember, Commands: c.restoreOver(newest)}},
 			c.comeBack(OneMember),

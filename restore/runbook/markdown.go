@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/shell"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -65,6 +66,9 @@ func (c *Cluster) writeFacts(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "- newest backup: %s, revision %d\n", plain(b.ID), b.Revision)
+	if limit := etcdversion.Limit(b.storage); limit != "" {
+		fmt.Fprintf(w, "- %s\n", limit)
+	}
 	if b.Rehearsed == "" {
 		fmt.Fprint(w, "- **no backup was ever restored in a rehearsal**\n")
 	} else {

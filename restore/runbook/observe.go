@@ -60,6 +60,7 @@ func (c *Cluster) addAPIServers(endpoints []apiserver.Endpoint) {
 // catalogs are the stores that have the newest backup.
 func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalogs ...*snapshot.Catalog) error {
 	c.Backup = &Backup{ID: newest.ID, Lineage: newest.Cluster.Lineage, Revision: newest.Revision, Files: newest.Files != nil}
+	c.Backup.storage = newest.StorageVersion
 	if newest.Encryption != nil {
 		c.Backup.Recipients = newest.Encryption.Recipients
 	}

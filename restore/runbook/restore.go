@@ -33,3 +33,12 @@ func (c *Cluster) restore(source string, flags ...string) string {
 	}
 	return command(words...)
 }
+
+// tryRestore returns the step that compares the versions of etcd before anything stops.
+func (c *Cluster) tryRestore(source string) Step {
+	line := "etcdha restore " + source + c.storeFlags + " " + flag("data-dir", c.DataDir) + " --dry-run"
+	if c.Kubernetes {
+		line += " --kubernetes --apiserver-stopped"
+	}
+	return Step{Note: "This changes nothing. It fails if etcd is too old for the backup.", On: OneMember, Commands: []string{line}}
+}

@@ -97,6 +97,7 @@ func (t *runner) shell(ctx context.Context, m *throwaway.Server, command string)
 	// Nothing on it shows how a temporary member runs, and its configuration is that of the real members.
 	const wrapped = `etcdha() {
   case "$*" in
+  *--apiserver-stopped*) ;;
   *--kubernetes*) set -- "$@" --apiserver-stopped ;;
   "member join"*)
     export ETCDHA_CONFIG=/dev/null

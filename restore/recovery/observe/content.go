@@ -55,6 +55,7 @@ func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied 
 	if err != nil {
 		return c, 0, err
 	}
+	c.Storage = content.StorageVersion
 	last, err := db.LastRevision(ctx)
 	c.Members, c.Removed, c.Revision = content.Members, content.Removed, max(last, content.CompactRevision)
 	return c, content.RaftIndex, errors.Join(err, readOldest(ctx, db, c), readAPIServers(ctx, db, &c.State))

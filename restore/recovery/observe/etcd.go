@@ -23,6 +23,7 @@ import (
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
 func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *recovery.Data) recovery.Etcd {
 	e, program := settingsOf(setup), host.ProgramOf(setup)
+	e.Server = setup.Server()
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
 	}

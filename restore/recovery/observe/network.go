@@ -155,6 +155,7 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 		return nil, err
 	}
 	s := &recovery.State{Cluster: status.Header.ClusterId, Member: status.Header.MemberId, Revision: status.Header.Revision, Size: status.DbSize}
+	s.Storage = status.StorageVersion
 	for _, m := range list.Members {
 		s.Members = append(s.Members, dbfile.Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, IsLearner: m.IsLearner})
 	}

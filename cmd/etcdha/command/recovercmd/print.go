@@ -52,6 +52,9 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 		printCommands(c, step)
 	}
 	fmt.Fprintln(c.Stdout, preview)
+	if unknown := v.UnknownVersions(plan); unknown != "" {
+		console.Printf(c.Stdout, "%s\n", unknown)
+	}
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}

@@ -50,6 +50,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	if err != nil {
 		return err
 	}
+	warnOfOwnEtcd(c, was.Storage)
 	config, err := o.source.Etcd.Config(ctx, c)
 	if err != nil {
 		return err

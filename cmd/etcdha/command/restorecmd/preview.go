@@ -78,6 +78,7 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 		return fail.Usagef("--preview: no Kubernetes objects found below %s", prefix)
 	}
 	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
+	warnOfOwnEtcd(c, back.Report.StorageVersion)
 	return nil
 }
 

@@ -10,12 +10,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coreos/go-semver/semver"
-
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
@@ -57,6 +56,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	}
 	console.Printf(w, "  token      %s\n", r.Token)
 	printInherited(w, r.Report)
+	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
 	if o.BumpRevision == 0 {
 		fmt.Fprint(w, "\nIf the cluster has newer backups, its next one is suspicious until you accept it: etcdha snapshot save, and then etcdha snapshot accept ID\n")
 	}
@@ -189,7 +189,8 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	} else if src.LogRevision() > 0 {
 		version = o.source.Standby.Version
 	}
-	if image := etcdflags.OfHost("/").Image; o.image == "" && !older(host.ImageVersion(image), version) {
+	image := etcdflags.OfHost("/").Image
+	if own := host.ImageVersion(image); o.image == "" && own != "" && !etcdversion.Older(own, version) {
 		o.image = image
 	}
 	if o.image == "" && version != "" {
@@ -202,13 +203,6 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 		return fail.Usagef("--image %s: its tag has no version of etcd, such as 3.6.16", o.image)
 	}
 	return nil
-}
-
-// older reports whether a minor version of etcd is older than another one, whose data it may not read. "" is older than any.
-func older(version, other string) bool {
-	a, err := semver.NewVersion(version)
-	b, otherErr := semver.NewVersion(other)
-	return err != nil || otherErr == nil && (a.Major < b.Major || a.Major == b.Major && a.Minor < b.Minor)
 }
 
 // settings returns the flags that all members have to share, from the old etcd of this host. If it has none, a db near etcd's

@@ -3,6 +3,7 @@
 package restorecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,7 +114,7 @@ func (o *restoreOptions) restoreAnyCopy(ctx context.Context, c *cmdline.Call, sr
 		return err
 	}
 	option.WarnOfLaterChanges(ctx, c, src)
-	o.member.Moment = src.Moment
+	o.member.Moment, o.member.CheckVersion = src.Moment, o.server().Check
 	if o.kubernetes && o.member.BumpRevision == 0 {
 		if o.member.BumpRevision, err = option.KubernetesBump(ctx, c, src); err != nil {
 			return err
@@ -139,7 +140,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	}
 	warnOfInstaller(c, dataDirOf(o.member))
 	if c.DryRun {
-		return printDryRun(ctx, c, src, dataDirOf(o.member))
+		return o.printDryRun(ctx, c, src)
 	}
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
@@ -151,6 +152,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	if o.render != "" {
 		return o.printRendered(c, src, result)
 	}
+	warnOfOwnEtcd(c, result.Report.StorageVersion)
 	printRestored(c.Stdout, src, o, result)
 	return o.printStart(c, src, result)
 }
@@ -161,7 +163,7 @@ func warnOfInstaller(c *cmdline.Call, dataDir string) {
 	}
 }
 
-func printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source, dataDir string) error {
+func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source) error {
 	name, revision := src.Name, src.LogRevision()
 	if src.Moment != nil { // only the db shows whether it has that moment
 		cut, err := src.Verify(ctx, "")
@@ -178,7 +180,12 @@ func printDryRun(ctx context.Context, c *cmdline.Call, src *source.Source, dataD
 	if revision > 0 {
 		name += fmt.Sprint(" at revision ", revision)
 	}
-	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDir)
+	storage := o.storageVersion(ctx, c, src)
+	if err := cmp.Or(ctx.Err(), o.server().Check(storage)); err != nil {
+		return err
+	}
+	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDirOf(o.member))
+	printUnknownVersion(c.Stdout, o.server(), storage)
 	return nil
 }
 

@@ -1,0 +1,46 @@
+package etcdflags
+
+import (
+	"cmp"
+	"debug/buildinfo"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdversion"
+)
+
+// Server returns the version with which etcd will start: the tag of its image, or the version of the program of its unit.
+func (s *Setup) Server() etcdversion.Server {
+	if image := cmp.Or(s.Image, s.unitImage); image != "" {
+		return etcdversion.Server{Version: etcdversion.OfImage(image), From: "the image in " + s.Path}
+	}
+	if !s.startsServer() || !path.IsAbs(s.command[0]) {
+		return etcdversion.Server{}
+	}
+	return etcdversion.Server{Version: s.builtVersion(s.command[0]), From: s.command[0]}
+}
+
+// builtVersion reads the version that Go has recorded in a program, or returns "". It does not run the file, because a script
+// in its place could start a member.
+func (s *Setup) builtVersion(program string) string {
+	f, err := s.host.Open(path.Join(".", program))
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	content, ok := f.(io.ReaderAt)
+	if !ok {
+		return ""
+	}
+	info, err := buildinfo.Read(content)
+	if err != nil {
+		return ""
+	}
+	for _, module := range info.Deps {
+		if module.Path == "go.etcd.io/etcd/api/v3" { // it has the constant that etcd reports
+			return strings.TrimPrefix(module.Version, "v")
+		}
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+// Package etcdversion decides which versions of etcd start with restored data.
+//
+// Since 3.6, etcd writes a storage version into its db, and exits if that is newer than itself (schema.Validate). Earlier versions
+// do not read it. The cluster version does not count: a restored cluster decides it again.
+package etcdversion
+
+import (
+	"fmt"
+	"regexp"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// firstStrict is the first version that reads the storage version.
+const firstStrict = "3.6"
+
+// Server is the etcd that will start with the data.
+type Server struct {
+	Version string `json:"version,omitempty"` // "": unknown
+	From    string `json:"from,omitempty"`    // the file or the flag that sets it
+}
+
+// Check returns a [fail.ErrUnsafe] if the server is known not to start with a db of this storage version.
+func (s Server) Check(storage string) error {
+	if Older(s.Version, firstStrict) || !Older(s.Version, storage) {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("etcd %s cannot start with data of etcd %s", s.Version, minorOf(storage)),
+		"change %s to etcd %s or later, or restore a backup from before the upgrade", s.From, minorOf(storage))
+}
+
+// Limit says which servers do not start with a db of this storage version. It returns "" if all do.
+func Limit(storage string) string {
+	if !Older(firstStrict, storage) {
+		return ""
+	}
+	return fmt.Sprintf("the data are of etcd %s, and an older etcd may not start with them", minorOf(storage))
+}
+
+// Older reports whether both versions are known, and a is of an earlier minor release than b.
+func Older(a, b string) bool {
+	first, second := minorOf(a), minorOf(b)
+	return first != nil && second != nil && first.LessThan(second)
+}
+
+// minorOf returns a version without its patch release, or nil if it is invalid.
+func minorOf(text string) *version.Version {
+	v, err := version.ParseGeneric(text)
+	if err != nil {
+		return nil
+	}
+	return version.MajorMinor(v.Major(), v.Minor())
+}
+
+var imageTag = regexp.MustCompile(`:v?(\d+\.\d+\.\d+)[^/]*$`)
+
+// OfImage returns the version in the tag of an image, or "".
+func OfImage(image string) string {
+	if found := imageTag.FindStringSubmatch(image); found != nil {
+		return found[1]
+	}
+	return ""
+}
