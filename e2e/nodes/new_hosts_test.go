@@ -19,6 +19,7 @@ func TestCertificatesAndNewHosts(t *testing.T) {
 	c.deploy()
 	cp1.write("etcdha.yaml", daemonOfNewHosts)
 	cp1.must("etcdha daemon manifest --config etcdha.yaml --image missing.example/etcdha | " + cp1.ownKubectl("apply -f -"))
+	cp1.renewsBehindKubeVIP()
 	cp1.renewsCertificates()
 
 	const store = " --store=/share/store"

@@ -13,7 +13,7 @@ const refusedAsExpired = "the client certificate has expired, as the server sees
 
 // renewHint is for every expired certificate, because those of kubeadm expire on the same day.
 const renewHint = "renew it; if kubeadm made it, run on every control-plane node: kubeadm certs renew all\n" +
-	"then restart etcd and the control plane there (docs/disasters.md#certificates-that-ran-out). No data is lost"
+	"then restart etcd, the control plane and any kube-vip there (docs/disasters.md#certificates-that-ran-out). No data is lost"
 
 // period says why a certificate is not valid now.
 type period struct{ text, hint string }

@@ -16,6 +16,7 @@ type Pod struct {
 	Namespace, Name string
 	Containers      []Container
 	HostPaths       []string // of its volumes
+	Restarts        bool     // kubelet starts its containers again, however they end
 }
 
 // Container is a container of a [Pod].
@@ -48,7 +49,8 @@ func (m Mounts) OnHost(name string) (onHost string, isMounted bool) {
 type manifest struct {
 	Metadata struct{ Name, Namespace string }
 	Spec     struct {
-		Containers []struct {
+		RestartPolicy string
+		Containers    []struct {
 			Name, Image   string
 			Command, Args []string
 			Env           []struct{ Name, Value string }
@@ -68,6 +70,7 @@ func Parse(name string, text []byte) (*Pod, error) {
 		return nil, fmt.Errorf("%s is not a valid manifest: %w", name, err)
 	}
 	p := &Pod{Path: name, Namespace: cmp.Or(m.Metadata.Namespace, "default"), Name: m.Metadata.Name}
+	p.Restarts = cmp.Or(m.Spec.RestartPolicy, "Always") == "Always"
 	sources := make(map[string]string)
 	for _, v := range m.Spec.Volumes {
 		sources[v.Name] = v.HostPath.Path

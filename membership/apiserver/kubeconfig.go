@@ -36,14 +36,14 @@ type KubeClient struct {
 // OpenKube returns a client for the current context of a kubeconfig. An invalid kubeconfig, and one
 // with which the server would not be verified, is a usage error.
 func OpenKube(kubeconfig string) (*KubeClient, error) {
-	c, err := openKube(kubeconfig)
+	c, err := openKube(kubeconfig, nil)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("kubeconfig %s: %w", kubeconfig, err))
 	}
 	return c, nil
 }
 
-func openKube(kubeconfig string) (*KubeClient, error) {
+func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeClient, error) {
 	content, err := clientcmd.LoadFromFile(kubeconfig)
 	if err == nil {
 		err = clientcmd.ResolveLocalPaths(content)
@@ -54,7 +54,7 @@ func openKube(kubeconfig string) (*KubeClient, error) {
 	if err := checkContext(content); err != nil {
 		return nil, err
 	}
-	config, err := clientcmd.NewDefaultClientConfig(*content, nil).ClientConfig()
+	config, err := clientcmd.NewDefaultClientConfig(*content, overrides).ClientConfig()
 	if err != nil {
 		return nil, err
 	}

@@ -135,8 +135,8 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 		if !enabled {
 			continue
 		}
-		if err := c.await(ctx, p, c.starting(ctx, p, s)); err != nil {
-			return withCause(ctx, err, p)
+		if err := c.awaitStart(ctx, p, s); err != nil {
+			return err
 		}
 	}
 	return nil

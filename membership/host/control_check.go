@@ -27,7 +27,7 @@ func (c *Control) begin(ctx context.Context, programs []*Program, starts bool) (
 		return nil, err
 	}
 	for _, p := range programs {
-		if err := p.manager.check(starts); err != nil {
+		if err := p.manager.check(starts); err != nil && !p.foreign {
 			unlock()
 			return nil, err
 		}

@@ -18,6 +18,7 @@ type Program struct {
 	manager  manager       // nil: something else starts it
 	grace    time.Duration // between SIGTERM and SIGKILL
 	optional bool          // a host may lack it
+	foreign  bool          // it is not of the control plane, so its faults do not fail a restart
 	client   *Program      // a static pod on this host that hangs without this one; may be nil
 
 	// sign returns what shows that the program runs, or "", without asking its manager. It is nil if nothing would show that.

@@ -38,10 +38,7 @@ func renew(h *Host) []remote.Command {
 	if h.APIServer.Enabled {
 		running = append(running, "apiserver")
 	}
-	if len(running) > 0 {
-		commands = append(commands, etcdha("host restart", running...))
-	}
-	return commands
+	return append(commands, etcdha("host restart", append(running, "clients")...))
 }
 
 // rotate replaces the embedded certificate in kubelet's kubeconfig with the path of its rotating certificate.

@@ -2,6 +2,7 @@
 package hostcmd
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -35,6 +36,7 @@ const (
 	etcd      = "etcd"
 	apiServer = "apiserver"
 	events    = "events"
+	clients   = "clients" // only for restart
 )
 
 // controlOptions are the flags of host stop, start and restart.
@@ -43,7 +45,7 @@ type controlOptions struct{ wait time.Duration }
 // controlCommand completes a command that runs an action on the programs in its arguments.
 func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	o := new(controlOptions)
-	c.ArgsUsage = "etcd|apiserver|events..."
+	c.ArgsUsage = cmp.Or(c.ArgsUsage, "etcd|apiserver|events...")
 	c.Flags = []cli.Flag{cmdline.DryRunFlag(), &cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
 	c.Action = cmdline.Action(action, o)
 	return c
@@ -79,7 +81,10 @@ func restartCommand() *cli.Command {
 		Name:  "restart",
 		Usage: "end it and start it again, as after new certificates",
 		UsageText: `etcdha host restart apiserver
-etcdha host restart etcd apiserver`,
+etcdha host restart etcd apiserver clients`,
+		ArgsUsage: "etcd|apiserver|events|clients...",
+		Description: `clients are the other static pods that mount a certificate or a kubeconfig which kubeadm
+renews, such as kube-vip.`,
 	}, restart)
 }
 
@@ -125,9 +130,12 @@ func start(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 }
 
 func restart(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
-	all, err := programs(ctx, c)
+	all, err := programs(ctx, c, clients)
 	if err != nil {
 		return err
+	}
+	if slices.Contains(c.Args, clients) {
+		all = append(host.Clients(ctx), all...)
 	}
 	if c.Would("restart %s", strings.Join(c.Args, ", ")) {
 		return nil
@@ -142,10 +150,10 @@ func started(c *cmdline.Call, err error) error {
 	return err
 }
 
-// programs returns the programs named by the arguments, in stop order: the apiserver before etcd.
-func programs(ctx context.Context, c *cmdline.Call) (all []*host.Program, err error) {
+// programs returns the programs named by the arguments, in stop order: the apiserver before etcd. The caller handles the others.
+func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
-		if arg != etcd && arg != apiServer && arg != events {
+		if !slices.Contains(append(others, etcd, apiServer, events), arg) {
 			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
 		}
 	}

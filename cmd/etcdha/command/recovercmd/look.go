@@ -32,6 +32,7 @@ func lookCommand() *cli.Command {
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
 			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the Nodes of the control plane"},
+			&cli.BoolFlag{Name: "public-address", Destination: &o.public, Usage: "print only what answers at the controlPlaneEndpoint"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "what else to observe, as `JSON`"},
 		}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
@@ -43,6 +44,7 @@ type lookAtHostOptions struct {
 	tried  bool
 	copies bool
 	nodes  bool
+	public bool
 	query  string
 	store  option.Store
 }
@@ -65,6 +67,10 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	}
 	if o.tried {
 		return recordTried(ctx, c, &o.store)
+	}
+	if o.public {
+		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx))
+		return err
 	}
 	if o.nodes {
 		nodes, err := observe.Nodes(ctx, o.store.Settings.Client())

@@ -85,20 +85,29 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 }
 
 // printOutcome says what serves, what was lost, where the old data are, and what remains.
-func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *progress) {
+func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *progress, endpoint recovery.Endpoint) {
 	if p.hadWork {
 		console.Printf(c.Stdout, "\n")
 		printHosts(c, v)
 		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
+	}
+	printEndpoint(c, endpoint)
+	if p.hadWork {
 		printRemains(c, v)
-	} else if len(v.Tasks()) == 0 && len(v.LeftOut()) == 0 && v.Services().AreComplete() {
+	} else if len(v.Tasks())+len(v.LeftOut()) == 0 && v.Services().AreComplete() && endpoint.IsFine() {
 		console.Printf(c.Stdout, "Nothing to do.\n")
 	}
-	for _, task := range v.Tasks() {
+	for _, task := range append(v.EndpointTasks(endpoint), v.Tasks()...) {
 		if task.NeedsStore {
 			task.Command += o.store.Repeat(c)
 		}
 		console.PrintThen(c.Stdout, task.Why+":", option.AddTypedFlags(c, task.Command))
+	}
+}
+
+func printEndpoint(c *cmdline.Call, e recovery.Endpoint) {
+	if e.State != recovery.NoEndpoint {
+		console.Printf(c.Stdout, "%s\n", e.String())
 	}
 }
 
@@ -159,6 +168,10 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 	for _, h := range step.On {
 		p.report(h.Name, fmt.Sprintf("%s, for at most %s", step.Kind, limit))
 	}
+}
+
+func (p *progress) waitingForEndpoint(limit time.Duration) {
+	p.report("controlPlaneEndpoint", fmt.Sprintf("wait for an answer of this cluster, for at most %s", limit))
 }
 
 func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {

@@ -124,11 +124,15 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet, p *progress) error {
 	v, err := r.Run(ctx)
 	if err == nil {
-		o.printOutcome(c, v, p)
+		endpoint := r.AwaitEndpoint(ctx, v, func() recovery.Endpoint { return hosts.Endpoint(ctx) }, p.waitingForEndpoint)
+		o.printOutcome(c, v, p, endpoint)
 		printDeadNodes(ctx, v, hosts, p)
 		o.printServices(c, v, hosts.IsHere)
 		o.printUndo(c, v.RolledBack())
 		err = errors.Join(v.LeftOut()...)
+		if err == nil { // no step is left to go on with
+			return cmp.Or(ctx.Err(), v.EndpointErr(endpoint))
+		}
 	}
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
@@ -221,7 +225,9 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return err
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
-	case !o.hasStore():
+	}
+	printEndpoint(c, hosts.Endpoint(ctx))
+	if !o.hasStore() {
 		err := fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")
 	}

@@ -1,0 +1,91 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+	"sigs.k8s.io/yaml"
+)
+
+// ErrOtherCluster means that an apiserver with the same CA serves other data, as that of a replaced cluster does.
+var ErrOtherCluster = errors.New("another cluster answers")
+
+// endpointRequests lets a load balancer show each server of two control planes with three hosts.
+const endpointRequests = 6
+
+// CheckEndpoint returns the controlPlaneEndpoint of the apiserver at own, as HOST:PORT, and an error unless that leads to the same
+// cluster. The address is "" if the cluster has none, or if the error says nothing about it.
+//
+// Certificates and objects cannot show which cluster answers, because a restore keeps them. The revision does: it has to lie
+// between two revisions of the own apiserver.
+func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string, _ error) {
+	direct, err := openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
+	if err != nil {
+		return "", err
+	}
+	if address, err = direct.endpoint(ctx, own); address == "" {
+		return "", err
+	}
+	public, err := openKubeAt(kubeconfig, address, "")
+	if err != nil {
+		return "", err
+	}
+	for range endpointRequests {
+		before, err := direct.revision(ctx)
+		if err != nil {
+			return "", err
+		}
+		seen, err := public.revision(ctx)
+		if err != nil {
+			return address, err
+		}
+		after, err := direct.revision(ctx)
+		if err != nil {
+			return "", err
+		}
+		if seen < before || seen > after {
+			return address, fmt.Errorf("%w, with revision %d in place of %d", ErrOtherCluster, seen, after)
+		}
+	}
+	return address, nil
+}
+
+// openKubeAt returns a client for another address than that of the kubeconfig. serverName may be "".
+func openKubeAt(kubeconfig, address, serverName string) (*KubeClient, error) {
+	return openKube(kubeconfig, &clientcmd.ConfigOverrides{ClusterInfo: api.Cluster{Server: "https://" + address, TLSServerName: serverName}})
+}
+
+// endpoint returns the controlPlaneEndpoint, or "". As in kubeadm, its default port is that of the own apiserver.
+func (c *KubeClient) endpoint(ctx context.Context, own string) (string, error) {
+	_, text, err := c.clusterConfiguration(ctx)
+	if err != nil && !errors.Is(err, ErrNoKubeadm) {
+		return "", err
+	}
+	var config struct{ ControlPlaneEndpoint string }
+	if err := yaml.Unmarshal([]byte(text), &config); err != nil {
+		return "", fmt.Errorf("%s: %w", kubeadmConfig, err)
+	}
+	address := config.ControlPlaneEndpoint
+	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
+		return address, nil
+	}
+	_, port, _ := net.SplitHostPort(own) // it has just answered
+	return net.JoinHostPort(strings.Trim(address, "[]"), port), nil
+}
+
+// revision returns the current revision of etcd: a list without a resourceVersion is a consistent read.
+func (c *KubeClient) revision(ctx context.Context) (int64, error) {
+	var list struct {
+		Metadata struct {
+			ResourceVersion int64 `json:"resourceVersion,string"`
+		}
+	}
+	err := c.do(ctx, http.MethodGet, "/api/v1/namespaces?limit=1", nil, &list)
+	return list.Metadata.ResourceVersion, err
+}

@@ -1,0 +1,81 @@
+package host
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/staticpod"
+)
+
+// Clients returns the running static pods that mount a file which kubeadm renews, except those of [Etcd] and [APIServer]. They may
+// read it only once, as kube-vip does with admin.conf. They are only for [Control.Restart].
+func Clients(ctx context.Context) (all []*Program) {
+	renewed := renewedFiles()
+	for _, pod := range otherManifests("") {
+		isOwn := slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, pod.Name)
+		if isOwn || !pod.Restarts || !mountsAny(pod, renewed) {
+			continue
+		}
+		manager := &staticPod{name: pod.Name, inPlace: pod.Path}
+		if s, unknown := manager.state(ctx); s.run != "" || unknown != nil { // the restart reports that error
+			all = append(all, &Program{Name: pod.Name, manager: manager, grace: etcdGrace, foreign: true})
+		}
+	}
+	return all
+}
+
+// renewedFiles returns the files that kubeadm certs renew writes, and the kubeconfig of kubelet.
+func renewedFiles() (files []string) {
+	for _, name := range []string{"admin", "super-admin", "controller-manager", "scheduler", "kubelet"} {
+		files = append(files, "/etc/kubernetes/"+name+".conf")
+	}
+	dir := KubeadmPKI
+	for _, name := range []string{
+		"apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client",
+		"etcd/healthcheck-client", "etcd/peer", "etcd/server",
+	} {
+		files = append(files, filepath.Join(dir, name+".crt"))
+	}
+	return files
+}
+
+func mountsAny(pod *staticpod.Pod, files []string) bool {
+	for _, c := range pod.Containers {
+		for _, source := range c.Mounts {
+			if filepath.IsAbs(source) && slices.ContainsFunc(files, func(file string) bool { return holds(source, file) }) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// holds reports whether a path is a file or a directory above it. Both may lead through links.
+func holds(source, file string) bool {
+	mounted, _ := os.Stat(source) // a missing file equals no other
+	resolved, err := filepath.EvalSymlinks(file)
+	if err != nil {
+		return false
+	}
+	for name, last := resolved, ""; name != last; name, last = filepath.Dir(name), name {
+		if info, _ := os.Stat(name); os.SameFile(mounted, info) {
+			return true
+		}
+	}
+	return false
+}
+
+// awaitStart waits until a program runs. A client may keep exiting until the API is back, so that is only reported.
+func (c *Control) awaitStart(ctx context.Context, p *Program, before state) error {
+	switch err := c.await(ctx, p, c.starting(ctx, p, before)); {
+	case err != nil && !p.foreign:
+		return withCause(ctx, err, p)
+	case err != nil:
+		c.Did("kubelet keeps trying to start " + p.Name + ": " + err.Error())
+	case p.foreign:
+		c.Did(p.Name + " was restarted, because it mounts a certificate of kubeadm")
+	}
+	return ctx.Err()
+}
