@@ -3,6 +3,7 @@
 package nodes
 
 import (
+	_ "embed"
 	"fmt"
 	"os"
 	"strings"
@@ -12,6 +13,73 @@ import (
 )
 
 const kubespraySSL = "/etc/ssl/etcd/ssl"
+
+//go:embed testdata/kubespray-etcd.sh
+var kubesprayEtcdRole string
+
+// kubesprayCluster has Kubespray's settings for kubeadm, with the address of the only member.
+const kubesprayCluster = `certificatesDir: /etc/kubernetes/ssl
+etcd:
+  local: null
+  external:
+    endpoints: ["https://%s:2379"]
+    caFile: /etc/ssl/etcd/ssl/ca.pem
+    certFile: /etc/ssl/etcd/ssl/node-node1.pem
+    keyFile: /etc/ssl/etcd/ssl/node-node1-key.pem
+apiServer:
+  extraArgs: [{name: encryption-provider-config, value: /etc/kubernetes/ssl/secrets_encryption.yaml}]
+`
+
+const kubesprayEncryption = `apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets]
+  providers: [{secretbox: {keys: [{name: key, secret: MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=}]}}, {identity: {}}]
+`
+
+// runKubesprayRoles imitates the playbook up to its role etcd. Only the first host is a node.
+func runKubesprayRoles(hosts ...*node) {
+	line := "mkdir -p /etc/kubernetes/ssl; [ -e /etc/kubernetes/pki ] || ln -s /etc/kubernetes/ssl /etc/kubernetes/pki; bash role.sh"
+	for _, n := range hosts {
+		line += " " + n.address
+	}
+	hosts[0].write("role.sh", kubesprayEtcdRole)
+	hosts[0].must(line)
+}
+
+// The only node is lost. By the lines of the page, the cluster comes back on a new node, with a second member on a host without kubeadm.
+func TestKubespray(t *testing.T) {
+	t.Parallel()
+	c := newLab(t)
+	cp1 := c.boot("cp1")
+	runKubesprayRoles(cp1)
+	cp1.write("/etc/kubernetes/ssl/secrets_encryption.yaml", kubesprayEncryption)
+	c.kubeadm.Cluster = fmt.Sprintf(kubesprayCluster, cp1.address)
+	c.init(cp1)
+	cp1.must("kubectl create secret generic kept --from-literal=word=sesame")
+	cp1.prints("etcdha init --store /share/store --recovery-key /share/key.txt", 0, "restored and compared")
+	cp1.destroy()
+
+	cp2, w1 := c.boot("cp2"), c.boot("w1")
+	w1.must(`rm -f $(type -aP kubeadm); ! type kubeadm`)
+	cp2.must("ln -s /run/containerd/containerd.sock /run/cri-dockerd.sock") // as if Docker were installed, too
+	filled := strings.NewReplacer("URL ", "/share/store ", "key.txt", "/share/key.txt", "10.0.0.11", cp2.address, "10.0.0.12", w1.address,
+		"etcdha recover", "etcdha recover --yes --gone=etcd1 --lose-after=2020-01-01T00:00:00Z").Replace
+	steps := blocks(t, "kubespray.md", "New hosts")
+	cp2.write("cluster.yaml", filled(blocksIn(t, "kubespray.md", "New hosts", "yaml")[0]))
+	cp2.must(filled(steps[0]))
+	runKubesprayRoles(cp2, w1) // in place of steps[1]
+	cp2.prints(filled(steps[2]), 0)
+	cp2.prints("etcdha member status", 0, "2 voters, 2 healthy")
+	cp2.prints("etcdha restore files latest --store /share/store --identity /share/key.txt", 0, "ca-key.pem", "secrets_encryption.yaml")
+
+	config := cp2.eventually("kubectl -n kube-system get configmap kubeadm-config -o yaml")
+	if strings.Contains(config, clientURLs(cp1)) || !strings.Contains(config, clientURLs(w1)) {
+		t.Errorf("kubeadm upgrade would not use the new members:\n%s", config)
+	}
+	c.canUpgrade(cp2)
+	cp2.eventually("kubectl get secret kept -o jsonpath={.data.word} | base64 -d | grep -x sesame")
+}
 
 // asKubespray starts a unit with the files that Kubespray writes, for a program and a pair of ports.
 func asKubespray(hosts []*node, unit, program string, client, peer int) {
@@ -40,7 +108,7 @@ ETCD_ELECTION_TIMEOUT=3000
 }
 
 // Commands for the etcd of events leave the main one alone.
-func TestKubespray(t *testing.T) {
+func TestKubesprayEvents(t *testing.T) {
 	t.Parallel()
 	hosts := newLab(t).bootWithoutKubeadm(3)
 	first, last := hosts[0], hosts[2]

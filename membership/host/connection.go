@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// KubeadmPKI is the directory of kubeadm's certificates.
+	// KubeadmPKI is the default of [CertificatesDir].
 	KubeadmPKI = "/etc/kubernetes/pki"
 	// DefaultEndpoint is that of etcdctl.
 	DefaultEndpoint = "127.0.0.1:2379"
@@ -52,7 +52,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 
 // OwnConnection is [FindEtcd] for the main etcd of this host.
 func OwnConnection() (found etcdclient.Config, source string) {
-	return FindEtcd(FindAPIServer(), etcdflags.OfHost("/"), KubeadmPKI)
+	return FindEtcd(FindAPIServer(), etcdflags.OfHost("/"), CertificatesDir())
 }
 
 // CheckHasEtcd returns a usage error if the Kubernetes of this host is known to keep its data elsewhere.

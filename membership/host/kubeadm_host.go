@@ -136,12 +136,26 @@ func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeadm version: %w", err)
 	}
-	api, certificates := kubeadmversion.API(installed.Minor()), KubeadmPKI
+	const form = "apiVersion: %s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
+	return &KubeadmCluster{Configuration: fmt.Sprintf(form, kubeadmversion.API(installed.Minor()), installed, CertificatesDir())}, nil
+}
+
+// CertificatesDir returns kubeadm's certificatesDir on this host. The manifest of kube-apiserver shows it, or else the settings of kubelet.
+func CertificatesDir() string {
+	const client = "apiserver-kubelet-client.crt"
 	if f := FindAPIServer(); f != nil {
-		if name, _ := f.Value("--kubelet-client-certificate"); name != "" {
-			certificates = path.Dir(name)
+		if name, _ := f.Value("--kubelet-client-certificate"); path.Base(name) == client {
+			return path.Dir(name)
 		}
 	}
-	const form = "apiVersion: %s\nkind: ClusterConfiguration\nkubernetesVersion: v%s\ncertificatesDir: %q\n"
-	return &KubeadmCluster{Configuration: fmt.Sprintf(form, api, installed, certificates)}, nil
+	var kubelet struct {
+		Authentication struct{ X509 struct{ ClientCAFile string } }
+	}
+	data, _ := fs.ReadFile(Root, KubeletSettings[1:])
+	_ = yaml.Unmarshal(data, &kubelet) // without valid settings, the default is left
+	dir := path.Dir(kubelet.Authentication.X509.ClientCAFile)
+	if _, err := fs.Stat(Root, path.Join(".", dir, client)); err == nil {
+		return dir
+	}
+	return KubeadmPKI
 }

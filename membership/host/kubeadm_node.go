@@ -25,6 +25,8 @@ type KubeadmNode struct {
 	Socket   string     // of the container runtime, as a path; "": kubeadm detects it
 	Member   string     // name of its member of etcd; "": Name
 	PeerURLs []string   // of that member; none: kubeadm's default. They need an Address.
+
+	External *ExternalEtcd // the endpoints and the client certificate for an external etcd; nil: as in the cluster
 }
 
 // overwritingPhases are the phases of kubeadm init that replace objects of the cluster. show-join-command is included because it depends on them.
@@ -45,10 +47,13 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 		return "", fmt.Errorf("read kubeadm's configuration: %w", err)
 	}
 	root := doc.Content[0]
-	if keyIn(valueIn(root, "etcd", yaml.MappingNode), "external") < 0 {
-		if err := n.setMember(root); err != nil {
-			return "", err
-		}
+	if etcd := valueIn(root, "etcd", yaml.MappingNode); keyIn(etcd, "external") < 0 {
+		err = n.setMember(root)
+	} else {
+		err = n.setExternal(valueIn(etcd, "external", yaml.MappingNode))
+	}
+	if err != nil {
+		return "", err
 	}
 	own, err := encodeKubeadm(c.initConfiguration(n, valueIn(root, "apiVersion", yaml.ScalarNode).Value))
 	if err != nil {
@@ -69,14 +74,19 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 type KubeadmSettings struct {
 	Endpoint string // the controlPlaneEndpoint, or ""
 	DataDir  string // of a stacked etcd
+
+	CertificatesDir string
+	External        *ExternalEtcd // nil: etcd is stacked
 }
 
 // Settings returns the settings that have to fit the host.
 func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 	var read struct {
-		Endpoint string `yaml:"controlPlaneEndpoint"`
-		Etcd     struct {
-			Local struct {
+		Endpoint        string `yaml:"controlPlaneEndpoint"`
+		CertificatesDir string `yaml:"certificatesDir"`
+		Etcd            struct {
+			External *ExternalEtcd
+			Local    struct {
 				DataDir string `yaml:"dataDir"`
 			}
 		}
@@ -84,7 +94,10 @@ func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 	if err := yaml.Unmarshal([]byte(c.Configuration), &read); err != nil {
 		return KubeadmSettings{}, fmt.Errorf("read kubeadm's configuration: %w", err)
 	}
-	return KubeadmSettings{Endpoint: read.Endpoint, DataDir: cmp.Or(read.Etcd.Local.DataDir, datadir.Default)}, nil
+	return KubeadmSettings{
+		Endpoint: read.Endpoint, DataDir: cmp.Or(read.Etcd.Local.DataDir, datadir.Default),
+		CertificatesDir: cmp.Or(read.CertificatesDir, KubeadmPKI), External: read.Etcd.External,
+	}, nil
 }
 
 func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map[string]any {

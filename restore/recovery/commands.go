@@ -96,10 +96,7 @@ func (v *View) serversFor(s *source, h *Host) []string {
 	if h.APIServer.Stacked || h.APIServer.Enabled {
 		return h.APIServer.Servers
 	}
-	members := slices.Clone(s.state.Members)
-	for _, other := range v.where(func(other *Host) bool { return v.shouldVote(other, s) }) {
-		members = append(members, other.member(0))
-	}
+	members := v.futureMembers(s)
 	kept := filter(h.APIServer.Servers, func(server string) bool {
 		m := dbfile.Member{ClientURLs: []string{server}}
 		on := v.hostOf(m)
@@ -109,6 +106,15 @@ func (v *View) serversFor(s *source, h *Host) []string {
 		return kept
 	}
 	return clientURLs(members)
+}
+
+// futureMembers returns the members of the cluster, and the hosts that will join it. A member can appear twice.
+func (v *View) futureMembers(s *source) []dbfile.Member {
+	members := slices.Clone(s.state.Members)
+	for _, h := range v.where(func(h *Host) bool { return v.shouldVote(h, s) }) {
+		members = append(members, h.member(0))
+	}
+	return members
 }
 
 func (v *View) save(h *Host) []remote.Command {
@@ -125,7 +131,7 @@ func (v *View) saveArgs(h *Host) []string {
 		files = []string{kubeadm.Word}
 	}
 	for _, name := range files {
-		if name != kubeadm.Word || h.Kubeadm.Authorities {
+		if name != kubeadm.Word || h.Kubeadm.CA {
 			args = append(args, "--with-files="+name)
 		}
 	}

@@ -97,12 +97,14 @@ func (v *View) startEvents(*source) (*Step, error) {
 // finishNodes returns the steps that need the API.
 func (v *View) finishNodes(s *source) *Step {
 	all := v.apiServers(s)
-	behind := filter(all, func(h *Host) bool { return s.state.isMoreThan(h.APIServer.Servers) })
+	behind := filter(all, func(h *Host) bool {
+		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h)
+	})
 	return cmp.Or(
 		newStep(AwaitAPIServer, filter(all, func(h *Host) bool { return !h.APIServer.Ready }), nil),
 		newStep(Mark, filter(all, v.isUnmarked), mark),
 		newStep(Rotate, filter(all, func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded }), rotate),
-		newStep(Rewire, behind[:min(1, len(behind))], always(etcdha("apiserver rewire", "--from-members", "--yes"))), // one restarts at a time
+		newStep(Rewire, behind[:min(1, len(behind))], always(rewire(s.state))), // one restarts at a time
 	)
 }
 

@@ -118,8 +118,9 @@ type APIServer struct {
 // Kubeadm is what a host has of kubeadm.
 type Kubeadm struct {
 	Program      bool `json:"program"`
-	Authorities  bool `json:"authorities"`  // the CAs, with their keys
-	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to etcd
+	CA           bool `json:"ca"`           // of Kubernetes, with its key
+	Authorities  bool `json:"authorities"`  // that CA and the CA of etcd, with their keys
+	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to a stacked etcd
 	Kubelet      bool `json:"kubelet"`      // its kubeconfig and its settings
 	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
 }

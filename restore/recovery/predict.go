@@ -104,6 +104,10 @@ func (v *View) after(step *Step) *View {
 	if h := step.On[0]; step.Kind == Join {
 		members = append(slices.DeleteFunc(members, h.runs), h.member(uint64(len(next.done))))
 	}
+	if step.Kind == Rewire && s.state.isExternal() {
+		s.state = new(*s.state)
+		s.state.KubeadmServers = clientURLs(members)
+	}
 	if s.way == serves {
 		next.setMembers(s.state, members)
 	}
@@ -140,14 +144,15 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 		h.Kubeadm.Embedded = h.Kubeadm.Embedded || h.kubeletHasExpired()
 		h.Certificates, h.Etcd.ClientErr, a.DownOverrides = nil, nil, nil
 	case Certify:
-		h.Kubeadm = Kubeadm{Program: true, Authorities: true, Certificates: true, Kubelet: true, Embedded: true}
+		h.Kubeadm = Kubeadm{Program: true, CA: true, Authorities: !s.state.isExternal(), Certificates: true, Kubelet: true, Embedded: true}
 		h.Etcd.Service, h.Etcd.Unmarked = cmp.Or(h.Etcd.Service, membership.RenderStaticPod), true
 	case Mark:
 		h.Etcd.Unmarked = false
 	case Rotate:
 		h.Kubeadm.Embedded = false
 	case SetUpAPIServer:
-		*a = APIServer{File: "kube-apiserver", Stacked: h.Etcd.Name != "", Enabled: true, Runs: true}
+		*a = APIServer{File: "kube-apiserver", Servers: v.externalServers(s), Enabled: true, Runs: true}
+		a.Stacked = h.Etcd.Name != "" && !s.state.isExternal()
 		h.Etcd.Unmarked = true
 	case StopAPIServer:
 		a.Enabled, a.Runs, a.Aside, a.Ready = false, false, false, false

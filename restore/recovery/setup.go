@@ -43,7 +43,8 @@ func (v *View) nameNewHosts() {
 
 // isNode reports whether kubeadm is to run a kube-apiserver on a host.
 func (v *View) isNode(h *Host) bool {
-	return h.Kubeadm.Program && (v.targetOf(h) != nil || slices.ContainsFunc(v.knownAPIServers(), h.Is))
+	isNew := v.targetOf(h) != nil && !v.etcdHasOwnHosts()
+	return h.Kubeadm.Program && (isNew || slices.ContainsFunc(v.knownAPIServers(), h.Is))
 }
 
 // isBare reports whether a node is new, or was reset. kubelet is set up last, so a setup that was interrupted counts, too.
@@ -55,11 +56,15 @@ func (v *View) isBare(h *Host) bool {
 func (v *View) certify(s *source) (*Step, error) {
 	bare := v.where(func(h *Host) bool { return v.isBare(h) && v.shouldVote(h, s) })
 	for _, h := range bare {
+		hasCAs := h.Kubeadm.Authorities || h.Kubeadm.CA && s.state.isExternal()
 		switch {
+		case s.state.isExternal() && h.Etcd.Service == "":
+			return nil, fail.WithHint(fail.Unsafef("nothing on %s starts etcd, and kubeadm does not set up an external etcd", h.Name),
+				"install etcd there as on the old hosts, with the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
 			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and reads no backup with the settings of kubeadm", h.Name),
 				"give a --store that it can read; or leave it out with --gone %s, and add it later with kubeadm join", h.Name)
-		case !v.Backup.Files && !h.Kubeadm.Authorities:
+		case !v.Backup.Files && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s has no CAs of the cluster, and the backup does not keep them", h.Name),
 				"copy the old /etc/kubernetes/pki there: with new CAs, all nodes and service accounts are refused")
 		case v.checkBackup() != nil:
@@ -104,8 +109,12 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 			return nil, err
 		}
 	}
+	args := []string{"--now"}
+	if s.state.isExternal() {
+		args = append(args, "--etcd-servers="+strings.Join(v.externalServers(s), ","))
+	}
 	return newStep(SetUpAPIServer, without, func(h *Host) []remote.Command {
-		return []remote.Command{h.kubeadmConfig("--now"), phase("control-plane", "all")}
+		return []remote.Command{h.kubeadmConfig(args...), phase("control-plane", "all")}
 	}), nil
 }
 
@@ -122,7 +131,7 @@ func mark(h *Host) []remote.Command {
 // kubeadmConfig returns the command that writes kubeadm's configuration for this host and its member. from names the data of the cluster.
 func (h *Host) kubeadmConfig(from ...string) remote.Command {
 	if h.Etcd.Name != "" {
-		from = append(from, "--name="+h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
+		from = append(slices.Clip(from), "--name="+h.Etcd.Name, "--peer-urls="+strings.Join(h.Etcd.PeerURLs, ","))
 	}
 	return kubeadmConfig(from...)
 }

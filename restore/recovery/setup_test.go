@@ -1,10 +1,12 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -25,6 +27,52 @@ func TestPlanForNewHosts(t *testing.T) {
 		t.Fatalf("got  %s\nwant %s", got, want)
 	}
 	if lines := fmt.Sprint(plan.Steps[0].Commands(v.Hosts[1])); !strings.Contains(lines, "kubeadm-config backup --name=new-m2 --peer-urls=https://m2.example:2380 >") {
+		t.Error(lines)
+	}
+}
+
+// externalWorld has two new hosts with units of etcd. For kubeadm, etcd is external, and on a lost host.
+func externalWorld() *View {
+	v := world("empty off, empty off")
+	v.Backup.Files, v.Backup.Content.KubeadmServers = true, []string{"https://192.0.2.99:2379"}
+	for _, h := range v.Hosts {
+		v.Target = append(v.Target, membership.TargetMember{Name: h.Name, PeerURLs: h.Etcd.PeerURLs})
+		h.Etcd.Service, h.APIServer, h.Kubeadm = membership.RenderSystemd, APIServer{}, Kubeadm{Program: true}
+	}
+	return v
+}
+
+func plannedLines(t *testing.T, v *View) (lines string) {
+	t.Helper()
+	plan, err := v.plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range plan.Steps {
+		lines += fmt.Sprintln(step.Commands(step.On[0]))
+	}
+	return lines
+}
+
+func TestNewNodesUseTheNewMembersOfAnExternalEtcd(t *testing.T) {
+	v := externalWorld()
+	lines, servers := plannedLines(t, v), strings.Join(clientURLs(v.Backup.Content.Members), ",")
+	for part, want := range map[string]int{"--etcd-servers=" + servers: 2, "--topology=external": 1, "etcd local": 0} {
+		if got := strings.Count(lines, part); got != want {
+			t.Errorf("%q appears %d times, want %d:\n%s", part, got, want, lines)
+		}
+	}
+	v.Hosts[1].Etcd.Service = ""
+	if _, err := v.plan(); !errors.Is(err, fail.ErrUnsafe) {
+		t.Errorf("without a unit of etcd: %v", err)
+	}
+}
+
+func TestSeparateHostsOfEtcdDoNotBecomeNodes(t *testing.T) {
+	v := externalWorld()
+	apiServer := APIServer{File: "kube-apiserver.yaml", Servers: v.Backup.Content.KubeadmServers}
+	v.Hosts = append(v.Hosts, &Host{Destination: "cp1", Name: "cp1", APIServer: apiServer})
+	if lines := plannedLines(t, v); strings.Contains(lines, "kubeadm init") {
 		t.Error(lines)
 	}
 }

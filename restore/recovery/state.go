@@ -29,6 +29,8 @@ type State struct {
 	Empty bool `json:"empty,omitempty"`
 	// APIServers has the addresses of recent kube-apiservers. The value is false if one has ended.
 	APIServers map[string]bool `json:"apiServers,omitempty"`
+	// KubeadmServers are the endpoints of kubeadm's etcd.external. They are read from a backup, and from a member that serves.
+	KubeadmServers []string `json:"kubeadmServers,omitempty"`
 }
 
 // Data are the files of a member.

@@ -48,7 +48,7 @@ func newHost(m dbfile.Member, s State, words []string) *Host {
 	is := func(word string) bool { return slices.Contains(words, word) }
 	h := &Host{
 		Destination: m.Name, Name: m.Name, Addresses: addressesOf(m), Free: 1 << 40, EtcdCAs: []string{"ours"}, Hints: s.Members, Links: make(map[string]Link),
-		Kubeadm:   Kubeadm{Program: true, Authorities: true},
+		Kubeadm:   Kubeadm{Program: true, CA: true, Authorities: true},
 		Etcd:      Etcd{Service: "static-pod", Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, DataDir: "/var/lib/etcd", Enabled: !is("off"), Runs: !is("off")},
 		APIServer: APIServer{File: "kube-apiserver.yaml", Stacked: true, Servers: []string{"https://127.0.0.1:2379"}, Enabled: true, Runs: true},
 	}

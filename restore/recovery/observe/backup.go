@@ -134,5 +134,5 @@ func logOf(c *source.Choice) recovery.Log {
 func Content(ctx context.Context, db *dbfile.File, report *dbfile.Report) (*recovery.Content, error) {
 	c, _, err := readDB(ctx, db)
 	c.Keys = report.TotalKeys
-	return c, err
+	return c, errors.Join(err, readKubeadmServers(ctx, db, &c.State))
 }

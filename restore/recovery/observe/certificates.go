@@ -54,8 +54,8 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 		check(recovery.Certificate{File: host.KubeletCertificate, OfKubelet: true}, readIfAny(host.KubeletCertificate))
 	}
 	checkFile := func(name string, urls ...string) { check(recovery.Certificate{File: name}, readIfAny(name), urls...) }
-	checkFile(host.KubeadmPKI + "/apiserver.crt")
-	checkFile(host.KubeadmPKI + "/apiserver-etcd-client.crt")
+	checkFile(host.CertificatesDir() + "/apiserver.crt")
+	checkFile(host.CertificatesDir() + "/apiserver-etcd-client.crt")
 	checkFile(setup.OnHost(setup.Value("cert-file")), e.ClientURLs...)
 	checkFile(setup.OnHost(setup.Value("peer-cert-file")), e.PeerURLs...)
 	return all

@@ -88,11 +88,11 @@ func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bo
 
 // clientOf returns how the commands of etcdha connect on this host, with its own member as the endpoint.
 func clientOf(setup *etcdflags.Setup) etcdclient.Config {
-	config, source := host.FindEtcd(nil, setup, host.KubeadmPKI)
+	config, source := host.FindEtcd(nil, setup, host.CertificatesDir())
 	if source == "" {
 		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}
-	if other, _ := host.FindEtcd(host.FindAPIServer(), setup, host.KubeadmPKI); other.Cert != "" {
+	if other, _ := host.FindEtcd(host.FindAPIServer(), setup, host.CertificatesDir()); other.Cert != "" {
 		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
 	}
 	return config
@@ -127,6 +127,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	endpoint := config.Endpoints[0]
 	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
+		s.KubeadmServers = askKubeadmServers(ctx, client)
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 			e.Alarm = alarms.Alarms[0].Alarm.String()
 		}

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,7 +57,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
-	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.KubeadmPKI+"/ca.crt")
+	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
 	_, h.MissingFiles = host.SplitKeptFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
 	if h.Etcd.WALDir != "" {
@@ -162,17 +161,4 @@ func downOverrides(ctx context.Context, client clients, overrides string, main [
 		}
 	}
 	return down
-}
-
-func kubeadmOf() (k recovery.Kubeadm) {
-	_, err := exec.LookPath("kubeadm")
-	exists := func(names ...string) bool {
-		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
-	}
-	k.Program = err == nil
-	k.Authorities = exists(host.KubeadmPKI+"/ca.key", host.KubeadmPKI+"/etcd/ca.key")
-	k.Certificates = exists(host.KubeadmPKI+"/apiserver.crt", host.KubeadmPKI+"/apiserver-etcd-client.crt")
-	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)
-	k.Embedded = exists(host.KubeletCertificate) && host.EmbeddedKubeletCertificate() != nil
-	return k
 }

@@ -191,7 +191,7 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			host.Connection(ctx, c.Log, &config)
 		}
 	case !identified && !slices.ContainsFunc(config.Endpoints, host.IsNotHTTPS):
-		if found, ok := etcdclient.Kubeadm(host.KubeadmPKI); ok {
+		if found, ok := etcdclient.Kubeadm(host.CertificatesDir()); ok {
 			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		} else if found, source := host.OwnConnection(); found.Cert != "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"math"
 	"net/netip"
@@ -20,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -27,6 +29,7 @@ import (
 // kubeadmConfigOptions are the flags of restore kubeadm-config.
 type kubeadmConfigOptions struct {
 	member, peerURLs, patches string
+	servers                   string
 	port                      uint
 	nodeOnly                  bool
 	encryption                option.Encryption
@@ -48,6 +51,12 @@ DIR is the data directory of a member that does not run.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"), Usage: "`NAME` of the member of etcd (default: as in DIR, or that of the node)"},
 			&cli.StringFlag{Name: "peer-urls", Destination: &o.peerURLs, Action: cmdline.NotEmpty("peer-urls"), Usage: "`URL`s of the member, comma separated; the first has the address of the node (default: as in DIR)"},
+			&cli.StringFlag{
+				Name:        "etcd-servers",
+				Destination: &o.servers,
+				Action:      cmdline.NotEmpty("etcd-servers"),
+				Usage:       "client `URL`s of an external etcd, comma separated (default: as before)",
+			},
 			&cli.UintFlag{Name: "bind-port", Destination: &o.port, Usage: "`PORT` of kube-apiserver (default: as before)"},
 			&cli.StringFlag{Name: "patches", Destination: &o.patches, Action: cmdline.NotEmpty("patches"), Usage: "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)"},
 			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly, Usage: "read no data of etcd: enough to write a kubeconfig on a control-plane node"},
@@ -78,6 +87,9 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 			return err
 		}
 	}
+	if err := o.fitToHost(c, cluster, &node); err != nil {
+		return err
+	}
 	config, err := cluster.For(node)
 	if err != nil {
 		return err
@@ -87,6 +99,31 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	}
 	_, err = io.WriteString(c.Stdout, config)
 	return err
+}
+
+// fitToHost compares the files and the servers that the cluster names with those of this host.
+func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmCluster, node *host.KubeadmNode) error {
+	settings, err := cluster.Settings()
+	if err != nil {
+		return err
+	}
+	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
+		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would make new ones in %s", host.KubeadmPKI, dir), "copy them there")
+	}
+	servers := cmdline.SplitLists(o.servers)
+	if o.servers != "" {
+		if settings.External == nil {
+			return fail.Usagef("--etcd-servers needs a cluster with etcd.external in the configuration of kubeadm")
+		}
+		if err := etcdservers.CheckServers(servers); err != nil {
+			return fmt.Errorf("--etcd-servers: %w", err)
+		}
+	}
+	node.External = settings.ExternalEtcdHere(servers)
+	if here := node.External; here != nil && here.CertFile != settings.External.CertFile {
+		c.Log.Warn("this host lacks the certFile of etcd.external", "missing", settings.External.CertFile, "using", here.CertFile)
+	}
+	return nil
 }
 
 // cluster reads kubeadm's settings from the source that the user has named.
@@ -153,7 +190,7 @@ func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call
 // checkDataDir refuses a directory other than the one in which kubeadm would start etcd.
 func checkDataDir(cluster *host.KubeadmCluster, dir string) error {
 	settings, err := cluster.Settings()
-	if err != nil {
+	if err != nil || settings.External != nil {
 		return err
 	}
 	given, err := os.Stat(dir)

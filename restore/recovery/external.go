@@ -1,0 +1,44 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/etcdha/etcdha/restore/recovery/remote"
+)
+
+// With etcd.external, as on Kubespray, kubeadm writes nothing for etcd, and gives each kube-apiserver the endpoints of its configuration.
+
+// isExternal reports whether kubeadm is known not to run the etcd of the cluster.
+func (s *State) isExternal() bool { return len(s.KubeadmServers) > 0 }
+
+// etcdHasOwnHosts reports whether a kube-apiserver runs apart from etcd. The hosts of a target are then only members.
+func (v *View) etcdHasOwnHosts() bool {
+	return slices.ContainsFunc(v.Hosts, func(h *Host) bool {
+		usesOthers := h.APIServer.File != "" && !h.APIServer.Stacked
+		return usesOthers && h.Etcd.Service == "" && v.targetOf(h) == nil
+	})
+}
+
+// externalServers returns the servers for a new manifest of kube-apiserver, or none if etcd is stacked.
+func (v *View) externalServers(s *source) []string {
+	if len(v.Target) == 0 || !s.state.isExternal() {
+		return s.state.KubeadmServers
+	}
+	return clientURLs(v.futureMembers(s))
+}
+
+// kubeadmHasLostServers reports whether kubeadm upgrade would point the kube-apiserver of a new node at hosts outside the cluster.
+func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
+	isOther := func(server string) bool { return !slices.Contains(clientURLs(s.Members), server) }
+	isNew := v.targetOf(h) != nil && h.Kubeadm.Program
+	return isNew && slices.ContainsFunc(s.KubeadmServers, isOther) && !slices.ContainsFunc(h.APIServer.Servers, isOther)
+}
+
+// rewire returns the command that gives all members to a kube-apiserver, and to the configuration of kubeadm.
+func rewire(s *State) remote.Command {
+	args := []string{"--from-members", "--yes"}
+	if s.isExternal() { // a list with only the member of the host looks stacked
+		args = append(args, "--topology=external")
+	}
+	return etcdha("apiserver rewire", args...)
+}
