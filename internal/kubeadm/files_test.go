@@ -140,3 +140,16 @@ func TestAnotherHost(t *testing.T) {
 		t.Errorf("%q, %v", got, err)
 	}
 }
+
+func TestClientOfAnExternalEtcdIsKept(t *testing.T) {
+	const client = dir + "/pki/apiserver-etcd-client.crt"
+	const pod = `spec:
+  containers: [{command: [kube-apiserver, --etcd-certfile=` + client + `], volumeMounts: [{name: a, mountPath: /etc}]}]
+  volumes: [{name: a, hostPath: {path: /etc}}]`
+	for other, want := range map[string]bool{"/etc/etcd.env": true, dir + "/manifests/etcd.yaml": false} {
+		root := writeHost(t, map[string]string{manifest: pod, client: "", dir + "/pki/etcd/ca.key": "", other: "spec: {containers: [{}]}"})
+		if got, _, err := Files(root); err != nil || slices.Contains(got, root+client) != want {
+			t.Errorf("with %s: %q, %v", other, got, err)
+		}
+	}
+}

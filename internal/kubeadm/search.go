@@ -101,6 +101,9 @@ func (s *search) canBeMade(host string) bool {
 		return true
 	}
 	for ca, names := range madeWith {
+		if ca == "etcd/ca.key" && !s.isStacked() { // kubeadm makes no certificate for an external etcd
+			continue
+		}
 		_, err := os.Stat(filepath.Join(s.root, s.certificates, ca))
 		for _, name := range names {
 			at := path.Join(s.certificates, name)
@@ -110,4 +113,9 @@ func (s *search) canBeMade(host string) bool {
 		}
 	}
 	return false
+}
+
+func (s *search) isStacked() bool {
+	_, err := os.Stat(filepath.Join(s.root, staticpod.Find(os.DirFS(s.root), "etcd")))
+	return err == nil
 }

@@ -123,6 +123,8 @@ type Kubeadm struct {
 	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to a stacked etcd
 	Kubelet      bool `json:"kubelet"`      // its kubeconfig and its settings
 	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
+
+	CertificatesDir string `json:"certificatesDir,omitempty"` // "": the default
 }
 
 // A Certificate is a certificate that cannot be used.
@@ -130,6 +132,7 @@ type Certificate struct {
 	File      string `json:"file"`
 	Fault     string `json:"fault"`             // for people
 	Expired   bool   `json:"expired,omitempty"` // otherwise it is not valid yet, or for another host
+	OfEtcd    bool   `json:"ofEtcd,omitempty"`  // the CA of etcd signs it
 	OfKubelet bool   `json:"ofKubelet,omitempty"`
 }
 

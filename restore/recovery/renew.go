@@ -14,7 +14,8 @@ func (h *Host) canRenew() bool { return len(h.Certificates) > 0 && h.certificate
 // certificateErr names a certificate that only people can mend.
 func (h *Host) certificateErr() error {
 	for _, c := range h.Certificates {
-		if !c.Expired || !h.Kubeadm.Authorities {
+		canSign := h.Kubeadm.Authorities || h.Kubeadm.CA && !c.OfEtcd
+		if !c.Expired || !canSign {
 			return fail.WithHint(fail.Unsafef("the certificate %s %s", c.File, c.Fault), "make it again for this host, unless its clock is wrong")
 		}
 	}
@@ -23,7 +24,11 @@ func (h *Host) certificateErr() error {
 
 // renew renews the certificates of kubeadm. Not all programs read them again while they run.
 func renew(h *Host) []remote.Command {
-	commands := []remote.Command{command("kubeadm", "certs", "renew", "all")}
+	all := command("kubeadm", "certs", "renew", "all")
+	if dir := h.Kubeadm.CertificatesDir; dir != "" { // without the API, kubeadm does not know it
+		all.Args = append(all.Args, "--cert-dir="+dir)
+	}
+	commands := []remote.Command{all}
 	if h.kubeletHasExpired() {
 		commands = append(commands, kubeadmConfig("--node-only"))
 		if h.Kubeadm.Kubelet { // kubeadm keeps a file that exists
@@ -32,7 +37,7 @@ func renew(h *Host) []remote.Command {
 		commands = append(commands, phase("kubeconfig", "kubelet"), command("systemctl", "restart", "kubelet"))
 	}
 	var running []string
-	if h.Etcd.Enabled {
+	if h.Etcd.Enabled && h.Kubeadm.Authorities {
 		running = append(running, "etcd")
 	}
 	if h.APIServer.Enabled {

@@ -76,3 +76,16 @@ func TestSeparateHostsOfEtcdDoNotBecomeNodes(t *testing.T) {
 		t.Error(lines)
 	}
 }
+
+func TestRenewalLeavesAnExternalEtcdAlone(t *testing.T) {
+	v := world("whole expired")
+	h := v.Hosts[0]
+	h.Kubeadm = Kubeadm{Program: true, CA: true, CertificatesDir: "/ssl"}
+	if lines := plannedLines(t, v); !strings.Contains(lines, "renew all --cert-dir=/ssl") || strings.Contains(lines, "restart etcd") {
+		t.Error(lines)
+	}
+	h.Certificates = []Certificate{{Expired: true, OfEtcd: true}}
+	if h.canRenew() {
+		t.Error("kubeadm would renew a certificate without its CA")
+	}
+}

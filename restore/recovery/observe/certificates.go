@@ -53,9 +53,12 @@ func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recove
 	} else {
 		check(recovery.Certificate{File: host.KubeletCertificate, OfKubelet: true}, readIfAny(host.KubeletCertificate))
 	}
-	checkFile := func(name string, urls ...string) { check(recovery.Certificate{File: name}, readIfAny(name), urls...) }
-	checkFile(host.CertificatesDir() + "/apiserver.crt")
-	checkFile(host.CertificatesDir() + "/apiserver-etcd-client.crt")
+	dir := host.CertificatesDir()
+	check(recovery.Certificate{File: dir + "/apiserver.crt"}, readIfAny(dir+"/apiserver.crt"))
+	checkFile := func(name string, urls ...string) {
+		check(recovery.Certificate{File: name, OfEtcd: true}, readIfAny(name), urls...)
+	}
+	checkFile(dir + "/apiserver-etcd-client.crt")
 	checkFile(setup.OnHost(setup.Value("cert-file")), e.ClientURLs...)
 	checkFile(setup.OnHost(setup.Value("peer-cert-file")), e.PeerURLs...)
 	return all

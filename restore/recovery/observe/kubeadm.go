@@ -23,6 +23,9 @@ func kubeadmOf() (k recovery.Kubeadm) {
 		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
 	}
 	dir := host.CertificatesDir()
+	if dir != host.KubeadmPKI {
+		k.CertificatesDir = dir
+	}
 	k.Program, k.CA = err == nil, exists(dir+"/ca.key")
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
 	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both, or neither
