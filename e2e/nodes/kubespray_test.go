@@ -69,6 +69,7 @@ func TestKubespray(t *testing.T) {
 	cp2.write("cluster.yaml", filled(blocksIn(t, "kubespray.md", "New hosts", "yaml")[0]))
 	cp2.must(filled(steps[0]))
 	runKubesprayRoles(cp2, w1) // in place of steps[1]
+	w1.lacksFilesOfKubespray()
 	cp2.prints(filled(steps[2]), 0)
 	cp2.prints("etcdha member status", 0, "2 voters, 2 healthy")
 	cp2.prints("etcdha restore files latest --store /share/store --identity /share/key.txt", 0, "ca-key.pem", "secrets_encryption.yaml")
@@ -79,6 +80,15 @@ func TestKubespray(t *testing.T) {
 	}
 	c.canUpgrade(cp2)
 	cp2.eventually("kubectl get secret kept -o jsonpath={.data.word} | base64 -d | grep -x sesame")
+}
+
+// lacksFilesOfKubespray prints kubeadm's configuration on a host of etcd that lacks files which the cluster names.
+func (n *node) lacksFilesOfKubespray() {
+	const config = "etcdha restore kubeadm-config latest --store /share/store --identity /share/key.txt"
+	n.write("/etc/kubernetes/pki/ca.key", "copied to the default directory")
+	n.prints(config, 11, "kubeadm would make new ones in /etc/kubernetes/ssl")
+	n.must("rm -r /etc/kubernetes/pki " + kubespraySSL + "/node-node1.pem")
+	n.prints(config, 0, "certFile: "+kubespraySSL+"/member-node2.pem")
 }
 
 // asKubespray starts a unit with the files that Kubespray writes, for a program and a pair of ports.
