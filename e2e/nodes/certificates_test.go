@@ -52,8 +52,8 @@ text=$(expired ca $file <$file && openssl pkey -in $file); echo "$text" >$file; 
 	})
 }
 
-// hasRenewed checks that the API serves, and that kubelet reaches it on its own node, under its old name, with a certificate that it renews.
-func (n *node) hasRenewed() {
+// hasRenewed checks that the API serves, and that kubelet reaches it at server, under its old name, with a certificate that it renews.
+func (n *node) hasRenewed(server string) {
 	n.t.Helper()
 	const lease = "kubectl --kubeconfig=/etc/kubernetes/kubelet.conf --request-timeout=10s -n kube-node-lease get -o jsonpath={.spec.renewTime} lease "
 	first := ""
@@ -69,8 +69,8 @@ func (n *node) hasRenewed() {
 		return nil
 	})
 	config := n.read("/etc/kubernetes/kubelet.conf")
-	for _, want := range []string{"server: https://" + n.address + ":7443\n", "user: system:node:" + n.name + "\n", "client-certificate: " + kubeletCertificate + "\n"} {
-		if !strings.Contains(config, want) {
+	for _, want := range []string{"server: " + server, "user: system:node:" + n.name, "client-certificate: " + kubeletCertificate} {
+		if !strings.Contains(config, want+"\n") {
 			n.t.Errorf("kubelet.conf lacks %q:\n%s", want, config)
 		}
 	}
@@ -80,14 +80,16 @@ func (n *node) hasRenewed() {
 // renewsCertificates lets the certificates of the only node run out three times. The node has another name than its host.
 func (n *node) renewsCertificates() {
 	n.t.Helper()
+	// An old kubeadm gives kubelet the controlPlaneEndpoint. A new kubelet.conf always has the node itself.
+	installed, own := find(n.t, `server: (.*)`, n.read("/etc/kubernetes/kubelet.conf")), "https://"+n.address+":7443"
 	n.expire()
 	n.must(blocks(n.t, "disasters.md", "Certificates that ran out")[0])
-	n.hasRenewed()
+	n.hasRenewed(installed)
 
 	n.must(`echo renamed > /etc/hostname; sed -i 's/ARGS="/&--hostname-override=` + n.name + ` /' /var/lib/kubelet/kubeadm-flags.env`)
 	n.expireWhileOff()
 	n.must(blocks(n.t, "disasters.md", "The certificate of kubelet ran out")[0])
-	n.hasRenewed()
+	n.hasRenewed(own)
 
 	n.expireWhileOff()
 	n.write("/root/failing/kubeadm", `#!/bin/sh
@@ -98,5 +100,5 @@ PATH=${PATH#*:} exec kubeadm "$@"
 		n.t.Fatalf("recover does not report that kubeadm has failed: %+v", r)
 	}
 	n.cluster.logf("%s", n.must("etcdha recover --yes"))
-	n.hasRenewed()
+	n.hasRenewed(own)
 }
