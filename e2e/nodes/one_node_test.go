@@ -42,7 +42,8 @@ etcdha snapshot save --store=` + store)
 	cp1.prints("etcdha member guard --yes", 0, "kube-apiserver of this host uses only this etcd", "done: ")
 	cp1.must("kubectl --server=https://" + cp1.address + ":6443 get --raw /readyz")
 	cp1.isGuardedHost()
-	if config := cp1.eventually("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}"); strings.Count(config, ": existing\n") != 1 {
+	config := cp1.eventually("kubectl -n kube-system get configmap kubeadm-config -o jsonpath={.data.ClusterConfiguration}")
+	if strings.Count(config, ": existing\n") != 1 {
 		t.Errorf("kubeadm's configuration in the cluster:\n%s", config)
 	}
 

@@ -18,10 +18,12 @@ trap 'rm "$failed"' EXIT
 for version in $versions; do
   for story in $stories; do echo "$version $story"; done
 done | xargs -P 6 -L 1 sh -c '
-  $bin/testlog run "$bin/events/test-versions.$1.$2.json" go tool test2json -t -p "$2 on $1" \
+  events=$bin/events/test-versions.$1.$2.json
+  $bin/testlog run "$events" go tool test2json -t -p "$2 on $1" \
     $bin/nodes.test -test.v=test2json -test.timeout=50m -test.parallel=1 -test.run="^$2\$" -kubernetes="$1" && result=ok || result=FAIL
+  if [ $result = ok ] && grep -q -e "--- SKIP" "$events"; then result=skipped; fi
   echo "$result $2 on $1"
-  [ $result = ok ] || echo "failed: make test-versions VERSIONS=$1 STORY=$2" >>"$failed"' sh
+  [ $result != FAIL ] || echo "failed: make test-versions VERSIONS=$1 STORY=$2" >>"$failed"' sh
 
 sort "$failed"
 [ ! -s "$failed" ]
