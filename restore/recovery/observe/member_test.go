@@ -86,7 +86,7 @@ func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 	last := m.put(registry+"secrets/shop/password", "1").Header
 	s := m.serving()
 	equal(t, "state", s, &recovery.State{
-		Cluster: last.ClusterId, Member: last.MemberId, Revision: last.Revision, Keys: 2, Size: s.Size,
+		Cluster: last.ClusterId, Member: last.MemberId, Revision: last.Revision, Keys: 2, Size: s.Size, Storage: s.Storage,
 		UID: "first", InstalledAt: time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC),
 		Members: []dbfile.Member{{ID: last.MemberId, Name: m.Name, PeerURLs: []string{m.PeerURL}, ClientURLs: []string{m.ClientURL}}},
 	})
