@@ -31,7 +31,7 @@ func renewedFiles() (files []string) {
 	for _, name := range []string{"admin", "super-admin", "controller-manager", "scheduler", "kubelet"} {
 		files = append(files, "/etc/kubernetes/"+name+".conf")
 	}
-	dir := KubeadmPKI
+	dir := CertificatesDir()
 	for _, name := range []string{
 		"apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client",
 		"etcd/healthcheck-client", "etcd/peer", "etcd/server",
