@@ -88,9 +88,11 @@ func TestFindings(t *testing.T) {
 		}},
 		{"quorum is lost, and a db is full", "m1 nospace db=2GiB inuse=1.9GiB\nm2 stopped\nm3 stopped", []string{
 			"critical quorum-lost m1: *",
-			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> when quorum is back:\netcdha compact && *",
+			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
+				"when quorum is back:\netcdha compact && *",
 			"warning member-down m2: *", "warning member-down m3: *",
-			"warning db-near-quota m1: the db of m1 has 2.0 GiB of a quota of 2.0 GiB, of which 1.9 GiB are in use -> when quorum is back:\netcdha compact && *",
+			"warning db-near-quota m1: the db of m1 has 2.0 GiB of a quota of 2.0 GiB, of which 1.9 GiB are in use -> " +
+				"when quorum is back:\netcdha compact && *",
 		}},
 		{"two voters", "m1 leader\nm2", []string{
 			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +
@@ -108,7 +110,9 @@ func TestFindings(t *testing.T) {
 			"critical alarm-corrupt: all voters have the same data, but the CORRUPT alarm still blocks writes -> etcdha alarm disarm",
 		}},
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
-			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> etcdha compact && etcdha member defrag && etcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised",
+			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
+				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
+				"in place of the first two, --quota-backend-bytes can be raised",
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{

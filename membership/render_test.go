@@ -53,7 +53,9 @@ func TestRenderFlags(t *testing.T) {
 #   systemctl disable --now etcd
 #   mv -n /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml.old
 # The old member cannot be the new one. Its data is moved aside and not deleted.
-[ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi &&
+[ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then ` +
+		`mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; ` +
+		`else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi &&
 
 etcd \
   --name=m4 \

@@ -171,7 +171,8 @@ func (s *audited) findsCauses(t *testing.T, all ...breakage) {
 					lines = append(lines, strings.TrimSpace(line))
 				}
 			}
-			return h.start("sh", "-exc", "export KUBECONFIG="+superAdmin+" PATH="+bin+":"+tool("kubernetes")+":$PATH; cd /etc/kubernetes; "+strings.Join(lines, " && "))
+			return h.start("sh", "-exc", "export KUBECONFIG="+superAdmin+" PATH="+bin+":"+tool("kubernetes")+":$PATH; cd /etc/kubernetes; "+
+				strings.Join(lines, " && "))
 		})
 		s.eventuallyFinds(t, b.name+": mended", "")
 	}

@@ -101,6 +101,9 @@ func (o operator) auditsInAPod() {
 		verdicts["client-certificates"], verdicts["ca-certificates"] = "not-checked", "not-checked"
 		var differences []error
 		for _, r := range records[runs-1].Audit.Results {
+			if r.ID == "upgrade-v2-keys" && r.Verdict == "not-checked" {
+				continue // with etcd 3.5, it needs the data directory, which the pod does not mount
+			}
 			if r.Verdict != verdicts[r.ID] && r.ID != "etcd-disks" { // on a busy machine, some writes are slow
 				differences = append(differences, fmt.Errorf("%s should be %s, and the pod has %+v", r.ID, verdicts[r.ID], r))
 			}
