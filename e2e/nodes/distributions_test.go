@@ -3,14 +3,10 @@
 package nodes
 
 import (
-	_ "embed"
 	"fmt"
 	"strings"
 	"testing"
 )
-
-//go:embed testdata/distribution.sh
-var distributionScript string
 
 // ctl is etcdctl on a host from [cluster.bootWithoutKubeadm].
 const ctl = "etcdctl --endpoints=https://127.0.0.1:2379 --cacert=pki/ca.crt --cert=pki/peer.crt --key=pki/peer.key "
@@ -27,42 +23,84 @@ func (c *cluster) bootWithoutKubeadm(count int) (hosts []*node) {
 	return hosts
 }
 
-// A distribution runs etcd itself. Only its layout is tested: see testdata/distribution.sh.
+// A distribution runs etcd itself. A script stands in for it: see testdata/distribution.sh.
 type distribution struct {
-	name, unit, verb, root string
+	name, unit, root, page string
 	hosts                  int
 	ownWay                 string // to remove a member
 }
 
-func (d distribution) start(n, first *node) {
-	n.write("/usr/local/bin/"+d.name, distributionScript)
-	n.write("/usr/local/bin/rke2-killall.sh", "#!/bin/sh\nsystemctl stop rke2-server\n")
-	n.write("/etc/rancher/"+d.name+"/config.yaml.d/disk.yaml", "data-dir: "+d.root+"\n")
-	n.write("/etc/systemd/system/"+d.unit+".service", fmt.Sprintf("[Service]\nType=notify\nExecStart=/usr/local/bin/%s \\\n    %s \\\n\nRestart=always\nRestartSec=2\n", d.name, d.verb))
-	if n != first {
-		n.write("/root/server", first.name)
-	}
-	n.must(fmt.Sprintf("chmod +x /usr/local/bin/{%s,rke2-killall.sh}; echo %s >root; echo %s >address; systemctl start %s", d.name, d.root, n.address, d.unit))
-	n.eventually(ctl + "endpoint health")
-}
-
+// Each distribution is protected, and comes back by its runbook, and on a new host by its page.
 func TestDistributions(t *testing.T) {
 	t.Parallel()
 	for _, d := range []distribution{
-		{"k3s", "k3s", "server", "/var/lib/rancher/k3s", 3, "kubectl delete node"},
-		{"rke2", "rke2-server", "server", "/var/disk/rke2", 1, "kubectl delete node"},
-		{"k0s", "k0scontroller", "controller", "/var/lib/k0s", 3, "k0s etcd leave"},
+		{"k3s", "k3s", "/var/lib/rancher/k3s", "k3s.md", 3, "kubectl delete node"},
+		{"rke2", "rke2-server", "/var/disk/rke2", "k3s.md", 1, "kubectl delete node"},
+		{"k0s", "k0scontroller", "/var/lib/k0s", "k0s.md", 3, "k0s etcd leave"},
 	} {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
-			hosts := newLab(t).bootWithoutKubeadm(d.hosts)
+			all := newLab(t).bootWithoutKubeadm(d.hosts + 1)
+			hosts, first, spare := all[:d.hosts], all[0], all[d.hosts]
 			for _, n := range hosts {
-				d.start(n, hosts[0])
+				d.configure(n)
+				d.start(n, first)
 			}
-			protectWithoutFlags(hosts[0], d.name)
+			d.serveAPI(first)
+			first.must(d.name + " kubectl create secret generic till --from-literal=pin=4711")
+			if d.name == "k0s" {
+				d.passesAudit(hosts)
+			}
+			first.must("systemctl stop apiserver")
+			protectWithoutFlags(first, d.name)
+			first.prints("etcdha restore rehearse latest", 0, "the kept files decrypt", "aescbc:own")
+			first.must("scp -r /var/backups/etcd etcdha-recovery-key.txt " + spare.name + ":")
 			d.refusesChanges(hosts)
 			d.recoversByRunbook(hosts)
+			d.recoversOnNewHost(hosts, spare)
 		})
+	}
+}
+
+// passesAudit runs before there is a store, so that only the control plane is judged.
+func (d distribution) passesAudit(hosts []*node) {
+	d.serveAPI(hosts[1:]...)
+	hosts[0].eventually("etcdha audit --fail-on fail >report || { cat report; exit 1; }; grep '3 control-plane hosts' report")
+	atOnce("systemctl stop apiserver", hosts[1:]...)
+}
+
+// recoversOnNewHost loses the first host. The spare has the store and the recovery key, and has started once with the defaults.
+func (d distribution) recoversOnNewHost(hosts []*node, spare *node) {
+	atOnce("systemctl stop "+d.unit, hosts...)
+	hosts[0].destroy()
+	d.start(spare, spare)
+	spare.must("systemctl stop " + d.unit)
+
+	steps := blocks(spare.t, d.page, "Restore")
+	for i, step := range steps {
+		steps[i] = strings.NewReplacer("/var/lib/rancher/k3s", d.root, "start k3s", "start "+d.unit).Replace(step)
+	}
+	const store = "export ETCDHA_STORE=/root/etcd ETCDHA_IDENTITY=etcdha-recovery-key.txt\n"
+	files, restore, rejoin := store+steps[0], store+steps[1], steps[2]
+	if d.name == "k3s" {
+		spare.prints(restore, 1, "encrypted with another token")
+	}
+	spare.must(files)
+	if d.name != "k3s" { // its address is in the unit
+		spare.prints(restore, 11, hosts[0].address+", which is not an address of this host")
+		spare.must(fmt.Sprintf("sed -i s/%s/%s/ %s", hosts[0].address, spare.address, d.config()))
+	}
+	spare.prints("systemctl is-active "+d.unit, 3)
+	spare.must(restore)
+	d.serveAPI(spare)
+	spare.prints(d.name+" kubectl get secret till -o jsonpath={.data.pin} | base64 -d", 0, "4711")
+	if d.name == "k0s" {
+		spare.prints(rejoin, 1, "the unit has no --token-file")
+	}
+	if len(hosts) > 1 {
+		d.install(hosts[1], spare)
+		hosts[1].must(rejoin)
+		spare.eventually("etcdha member status | grep -E '^2 voters, 2 (healthy|connected)'")
 	}
 }
 
@@ -72,7 +110,9 @@ func protectWithoutFlags(n *node, installer string) {
 	n.prints("etcdha init --store /var/backups/etcd && cat /etc/etcdha/config.yaml", 0, "restored and compared", "files: ["+installer+"]")
 	n.must("systemctl start etcdha; " + ctl + "put /registry/configmaps/shop/last 2")
 	n.eventually("etcdha snapshot extract now --prefix /registry | grep shop/last")
-	n.eventually("etcdha daemon --once health; (etcdha status || true) | sed -n 2p | grep -E '^  (safe|warning +only .* working daemon)'")
+	if !strings.Contains(n.must(ctl+"endpoint status"), " 3.5.10,") { // health rightly warns of that version
+		n.eventually("etcdha daemon --once health; (etcdha status || true) | sed -n 2p | grep -E '^  (safe|warning +only .* working daemon)'")
+	}
 	n.must("systemctl stop etcdha")
 }
 
@@ -84,6 +124,7 @@ func (d distribution) refusesChanges(hosts []*node) {
 	for _, command := range []string{"member remove w1 --yes", "member guard --yes", "host stop etcd", "host set-aside", "recover --dry-run"} {
 		last.prints("etcdha "+command, 11, "manages etcd on this host", d.ownWay)
 	}
+	last.prints("etcdha host restore s.db", 11, "is running")
 	last.must("systemctl stop " + d.unit)
 	last.prints("etcdha member join --endpoints="+clientURLs(first), 11, d.ownWay)
 	if first != last {
@@ -109,6 +150,8 @@ func (d distribution) recoversByRunbook(hosts []*node) {
 	hosts[0].eventually("etcdha snapshot save") // the store now has two lineages
 	b = readRunbook(hosts, nil, hosts[0].must("etcdha restore runbook"))
 	atOnce("systemctl stop "+d.unit+"; rm -r "+d.root, hosts...)
+	// A first start makes other keys.
+	hosts[0].must("systemctl start " + d.unit + "; echo '# not as in the backup' >>" + d.config())
 	b.follow("All data are lost")
 	isBack()
 }

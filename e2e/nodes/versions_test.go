@@ -44,7 +44,6 @@ var stories = map[string]struct {
 	"TestRandomDisasters":          {depends: onEtcd},
 	"TestRecoverFromHiddenBackups": {depends: onEtcd},
 	"TestUnitsStopAndStart":        {depends: onEtcd},
-	"TestDistributions":            {depends: onNeither},
 	"TestEtcd34":                   {depends: onNeither},
 	"TestFrozenProcessesEnd":       {depends: onNeither},
 	"TestOtherTools":               {depends: onNeither},
