@@ -64,37 +64,76 @@ func (e Endpoint) String() string {
 }
 
 // AwaitEndpoint checks the endpoint until it is fine, or the time is over. v is the result of [Recovery.Run].
-func (r *Recovery) AwaitEndpoint(ctx context.Context, v *View, check func() Endpoint, waiting func(limit time.Duration)) Endpoint {
+func (r *Recovery) AwaitEndpoint(ctx context.Context, v *View) Endpoint {
 	isExpected := len(v.done) > 0 && len(v.Target) == 0 && len(v.LeftOut()) == 0
+	return r.pollEndpoint(ctx, func(e Endpoint) time.Duration {
+		switch {
+		case e.IsFine():
+			return 0
+		case isExpected && e.fails():
+			return endpointLimit
+		}
+		return shortEndpointLimit
+	})
+}
+
+// pollEndpoint checks the endpoint until the limit for the result is over.
+func (r *Recovery) pollEndpoint(ctx context.Context, limit func(Endpoint) time.Duration) Endpoint {
+	if r.Endpoint == nil {
+		return Endpoint{}
+	}
 	for began := r.Now(); ; {
-		e, limit := check(), shortEndpointLimit
-		if isExpected && e.fails() {
-			limit = endpointLimit
-		}
-		if e.IsFine() || r.Now().Sub(began) >= limit {
+		e := r.Endpoint(ctx)
+		if r.Now().Sub(began) >= limit(e) {
 			return e
 		}
-		if waiting(limit); r.Sleep(ctx, pause) != nil {
+		if r.WaitingForEndpoint(limit(e)); r.Sleep(ctx, pause) != nil {
 			return e
 		}
 	}
 }
 
-// EndpointTasks returns the task of moving the endpoint to the hosts of a target, which people often do only after the recovery.
+// guardEndpoint holds back a step that writes through the endpoint, because another site accepts the same certificates.
+// On new hosts, the endpoint has to be seen to lead to them.
+func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error {
+	if step.Kind != Mark && step.Kind != Rewire {
+		return nil
+	}
+	isNew := slices.ContainsFunc(step.On, func(h *Host) bool { return v.targetOf(h) != nil })
+	blocks := func(e Endpoint) bool { return e.State == EndpointElsewhere || isNew && !e.IsFine() }
+	e := r.pollEndpoint(ctx, func(e Endpoint) time.Duration {
+		if blocks(e) {
+			return endpointLimit
+		}
+		return 0
+	})
+	if ctx.Err() != nil || !blocks(e) {
+		return ctx.Err()
+	}
+	return fail.WithHint(fmt.Errorf("the cluster serves, but the step %q needs its address. %s", step.Kind, e),
+		"let the controlPlaneEndpoint lead only to %s, and repeat the command", names(v.readyAPIServers()))
+}
+
+// EndpointTasks returns what to do about an endpoint whose failure is not an error. People often move it to the hosts of a target only
+// after the recovery. A single host may be unable to reach itself through a healthy load balancer.
 func (v *View) EndpointTasks(e Endpoint) []Task {
-	if !e.fails() || len(v.Target) == 0 {
-		return nil
+	switch ready := v.readyAPIServers(); {
+	case e.fails() && len(v.Target) > 0:
+		why := "Users and nodes do not reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check it"
+		return []Task{{Why: why, Command: v.checkAgain()}}
+	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
+		why := "Only " + names(ready) + " has tried it, and some load balancers do not let a host reach itself. Check it on another machine"
+		return []Task{{Why: why, Command: "kubectl get --raw=/readyz"}}
 	}
-	why := "Users and nodes do not reach this cluster yet. Point " + e.Address + " at " + names(v.readyAPIServers()) + ". Then check it"
-	return []Task{{Why: why, Command: v.checkAgain()}}
+	return nil
 }
 
-// EndpointErr returns an error if users cannot reach a cluster on its old hosts.
+// EndpointErr returns an error if the endpoint fails, unless [View.EndpointTasks] covers that.
 func (v *View) EndpointErr(e Endpoint) error {
-	if !e.fails() || len(v.Target) > 0 {
+	if !e.fails() || v.EndpointTasks(e) != nil {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("the cluster serves, but users and nodes do not reach it at %s", e.Address),
+	return fail.WithHint(fmt.Errorf("the cluster serves, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
 		"the data need no further recovery: let the load balancer or the DNS name lead only to %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
 			"then check it: %s", names(v.readyAPIServers()), v.checkAgain())

@@ -37,6 +37,10 @@ type Recovery struct {
 	Waiting func(step *Step, limit time.Duration)
 	// Did is called after each step.
 	Did func(step *Step, took time.Duration, printed string, err error)
+	// Endpoint checks the controlPlaneEndpoint from the hosts. If it is nil, the cluster has none.
+	Endpoint func(context.Context) Endpoint
+	// WaitingForEndpoint is called between two checks.
+	WaitingForEndpoint func(limit time.Duration)
 
 	progress
 	plan     *Plan
@@ -175,6 +179,9 @@ func (r *Recovery) take(ctx context.Context, v *View, step *Step) (*View, error)
 			}
 			return nil
 		})
+	}
+	if err := r.guardEndpoint(ctx, v, step); err != nil {
+		return nil, err
 	}
 	began := r.Now()
 	printed, errs := r.runOnAll(ctx, step, step.Limit(v.source().state.Size))

@@ -9,21 +9,22 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-const adminKubeconfig = "/etc/kubernetes/admin.conf"
-
-// Endpoint connects to the controlPlaneEndpoint as the administrator of this host.
-func Endpoint(ctx context.Context) recovery.Endpoint {
+// Endpoint connects to the controlPlaneEndpoint with the kubeconfig of the administrator, which is "" if this host has none.
+func Endpoint(ctx context.Context, kubeconfig string) recovery.Endpoint {
 	f := host.FindAPIServer()
-	if isKubeadm := host.HasContent(adminKubeconfig) || kubeadmOf().Program; f == nil || !isKubeadm {
+	if isKubeadm := kubeconfig != "" || kubeadmOf().Program; f == nil || !isKubeadm {
 		return recovery.Endpoint{}
 	}
-	switch address, err := apiserver.CheckEndpoint(ctx, adminKubeconfig, apiserver.OwnAddress(f)); {
+	if kubeconfig == "" {
+		return recovery.Endpoint{State: recovery.EndpointUnknown, Reason: "the host has no admin.conf"}
+	}
+	switch address, err := apiserver.CheckEndpoint(ctx, kubeconfig, apiserver.OwnAddress(f)); {
 	case err == nil && address == "":
 		return recovery.Endpoint{}
 	case err == nil:
 		return recovery.Endpoint{State: recovery.EndpointServes, Address: address}
 	case address == "":
-		return recovery.Endpoint{State: recovery.EndpointUnknown, Reason: "with " + adminKubeconfig + ": " + err.Error()}
+		return recovery.Endpoint{State: recovery.EndpointUnknown, Reason: "with " + kubeconfig + ": " + err.Error()}
 	case errors.Is(err, apiserver.ErrOtherCluster):
 		return recovery.Endpoint{State: recovery.EndpointElsewhere, Address: address, Reason: err.Error()}
 	default:

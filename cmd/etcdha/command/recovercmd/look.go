@@ -69,7 +69,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		return recordTried(ctx, c, &o.store)
 	}
 	if o.public {
-		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx))
+		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx, option.Kubeconfig("").Find()))
 		return err
 	}
 	if o.nodes {

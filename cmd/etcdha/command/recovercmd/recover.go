@@ -101,6 +101,7 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 	}
 	r := &recovery.Recovery{
 		Executor: hosts, Now: cmdline.Now, Sleep: timer.Sleep, Waiting: p.waiting, Did: p.did,
+		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.waitingForEndpoint,
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
 			plan, err := o.approve(ctx, c, v, hosts, again)
 			p.hadWork = p.hadWork || err == nil && len(plan.Steps) > 0
@@ -124,7 +125,7 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.Recovery, hosts *fleet.Fleet, p *progress) error {
 	v, err := r.Run(ctx)
 	if err == nil {
-		endpoint := r.AwaitEndpoint(ctx, v, func() recovery.Endpoint { return hosts.Endpoint(ctx) }, p.waitingForEndpoint)
+		endpoint := r.AwaitEndpoint(ctx, v)
 		o.printOutcome(c, v, p, endpoint)
 		printDeadNodes(ctx, v, hosts, p)
 		o.printServices(c, v, hosts.IsHere)
