@@ -3,6 +3,8 @@ package recovery
 import (
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
@@ -10,6 +12,18 @@ import (
 
 // isExternal reports whether kubeadm is known not to run the etcd of the cluster.
 func (s *State) isExternal() bool { return len(s.KubeadmServers) > 0 }
+
+// checkTopologyIsKnown refuses to set up nodes for new units of etcd, if kubeadm might point their kube-apiservers at the old etcd.
+func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
+	isKnown := s.isExternal() || !s.KubeadmUnread && s.UID != "" // with another prefix, no object is found
+	units := v.where(func(h *Host) bool { return v.targetOf(h) != nil && h.Etcd.Service == membership.RenderSystemd })
+	if isKnown || len(units) == 0 || len(nodes) == 0 {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
+		"repeat the command; if ConfigMaps are encrypted or have another prefix, run it with kubeadm out of the PATH of the hosts,\n"+
+			"and then set up each node with the file of: etcdha restore kubeadm-config --now --etcd-servers URLS")
+}
 
 // etcdHasOwnHosts reports whether a kube-apiserver runs apart from etcd. The hosts of a target are then only members.
 func (v *View) etcdHasOwnHosts() bool {

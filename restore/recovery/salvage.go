@@ -64,6 +64,9 @@ func (s *Salvage) completed(state State) *State {
 		state.UID, state.InstalledAt, state.APIServers = s.Content.UID, s.Content.InstalledAt, s.Content.APIServers
 		state.Size = max(state.Size, s.Content.Size)
 	}
+	if s.Err == nil {
+		state.KubeadmServers, state.KubeadmUnread = s.Content.KubeadmServers, s.Content.KubeadmUnread
+	}
 	state.Storage = cmp.Or(s.Content.Storage, state.Storage)
 	return &state
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeadmversion"
 	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -55,6 +56,9 @@ func (v *View) isBare(h *Host) bool {
 // certify writes the CAs and certificates of bare nodes, and the manifest of their etcd as that of a stopped one.
 func (v *View) certify(s *source) (*Step, error) {
 	bare := v.where(func(h *Host) bool { return v.isBare(h) && v.shouldVote(h, s) })
+	if err := v.checkTopologyIsKnown(s.state, bare); err != nil {
+		return nil, err
+	}
 	for _, h := range bare {
 		hasCAs := h.Kubeadm.Authorities || h.Kubeadm.CA && s.state.isExternal()
 		switch {
@@ -66,7 +70,8 @@ func (v *View) certify(s *source) (*Step, error) {
 				"give a --store that it can read; or leave it out with --gone %s, and add it later with kubeadm join", h.Name)
 		case !v.Backup.Files && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s has no CAs of the cluster, and the backup does not keep them", h.Name),
-				"copy the old /etc/kubernetes/pki there: with new CAs, all nodes and service accounts are refused")
+				"copy the old certificatesDir to the same path there: with new CAs, all nodes and service accounts are refused\n"+
+					"if that is not %s, make this a link to it", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
 		}
@@ -104,6 +109,9 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 		hasEtcd := h.Etcd.Name == "" || h.votes(s.state)
 		return v.isNode(h) && h.APIServer.File == "" && h.Kubeadm.Certificates && hasEtcd
 	})
+	if err := v.checkTopologyIsKnown(s.state, without); err != nil {
+		return nil, err
+	}
 	for _, h := range without {
 		if err := v.obstacle(h, nil); err != nil {
 			return nil, err

@@ -89,3 +89,33 @@ func TestRenewalLeavesAnExternalEtcdAlone(t *testing.T) {
 		t.Error("kubeadm would renew a certificate without its CA")
 	}
 }
+
+func TestASalvageKnowsThatEtcdIsExternal(t *testing.T) {
+	v := world("whole damaged off").observed()
+	v.Salvage.Content.KubeadmServers = member(1).ClientURLs
+	if s := v.source(); s.way != salvages || !s.state.isExternal() {
+		t.Errorf("way %d: %+v", s.way, s.state)
+	}
+}
+
+func TestAnUnreadConfigurationIsNotTakenForStacked(t *testing.T) {
+	for _, isSetUp := range []bool{false, true} {
+		v := externalWorld()
+		v.Backup.Content.KubeadmServers, v.Backup.Content.KubeadmUnread = nil, true
+		for _, h := range v.Hosts {
+			h.Kubeadm.Certificates, h.Kubeadm.Kubelet = isSetUp, isSetUp
+		}
+		if got := v.describe(); !strings.Contains(got, "at the old etcd") {
+			t.Error(got)
+		}
+	}
+}
+
+// A bare host looks for CAs only in the default directory, and kubeadm only in the certificatesDir.
+func TestAdviceForMissingCAsFitsAnyCertificatesDir(t *testing.T) {
+	v := externalWorld()
+	v.Backup.Files = false
+	if got := v.describe(); !strings.Contains(got, "/etc/kubernetes/pki, make this a link") {
+		t.Error(got)
+	}
+}

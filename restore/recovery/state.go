@@ -29,8 +29,9 @@ type State struct {
 	Empty bool `json:"empty,omitempty"`
 	// APIServers has the addresses of recent kube-apiservers. The value is false if one has ended.
 	APIServers map[string]bool `json:"apiServers,omitempty"`
-	// KubeadmServers are the endpoints of kubeadm's etcd.external. They are read from a backup, and from a member that serves.
+	// KubeadmServers are the endpoints of kubeadm's etcd.external. In a data directory, only the oldest records are searched.
 	KubeadmServers []string `json:"kubeadmServers,omitempty"`
+	KubeadmUnread  bool     `json:"kubeadmUnread,omitempty"` // they are unknown, as in an encrypted ConfigMap
 }
 
 // Data are the files of a member.

@@ -32,7 +32,8 @@ func (c *Cluster) hostsLost() Disaster {
 	}
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod { // kubeadm writes no manifest for another etcd
 		if !c.Backup.Files {
-			d.When += " The backup has no keys of the cluster. First copy the old CAs, sa.key and sa.pub to " + kubeadmPKI + " of the first new host, and the configuration of encryption at rest " +
+			d.When += " The backup has no keys of the cluster. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
+				"(by default " + kubeadmPKI + ") of the first new host, and the configuration of encryption at rest " +
 				"to its place. With new ones, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
 		d.Steps = []Step{

@@ -70,9 +70,12 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		key := string(r.Key)
 		var ca corev1.ConfigMap
-		if key == systemNamespace {
+		switch {
+		case key == systemNamespace:
 			setInstallation(&c.State, r.Value)
-		} else if key == rootCA && kubeobject.Decode(r.Value, &ca) == nil {
+		case key == kubeadmConfig:
+			setKubeadmServers(&c.State, r.Value)
+		case key == rootCA && kubeobject.Decode(r.Value, &ca) == nil:
 			c.KubernetesCAs = fingerprints([]byte(ca.Data["ca.crt"]))
 		}
 		left, isKubernetes, isEmpty = left-1, isKubernetes || strings.HasPrefix(key, registry), isEmpty && isAutomatic(key)

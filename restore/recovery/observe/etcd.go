@@ -127,7 +127,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	endpoint := config.Endpoints[0]
 	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
-		s.KubeadmServers = askKubeadmServers(ctx, client)
+		askKubeadmServers(ctx, client, s)
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 			e.Alarm = alarms.Alarms[0].Alarm.String()
 		}

@@ -35,31 +35,29 @@ func kubeadmOf() (k recovery.Kubeadm) {
 	return k
 }
 
-// kubeadmServers returns the endpoints of etcd.external in kubeadm's ConfigMap, or none if that cannot be read.
-func kubeadmServers(value []byte) []string {
+// setKubeadmServers sets the endpoints of etcd.external by kubeadm's ConfigMap.
+func setKubeadmServers(s *recovery.State, value []byte) {
 	var config corev1.ConfigMap
-	if kubeobject.Decode(value, &config) != nil {
-		return nil
-	}
+	undecoded := kubeobject.Decode(value, &config)
 	settings, err := (&host.KubeadmCluster{Configuration: config.Data["ClusterConfiguration"]}).Settings()
-	if err != nil || settings.External == nil {
-		return nil
+	s.KubeadmServers, s.KubeadmUnread = nil, undecoded != nil || err != nil
+	if settings.External != nil {
+		s.KubeadmServers = settings.External.Endpoints
 	}
-	return settings.External.Endpoints
 }
 
-func askKubeadmServers(ctx context.Context, client clientv3.KV) []string {
-	found, err := client.Get(ctx, kubeadmConfig)
-	if err != nil || len(found.Kvs) == 0 {
-		return nil
+func askKubeadmServers(ctx context.Context, client clientv3.KV, s *recovery.State) {
+	if found, err := client.Get(ctx, kubeadmConfig); err != nil {
+		s.KubeadmUnread = true
+	} else if len(found.Kvs) > 0 {
+		setKubeadmServers(s, found.Kvs[0].Value)
 	}
-	return kubeadmServers(found.Kvs[0].Value)
 }
 
 func readKubeadmServers(ctx context.Context, db *dbfile.File, s *recovery.State) error {
 	return db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		if string(r.Key) == kubeadmConfig {
-			s.KubeadmServers = kubeadmServers(r.Value)
+			setKubeadmServers(s, r.Value)
 		}
 		return nil
 	})

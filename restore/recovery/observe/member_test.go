@@ -149,3 +149,19 @@ func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
 	equal(t, "ready without etcd", isReady(t.Context(), config, servers, hangs), false)
 	equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
 }
+
+func TestAnExternalEtcdIsSeenOrUnknown(t *testing.T) {
+	t.Parallel()
+	m, s := startMember(t), new(recovery.State)
+	m.put(kubeadmConfig, `{"data": {"ClusterConfiguration": "etcd: {external: {endpoints: [old]}}"}}`)
+	wait.Until(t, "the data directory shows it", func(ctx context.Context) error {
+		d := readData(ctx, m.DataDir, "", nil)
+		return wait.That(d != nil && len(d.KubeadmServers) == 1, "%+v", d)
+	})
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	askKubeadmServers(ended, m.client, s)
+	equal(t, "unknown after a failed request", s.KubeadmUnread, true)
+	setKubeadmServers(s, []byte("k8s:enc:aescbc:v1:key:data"))
+	equal(t, "unknown if encrypted", s.KubeadmUnread, true)
+}

@@ -108,7 +108,8 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 		return err
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
-		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would make new ones in %s", host.KubeadmPKI, dir), "copy them there")
+		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would make new ones in %s", host.KubeadmPKI, dir),
+			"move them there, and make %s a link to that directory", host.KubeadmPKI)
 	}
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {
