@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -92,8 +93,7 @@ func otherServers(ctx context.Context, options Options) (addresses []string) {
 	})
 	addresses = append(addresses, own...)
 	files := &files{ctx, options.Log}
-	for _, name := range []string{"admin", "super-admin", "controller-manager", "scheduler", "kubelet"} {
-		name = "/etc/kubernetes/" + name + ".conf"
+	for _, name := range kubeadm.Kubeconfigs() {
 		for _, c := range files.clients(name, name, name, "") {
 			addresses = append(addresses, c.server)
 		}

@@ -18,7 +18,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
-	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/kubeadm"
 )
 
 const (
@@ -204,15 +205,8 @@ func (o *observation) readLeases(ctx context.Context, api *kube) {
 
 // readConfigMaps reads the address that kubeadm gives to all clients, and the kubeconfigs that the cluster publishes.
 func (o *observation) readConfigMaps(ctx context.Context, api *kube) {
-	var kubeadm struct {
-		ControlPlaneEndpoint string `json:"controlPlaneEndpoint"`
-	}
 	text := api.configMap(ctx, systemNamespace, "kubeadm-config", "ClusterConfiguration")
-	if err := yaml.Unmarshal([]byte(text), &kubeadm); err == nil && kubeadm.ControlPlaneEndpoint != "" {
-		address := kubeadm.ControlPlaneEndpoint
-		if _, _, err := net.SplitHostPort(address); err != nil {
-			address = net.JoinHostPort(address, defaultPort)
-		}
+	if address, err := kubeadm.Endpoint(text, defaultPort); err == nil && address != "" {
 		o.endpoint = &endpoint{address: address, source: "kubeadm's configuration"}
 	}
 	for _, published := range []struct{ namespace, name, key, client string }{

@@ -67,7 +67,8 @@ func Files(root string) (files, omitted []string, err error) {
 		return nil, nil, err
 	}
 	named := namedIn(p, filesearch.EssentialFlags)
-	dirs := certificateDirs(p)
+	certificates := CertificatesDir(host)
+	dirs := append(signingKeyDirs(named), PKI, certificates)
 	var names []string
 	for _, at := range slices.Compact(slices.Sorted(slices.Values(dirs))) {
 		for _, name := range shared {
@@ -82,7 +83,7 @@ func Files(root string) (files, omitted []string, err error) {
 	if files, err = existing(root, names, named); err != nil {
 		return nil, nil, err
 	}
-	s := newSearch(root, dirs[len(dirs)-1])
+	s := newSearch(root, certificates)
 	if err := s.pods(); err != nil {
 		return nil, nil, err
 	}
@@ -95,12 +96,10 @@ func Files(root string) (files, omitted []string, err error) {
 	return files, s.Omitted, nil
 }
 
-// certificateDirs returns the directories that may have [shared] files. The last one is kubeadm's certificatesDir. A rotated
-// sa.key can be elsewhere, so the certificate for kubelets decides.
-func certificateDirs(p *staticpod.Pod) []string {
-	dirs := []string{dir + "/pki"}
-	for _, name := range slices.Concat(namedIn(p, filesearch.EssentialFlags), namedIn(p, []string{"kubelet-client-certificate"})) {
-		if base := path.Base(name); base == "sa.key" || base == "apiserver-kubelet-client.crt" {
+// signingKeyDirs returns the directories of sa.key among some files. After a rotation, they can have other [shared] files, too.
+func signingKeyDirs(files []string) (dirs []string) {
+	for _, name := range files {
+		if path.Base(name) == "sa.key" {
 			dirs = append(dirs, path.Dir(name))
 		}
 	}

@@ -32,13 +32,6 @@ func isOwnPod(name string) bool {
 	return slices.ContainsFunc(ownPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
 }
 
-// madeWith has the files that kubeadm makes with the key of a CA. Without that key, they have to be kept.
-var madeWith = map[string][]string{
-	"ca.key":             {"apiserver", "apiserver-kubelet-client", "admin", "controller-manager", "kubelet", "scheduler", "super-admin"},
-	"front-proxy-ca.key": {"front-proxy-client"},
-	"etcd/ca.key":        {"apiserver-etcd-client", "etcd/healthcheck-client", "etcd/peer", "etcd/server"},
-}
-
 // pods searches for the files of all static pods, including the stopped ones of kubeadm.
 func (s *search) pods() error {
 	host := os.DirFS(s.root)
@@ -100,14 +93,17 @@ func (s *search) canBeMade(host string) bool {
 	if isOwnPod(host) {
 		return true
 	}
-	for ca, names := range madeWith {
+	for ca, names := range signedWith {
 		if ca == "etcd/ca.key" && !s.isStacked() { // kubeadm makes no certificate for an external etcd
 			continue
 		}
 		_, err := os.Stat(filepath.Join(s.root, s.certificates, ca))
+		if err == nil && ca == "ca.key" && slices.Contains(Kubeconfigs(), host) {
+			return true
+		}
 		for _, name := range names {
 			at := path.Join(s.certificates, name)
-			if err == nil && (host == at+".crt" || host == at+".key" || host == path.Join(dir, name+".conf")) {
+			if err == nil && (host == at+".crt" || host == at+".key") {
 				return true
 			}
 		}

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
-	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/kubeadm"
 )
 
 // ErrOtherCluster means that an apiserver with the same CA serves other data, as that of a replaced cluster does.
@@ -67,16 +67,12 @@ func (c *KubeClient) endpoint(ctx context.Context, own string) (string, error) {
 	if err != nil && !errors.Is(err, ErrNoKubeadm) {
 		return "", err
 	}
-	var config struct{ ControlPlaneEndpoint string }
-	if err := yaml.Unmarshal([]byte(text), &config); err != nil {
+	_, port, _ := net.SplitHostPort(own) // it has just answered
+	address, err := kubeadm.Endpoint(text, port)
+	if err != nil {
 		return "", fmt.Errorf("%s: %w", kubeadmConfig, err)
 	}
-	address := config.ControlPlaneEndpoint
-	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
-		return address, nil
-	}
-	_, port, _ := net.SplitHostPort(own) // it has just answered
-	return net.JoinHostPort(strings.Trim(address, "[]"), port), nil
+	return address, nil
 }
 
 // revision returns the current revision of etcd: a list without a resourceVersion is a consistent read.

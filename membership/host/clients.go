@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/staticpod"
 )
 
@@ -27,19 +28,7 @@ func Clients(ctx context.Context) (all []*Program) {
 }
 
 // renewedFiles returns the files that kubeadm certs renew writes, and the kubeconfig of kubelet.
-func renewedFiles() (files []string) {
-	for _, name := range []string{"admin", "super-admin", "controller-manager", "scheduler", "kubelet"} {
-		files = append(files, "/etc/kubernetes/"+name+".conf")
-	}
-	dir := CertificatesDir()
-	for _, name := range []string{
-		"apiserver", "apiserver-etcd-client", "apiserver-kubelet-client", "front-proxy-client",
-		"etcd/healthcheck-client", "etcd/peer", "etcd/server",
-	} {
-		files = append(files, filepath.Join(dir, name+".crt"))
-	}
-	return files
-}
+func renewedFiles() []string { return append(kubeadm.Kubeconfigs(), kubeadm.Certificates(Root)...) }
 
 func mountsAny(pod *staticpod.Pod, files []string) bool {
 	for _, c := range pod.Containers {

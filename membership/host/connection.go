@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -19,7 +20,7 @@ import (
 
 const (
 	// KubeadmPKI is the default of [CertificatesDir].
-	KubeadmPKI = "/etc/kubernetes/pki"
+	KubeadmPKI = kubeadm.PKI
 	// DefaultEndpoint is that of etcdctl.
 	DefaultEndpoint = "127.0.0.1:2379"
 )

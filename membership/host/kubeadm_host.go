@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path"
 	"slices"
 	"strings"
 
@@ -25,7 +24,7 @@ import (
 // Files of kubelet on a host of kubeadm.
 const (
 	KubeletKubeconfig  = "/etc/kubernetes/kubelet.conf"
-	KubeletSettings    = "/var/lib/kubelet/config.yaml"
+	KubeletSettings    = kubeadm.KubeletSettings
 	KubeletCertificate = "/var/lib/kubelet/pki/kubelet-client-current.pem" // which kubelet renews
 )
 
@@ -140,22 +139,5 @@ func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 	return &KubeadmCluster{Configuration: fmt.Sprintf(form, kubeadmversion.API(installed.Minor()), installed, CertificatesDir())}, nil
 }
 
-// CertificatesDir returns kubeadm's certificatesDir on this host. The manifest of kube-apiserver shows it, or else the settings of kubelet.
-func CertificatesDir() string {
-	const client = "apiserver-kubelet-client.crt"
-	if f := FindAPIServer(); f != nil {
-		if name, _ := f.Value("--kubelet-client-certificate"); path.Base(name) == client {
-			return path.Dir(name)
-		}
-	}
-	var kubelet struct {
-		Authentication struct{ X509 struct{ ClientCAFile string } }
-	}
-	data, _ := fs.ReadFile(Root, KubeletSettings[1:])
-	_ = yaml.Unmarshal(data, &kubelet) // without valid settings, the default is left
-	dir := path.Dir(kubelet.Authentication.X509.ClientCAFile)
-	if _, err := fs.Stat(Root, path.Join(".", dir, client)); err == nil {
-		return dir
-	}
-	return KubeadmPKI
-}
+// CertificatesDir returns kubeadm's certificatesDir on this host.
+func CertificatesDir() string { return kubeadm.CertificatesDir(Root) }

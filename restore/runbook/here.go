@@ -10,11 +10,9 @@ import (
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership"
 )
-
-// kubeadmPKI is where kubeadm keeps certificates.
-const kubeadmPKI = "/etc/kubernetes/pki"
 
 // AddHosts adds how the hosts run etcd, and how they connect to it. service is "static-pod", "systemd", or "" for what this
 // host does. dataDir is for a host on which no member is seen; "" is the usual one. Commands find the certificates of kubeadm
@@ -30,7 +28,7 @@ func (c *Cluster) AddHosts(service, dataDir string, config etcdclient.Config) {
 	}
 	slices.Sort(urls)
 	c.Connection = []string{"ETCDCTL_ENDPOINTS=" + strings.Join(slices.Compact(urls), ",")}
-	if config.User != "" || !slices.Contains(etcdclient.KubeadmCertificates(kubeadmPKI), config.Cert) {
+	if config.User != "" || !slices.Contains(etcdclient.KubeadmCertificates(kubeadm.PKI), config.Cert) {
 		for _, file := range [][2]string{{"ETCDCTL_CACERT", config.CACert}, {"ETCDCTL_CERT", config.Cert}, {"ETCDCTL_KEY", config.Key}} {
 			if file[1] != "" {
 				c.Connection = append(c.Connection, file[0]+"="+file[1])
@@ -62,7 +60,7 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 	case named == membership.RenderSystemd, s.Path != "":
 		c.Etcd = unit
 		c.Etcd.File = filepath.Join(filepath.Dir(unit.File), s.Name+".service")
-	case c.Stacked, strings.HasPrefix(c.Certificate, kubeadmPKI+"/"):
+	case c.Stacked, strings.HasPrefix(c.Certificate, kubeadm.PKI+"/"):
 		c.Etcd, c.Assumed = pod, append(c.Assumed, "that kubelet runs etcd as a static pod (if not: --service=systemd)")
 	default:
 		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not: --service=static-pod)")

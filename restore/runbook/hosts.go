@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -33,7 +34,7 @@ func (c *Cluster) hostsLost() Disaster {
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod { // kubeadm writes no manifest for another etcd
 		if !c.Backup.Files {
 			d.When += " The backup has no keys of the cluster. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
-				"(by default " + kubeadmPKI + ") of the first new host, and the configuration of encryption at rest " +
+				"(by default " + kubeadm.PKI + ") of the first new host, and the configuration of encryption at rest " +
 				"to its place. With new ones, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
 		d.Steps = []Step{
@@ -51,7 +52,8 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
-	d.When += " Each also needs etcd, and certificates of the same CA in " + kubeadmPKI + "/etcd, or else your own paths in " + c.Etcd.File + "."
+	d.When += " Each also needs etcd, and certificates of the same CA in " + kubeadm.PKI +
+		"/etcd, or else your own paths in " + c.Etcd.File + "."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {
 		d.When += " The kube-apiservers on the lost hosts are lost, too: new ones need their manifest or unit, and their certificates, first."
 	}
