@@ -59,6 +59,7 @@ ExecStart=/usr/local/bin/%s \
 ExecStartPost=/usr/local/bin/%[1]s bootstrap
 Restart=always
 RestartSec=2
+TimeoutStopSec=3
 `, d.name, args))
 	n.must(fmt.Sprintf("chmod +x /usr/local/bin/%s*; echo %s >address; systemctl daemon-reload", d.name, defaultAddress))
 }

@@ -150,6 +150,7 @@ func (d distribution) recoversByRunbook(hosts []*node) {
 	hosts[0].eventually("etcdha snapshot save") // the store now has two lineages
 	b = readRunbook(hosts, nil, hosts[0].must("etcdha restore runbook"))
 	atOnce("systemctl stop "+d.unit+"; rm -r "+d.root, hosts...)
+	hosts, b.members = hosts[:1], hosts[:1] // the others would join as before
 	// A first start makes other keys.
 	hosts[0].must("systemctl start " + d.unit + "; echo '# not as in the backup' >>" + d.config())
 	b.follow("All data are lost")
