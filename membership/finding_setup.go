@@ -35,7 +35,8 @@ func findVersions(o *Observation) []Finding {
 			}
 		}
 		if len(who) > 0 {
-			found = append(found, Finding{Severity: Warning, Code: bug.code,
+			// kubeadm 1.29 installs a version with the bug of promotions. A lasting alert for it would hide real failures.
+			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == "bug-promotion",
 				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy})
 		}
 	}

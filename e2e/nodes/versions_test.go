@@ -29,6 +29,7 @@ var stories = map[string]struct {
 	depends dependence
 }{
 	"TestCertificatesAndNewHosts":  {version: "1.29"},
+	"TestDistributions":            {version: "1.29"},
 	"TestPowerCutsOfThreeNodes":    {version: "1.29"},
 	"TestStackedToExternalAndBack": {version: "1.29"},
 	"TestRecoverARebuiltCluster":   {"1.29", onEtcd},
