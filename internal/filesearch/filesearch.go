@@ -21,6 +21,8 @@ type Search struct {
 	skips func(name string) bool
 	size  int64 // of the found files, in bytes
 	seen  map[string]bool
+
+	users *users // nil if the mounts of pods limit the search
 }
 
 // New returns a search on the host with this root directory. skips reports whether a new host does not need a file.
@@ -94,8 +96,16 @@ func (s *Search) Add(host, name string, see View) {
 	if s.seen[host] || isVolatile(host) || s.skips(host) {
 		return
 	}
+	if why := s.users.refusal(filepath.Join(s.root, host), info); why != "" {
+		s.Omit(host, why)
+		return
+	}
 	s.seen[host] = true
-	if s.size+info.Size() > maxFound {
+	used, size, limit := &s.size, info.Size(), int64(maxFound)
+	if s.users.canWrite(info) {
+		used, size, limit = &s.users.size, size+headerSize, maxOfUsers
+	}
+	if *used+size > limit {
 		s.Omit(host, "too large")
 		return
 	}
@@ -104,9 +114,17 @@ func (s *Search) Add(host, name string, see View) {
 		s.Omit(host, "a program")
 		return
 	}
-	s.size += info.Size()
+	*used += size
 	s.Found = append(s.Found, host)
-	s.Read(string(content), path.Dir(name), see)
+	if s.users.canWrite(info) && s.users.reading == nil {
+		s.users.reading = info
+		defer func() { s.users.reading = nil }()
+	}
+	for line := range strings.Lines(string(content)) {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			s.Read(line, path.Dir(name), see)
+		}
+	}
 }
 
 // Omit records why a file is not kept.

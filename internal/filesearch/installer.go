@@ -18,17 +18,15 @@ var ofSystem = []string{
 // OfInstaller returns the files that an installer and its kube-apiserver need on a new host. A file that its settings name is
 // omitted if it cannot be read. An error would cost the backup the token and the CAs, and a rehearsal reports a missing key.
 func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
+	return ofInstaller(root, i, &users{ownerOf: ownerOf})
+}
+
+func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted []string) {
 	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
 	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, ofSystem)
 	s := New(root, func(name string) bool { return slices.Contains(skipped, name) })
-	var essential []string
-	for _, name := range apiServer.Values(EssentialFlags...) {
-		if path.IsAbs(name) {
-			essential = append(essential, path.Clean(name))
-		} else if name != "" {
-			essential = append(essential, path.Join(i.WorkDir, name))
-		}
-	}
+	s.users = u
+	essential := essentialOf(i)
 	for _, name := range slices.Concat(essential, i.KeepIfPresent) {
 		s.Add(name, name, s.seeHost)
 	}
@@ -47,6 +45,30 @@ func OfInstaller(root string, i *installer.Installer) (files, omitted []string) 
 	return files, s.Omitted
 }
 
+// essentialOf returns the files of the [EssentialFlags].
+func essentialOf(i *installer.Installer) []string {
+	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
+	var essential []string
+	for _, name := range apiServer.Values(EssentialFlags...) {
+		if path.IsAbs(name) {
+			essential = append(essential, path.Clean(name))
+		} else if name != "" {
+			essential = append(essential, path.Join(i.WorkDir, name))
+		}
+	}
+	return essential
+}
+
+// Replaceable returns the files of [OfInstaller] of which a new host may have its own, such as the settings of kubelet.
+func Replaceable(root string, i *installer.Installer) []string {
+	if i.Recovery == nil {
+		return nil
+	}
+	files, _ := OfInstaller(root, i)
+	ofCluster := slices.Concat(i.Keep, i.Recovery.Generated, essentialOf(i))
+	return slices.DeleteFunc(files, func(name string) bool { return slices.Contains(ofCluster, name) })
+}
+
 // seeHost is the [View] of a process on the host. A URL or a key in base64 can look like a path, and must not be reported as
 // missing. So the first element of a path has to exist.
 func (s *Search) seeHost(name string) string {
@@ -60,8 +82,17 @@ func (s *Search) seeHost(name string) string {
 // checkReadable reports whether a file can be kept, and omits it otherwise.
 func (s *Search) checkReadable(name string) bool {
 	file := filepath.Join(s.root, name)
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
 		s.Omit(name, "missing here")
+		return false
+	}
+	if why := s.users.refusal(file, info); why != "" {
+		s.Omit(name, why)
+		return false
+	}
+	if s.users.canWrite(info) && info.Size() > maxOfUsers {
+		s.Omit(name, "too large")
 		return false
 	}
 	f, err := os.Open(file)
