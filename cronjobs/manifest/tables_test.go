@@ -110,7 +110,7 @@ func installers() map[string]installerRow {
 		r := installerRow{Keys: path.Dir(i.Keep[0]), RunsEtcd: i.RunsEtcd}
 		r.CA = strings.TrimPrefix(cmp.Or(i.CACert, i.Mark), r.Keys)
 		if i.Config != "" {
-			r.Settings = []string{path.Dir(i.Config), "/etc/systemd/system"}
+			r.Settings = []string{path.Dir(i.Config)}
 		}
 		all[i.Word()] = r
 	}

@@ -40,7 +40,6 @@ func installation(host fs.FS, row installer.Row) (_ *installer.Installer, hasUni
 		}
 	}
 	server := serverOf(host, usual, started)
-	server.UnitFile = unit.Path
 	i := row(rootOf(usual, server), unit.Name)
 	i.Server = server
 	switch {

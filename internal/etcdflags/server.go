@@ -19,7 +19,7 @@ import (
 
 // serverOf reads the configuration of an installer that a unit starts (pkg/configfilearg of k3s).
 func serverOf(host fs.FS, usual *installer.Installer, u service) installer.Server {
-	s := installer.Server{Environment: u.environment, EnvironmentFiles: u.environmentFiles}
+	s := installer.Server{Environment: u.environment, UnitFiles: u.files}
 	if usual.Config == "" {
 		return s
 	}

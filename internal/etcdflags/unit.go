@@ -19,11 +19,11 @@ var unitDirs = append(systemdunit.InstallDirs(), "/root")
 
 // service is what a unit runs.
 type service struct {
-	command          []string
-	environment      map[string]string
-	environmentFiles []string
-	workDir          string
-	unknown          error // why the data may be elsewhere than these say
+	command     []string
+	environment map[string]string
+	files       []string // the unit, its drop-ins and its environment files
+	workDir     string
+	unknown     error // why the data may be elsewhere than these say
 }
 
 // readService reads a unit, its drop-ins, and their environment files. Of an invalid one it reads as much as it can, so that the
@@ -36,12 +36,10 @@ func (s *Setup) readService() service {
 	unit, loadErr := systemdunit.Host{FS: s.host, Name: name, Changed: s.texts}.Load(s.Path)
 	commands, commandsErr := unit.Commands()
 	vars, _ := unit.Variables() // an error is a doubt about each variable
+	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
 	for _, f := range slices.Concat(unit.Files, vars.Files) {
 		s.texts[f.Path] = f.Text
-	}
-	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
-	for _, f := range vars.Files {
-		u.environmentFiles = append(u.environmentFiles, f.Path)
+		u.files = append(u.files, f.Path)
 	}
 	for _, c := range commands {
 		u.command = append(u.command, commandLine(c, vars)...)

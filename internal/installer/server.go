@@ -7,10 +7,9 @@ import (
 
 // Server is how a host starts an installer that runs etcd.
 type Server struct {
-	UnitFile         string   // "" if none was found
-	Args             []string // of its unit, after the program
-	Environment      map[string]string
-	EnvironmentFiles []string
+	UnitFiles   []string // its unit, with the drop-ins and environment files
+	Args        []string // of its unit, after the program
+	Environment map[string]string
 
 	Config  string   // its configuration, which need not exist
 	Configs []string // that file and its drop-ins, if they exist

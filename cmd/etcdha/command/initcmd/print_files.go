@@ -24,8 +24,8 @@ func keptFilesValue(f *config.File) (string, error) {
 	if err != nil || len(names) == 0 {
 		return "", err
 	}
-	if i := etcdflags.OfHost("/").Installer; i != nil && i.Server.UnitFile != "" {
-		names = slices.Concat(names, []string{i.Server.UnitFile}, i.Server.EnvironmentFiles)
+	if i := etcdflags.OfHost("/").Installer; i != nil {
+		names = slices.Concat(names, i.Server.UnitFiles)
 	}
 	var items []string
 	for _, name := range names {

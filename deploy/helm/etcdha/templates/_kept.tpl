@@ -30,6 +30,9 @@ Of (list $ clusters spool), as JSON: "named" has the entries of files that are p
 {{- $isBelow := and (isAbs $ca) (hasSuffix (printf "/%s%s" (base $row.keys) $row.ca) $ca) -}}
 {{- $directories = append $directories (ternary (trimSuffix $row.ca $ca) $row.keys $isBelow) -}}
 {{- range $row.settings -}}{{- $optional = append $optional . -}}{{- end -}}
+{{- /* The unit can name a key. Only keptFiles has its name, and a pod does not start if a file to mount is missing. */ -}}
+{{- $hasUnit := regexMatch "(?m)[.]service$" (join "\n" $root.Values.keptFiles) -}}
+{{- if and $row.settings (not $hasUnit) -}}{{- $optional = append $optional "/etc/systemd/system" -}}{{- end -}}
 {{- else -}}
 {{- $named = append $named . -}}
 {{- end -}}
@@ -38,7 +41,8 @@ Of (list $ clusters spool), as JSON: "named" has the entries of files that are p
 {{- if $directories -}}
 {{- range $root.Values.keptFiles -}}
 {{- /* A replaced file appears only in a mount of its directory. But these directories have much else. */ -}}
-{{- $isAlone := regexMatch "^(/[^/]*|/home/[^/]+|/etc/(default|sysconfig|ssl|ssl/certs)|/usr/local|/var/lib)$" (dir .) -}}
+{{- $ofSystem := "/[^/]*|/etc/(default|sysconfig|ssh|(ssl|pki/tls)(/certs|/private)?)|/usr/local|/var/lib|.*/systemd/system" -}}
+{{- $isAlone := regexMatch (printf "^(%s|(/root|/home/[^/]+)(/[.][^/]+)?)$" $ofSystem) (dir .) -}}
 {{- include "etcdha.checkDirectory" (list (printf "keptFiles: %s" .) (ternary . (dir .) $isAlone) $spool "move it into a directory of its own") -}}
 {{- if $isAlone -}}{{- $alone = append $alone (clean .) -}}
 {{- else if not (has (dir .) $directories) -}}{{- $optional = append $optional (dir .) -}}{{- end -}}

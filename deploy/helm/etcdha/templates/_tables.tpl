@@ -53,8 +53,7 @@
       "keys": "/var/lib/k0s/pki",
       "ca": "/etcd/ca.crt",
       "settings": [
-        "/etc/k0s",
-        "/etc/systemd/system"
+        "/etc/k0s"
       ],
       "runsEtcd": true
     },
@@ -62,8 +61,7 @@
       "keys": "/var/lib/rancher/k3s/server",
       "ca": "/tls/etcd/server-ca.crt",
       "settings": [
-        "/etc/rancher/k3s",
-        "/etc/systemd/system"
+        "/etc/rancher/k3s"
       ],
       "runsEtcd": true
     },
@@ -76,8 +74,7 @@
       "keys": "/var/lib/rancher/rke2/server",
       "ca": "/tls/etcd/server-ca.crt",
       "settings": [
-        "/etc/rancher/rke2",
-        "/etc/systemd/system"
+        "/etc/rancher/rke2"
       ],
       "runsEtcd": true
     }
