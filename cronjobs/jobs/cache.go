@@ -36,7 +36,8 @@ type cache struct {
 	hidden hidden.View
 	search atomic.Pointer[search] // nil: none yet, or the store has no versions
 
-	log        atomic.Pointer[knownLog] // nil: not read yet, or the store gets no changes
+	log        atomic.Pointer[knownLog]  // nil: not read yet, or the store gets no changes
+	capturing  atomic.Pointer[capturing] // nil: this process does not capture into the store
 	logChanged atomic.Bool
 	logFailed  atomic.Pointer[time.Time] // when a job last found the log damaged; nil: never
 	logSizes   sync.Map                  // stored bytes of the logs of earlier lineages, by their [status.Lineage]

@@ -23,6 +23,8 @@ func (w *Worker) Capture(ctx context.Context, run cronjobs.CaptureRun) error {
 		return fail.Usagef("unknown store %q", run.Store)
 	}
 	c := &capturing{Worker: w, shelf: w.shelves[i], run: run}
+	c.shelf.cache.capturing.Store(c)
+	defer c.shelf.cache.capturing.CompareAndSwap(c, nil)
 	_, err := within(ctx, w.Log, Tidying, func() (_ struct{}, err error) {
 		for err == nil && ctx.Err() == nil {
 			err = c.through(ctx, w.usableEndpoints(ctx))

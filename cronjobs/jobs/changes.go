@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/replay"
@@ -95,7 +97,42 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	if err := cmp.Or(err, checks.Err()); err != nil {
 		return "", w.ofChanges(v, err)
 	}
-	return fmt.Sprintf("; so was now, at revision %d", now.Revision), nil
+	renewed := ""
+	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }) {
+		renewed, err = w.keepNewKeys(ctx, v)
+	}
+	return fmt.Sprintf("; so was now, at revision %d%s", now.Revision, renewed), err
+}
+
+// turnWait limits the wait of a rehearsal for the turn of a backup. With a concurrency of 1, the rehearsal has the only place.
+const turnWait = time.Minute
+
+// keepNewKeys lets the capture take a backup, and rehearses it. Either it has the key that the changes need, or its report raises
+// the danger. It returns the end of a summary.
+func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
+	c := v.cache.capturing.Load()
+	if c == nil {
+		return ", but the kept files lack a key for it", nil
+	}
+	turn, cancel := context.WithTimeout(ctx, turnWait)
+	defer cancel()
+	err := c.run.InTurn(turn, func(context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, jobname.Snapshot.Traits().Deadline)
+		defer cancel()
+		return c.save(ctx, w.Now(), false)
+	})
+	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
+		return "", fail.WithHint(errors.New("the kept files lack a key for the changes, and a new backup failed: "+err.Error()),
+			"etcdha snapshot save && etcdha restore rehearse latest")
+	}
+	if _, err := v.index(ctx); err != nil {
+		return "", err
+	}
+	b, err := w.latest(ctx, v)
+	if err != nil {
+		return "", err
+	}
+	return "; the kept files lacked a key, so " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
 }
 
 // ofChanges marks an error of the captured changes. After damage, the capture takes a backup. err may be nil.

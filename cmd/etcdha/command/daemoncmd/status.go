@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 // statusOptions are the flags of status.
@@ -48,6 +49,7 @@ type verdictJSON struct {
 	Reasons  []reasonJSON  `json:"reasons"`
 	Earlier  []lineageJSON `json:"earlierLineages"`
 	Daemons  []daemonJSON  `json:"daemons"` // that can work; null if they are not known
+	Keys     string        `json:"keysNote,omitempty"`
 
 	offline bool // no election shows the daemon
 	daemons status.Daemons
@@ -120,13 +122,22 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 		}
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
-			daemonsJSON(cluster.KnownDaemons()), cluster.Offline, cluster.KnownDaemons(),
+			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.Offline, cluster.KnownDaemons(),
 		})
 		if v.Level != status.Safe {
 			unsafe = append(unsafe, cluster.Name)
 		}
 	}
 	return verdicts, unsafe
+}
+
+// keysNote names the keys of encryption at rest that the user has to keep, or returns "".
+func keysNote(c status.Cluster) string {
+	stage := c.Encryption()
+	if stage.Verdict == "" || stage.Verdict == string(snapshot.Match) || stage.LacksKeys {
+		return ""
+	}
+	return "backup " + c.Latest(status.Rehearsed).ID + " has objects that are encrypted at rest: " + stage.Detail
 }
 
 func (v verdictJSON) print(w io.Writer) {
@@ -148,6 +159,9 @@ func (v verdictJSON) print(w io.Writer) {
 	}
 	if len(v.daemons) > 0 {
 		console.Printf(w, "  daemons  %s\n", v.daemons.String())
+	}
+	if v.Keys != "" {
+		console.Printf(w, "  note     %s\n", v.Keys)
 	}
 	printLineages(w, v.Earlier)
 }
