@@ -86,7 +86,7 @@ func (d distribution) recoversOnNewHost(hosts []*node, spare *node) {
 		spare.prints(restore, 1, "encrypted with another token")
 	}
 	spare.must(files)
-	if d.name != "k3s" { // its address is in the unit
+	if d.name == "k0s" { // the others get their configuration without the old address
 		spare.prints(restore, 11, hosts[0].address+", which is not an address of this host")
 		spare.must(fmt.Sprintf("sed -i s/%s/%s/ %s", hosts[0].address, spare.address, d.config()))
 	}

@@ -17,6 +17,10 @@ type Recovery struct {
 	Generated []string // keys that its first start makes; those of a backup have to replace them
 	// PeerAddress has the names of the setting from which its restore takes the address of the member.
 	PeerAddress []string
+	// Own has the other settings that must have an address of the host. Those in Advertised often have that of a NAT.
+	Own, Advertised []string
+	// Join and OfNode are top-level keys of its configuration: for the server to join, and for the name and addresses of a node.
+	Join, OfNode []string
 	// TakesArchive is true if it restores an archive with its configuration. Otherwise it takes [Installer.ResetArgs].
 	TakesArchive bool
 
@@ -31,6 +35,9 @@ func rancherRecovery(name, root, unit, config, joinPort string) *Recovery {
 	return &Recovery{
 		Root: root, Data: server + "/db", PeerAddress: []string{"node-ip", "i"},
 		Generated: []string{server + "/token", server + "/cred/encryption-config.json"},
+
+		Own: []string{"bind-address"}, Advertised: []string{"advertise-address"}, Join: []string{"server"},
+		OfNode: []string{"node-name", "node-ip", "node-external-ip", "advertise-address", "bind-address"},
 
 		Start: []string{"systemctl start --no-block " + unit}, Stop: []string{"systemctl stop " + unit},
 		StartRestored: start,
@@ -48,7 +55,7 @@ func k0sRecovery(root string) *Recovery {
 	)
 	return &Recovery{
 		Root: root, Data: root + "/etcd", PeerAddress: []string{"spec.storage.etcd.peerAddress"}, TakesArchive: true,
-		Generated: []string{root + "/pki"},
+		Generated: []string{root + "/pki"}, Own: []string{"spec.api.address"},
 
 		Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"},
 		StartRestored: start,

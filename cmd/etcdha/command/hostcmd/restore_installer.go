@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -45,7 +46,7 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 		stop := strings.Join(i.Recovery.Stop, " && ")
 		return nil, fail.WithHint(fail.Unsafef("the etcd of %s is running", i.Name), "on every host: %s", stop)
 	}
-	if err := checkSettings(ctx, i); err != nil {
+	if err := checkSettings(ctx, log, i); err != nil {
 		return nil, err
 	}
 	if !slices.Contains(i.Server.Args, "server") && !slices.Contains(i.Server.Args, "controller") {
@@ -59,19 +60,35 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 	return r, err
 }
 
-// checkSettings refuses the settings of another host. The restore would succeed with them, and etcd would not start.
-func checkSettings(ctx context.Context, i *installer.Installer) error {
+// checkSettings refuses the settings of another host. The restore would succeed with them, and the cluster would not work.
+func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer) error {
 	if i.Server.Unknown != nil {
 		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
 	}
+	const foreign = "%s of %s is %s, which is not an address of this host"
+	hint := "the settings may be those of another host: correct all addresses and names in " +
+		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and ")
 	names := i.Recovery.PeerAddress
 	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
-	if address == "" || host.IsNamed(ctx, strings.TrimSpace(address)) {
-		return nil
+	if isForeign(ctx, address) {
+		return fail.WithHint(fail.Unsafef(foreign, names[0], i.Name, address), "%s", hint)
 	}
-	return fail.WithHint(fail.Unsafef("%s of %s is %s, which is not an address of this host", names[0], i.Name, address),
-		"the settings may be those of another host: correct all addresses and names in %s",
-		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and "))
+	for _, name := range i.Recovery.Own {
+		if address := i.Server.Value(name); isForeign(ctx, address) {
+			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
+				"%s\nif the address is right, as behind a NAT, remove the setting only for this command", hint)
+		}
+	}
+	for _, name := range i.Recovery.Advertised {
+		if address := i.Server.Value(name); isForeign(ctx, address) {
+			log.Warn(fmt.Sprintf(foreign, name, i.Name, address), "hint", hint)
+		}
+	}
+	return nil
+}
+
+func isForeign(ctx context.Context, address string) bool {
+	return address != "" && !net.ParseIP(address).IsUnspecified() && !host.IsNamed(ctx, strings.TrimSpace(address))
 }
 
 // snapshotOutside returns the absolute path of a snapshot, which must not be in the directory that is set aside.
@@ -114,10 +131,20 @@ func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer
 		return err
 	}
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return fail.WithHint(fmt.Errorf("the restore of %s failed: %w", r.by.Name, errors.Join(err, ctx.Err())),
-			"fix the error, then repeat this command; do not start %s before, as it would bootstrap an empty cluster", r.by.Name)
+		return r.putBack(data+"."+suffix, fmt.Errorf("the restore of %s failed: %w", r.by.Name, errors.Join(err, ctx.Err())))
 	}
 	return nil
+}
+
+// putBack renames the old data back after a failure, unless the installer has written new ones. It adds a hint to the failure.
+func (r *installerRestore) putBack(old string, failure error) error {
+	const repeat = "fix the error, then repeat this command"
+	data := r.by.Recovery.Data
+	_, _ = syscall.Rmdir(r.by.DataDir), syscall.Rmdir(data) // only if they are empty
+	if os.Rename(old, data) == nil {
+		return fail.WithHint(failure, "%s; the old data are back in %s", repeat, data)
+	}
+	return fail.WithHint(failure, "%s; do not start %s before, as it could bootstrap an empty cluster", repeat, r.by.Name)
 }
 
 // command returns the installer with the variables of its unit.

@@ -59,16 +59,19 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if err != nil {
 		return err
 	}
-	return o.placeAll(c, files, b.ID)
+	return o.placeAll(ctx, c, files, b.ID)
 }
 
 // placeAll prints the state of each file of a backup.
-func (o *restoreFilesOptions) placeAll(c *cmdline.Call, files []snapshot.HostFile, id string) error {
+func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, files []snapshot.HostFile, id string) error {
 	p := newPlacer(c.Log, o.apply)
-	p.spareOwnConfig(files, id)
+	files = p.adaptConfig(ctx, files, id)
 	tab, differ, missing := console.NewColumns(c.Stdout), 0, 0
 	for _, f := range files {
 		state, err := p.place(f)
+		if state == fileDiffers { // A new placer sees the restored configuration, which comes before the files that it names.
+			state, err = newPlacer(c.Log, o.apply).reconcile(&f, files, id)
+		}
 		if err != nil {
 			return errors.Join(tab.Flush(), fmt.Errorf("restore %s: %w", f.Name, err))
 		}

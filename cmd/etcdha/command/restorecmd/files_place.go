@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -42,37 +41,12 @@ func newPlacer(log *slog.Logger, apply bool) placer {
 	return placer{apply, log, cmp.Or(etcdflags.OfHost("/").Installer, new(installer.Installer))}
 }
 
-// spareOwnConfig renames the kept configuration of the installer if this host has another one. That has the addresses of this
-// host, which a kept drop-in would override.
-func (p placer) spareOwnConfig(files []snapshot.HostFile, id string) {
-	isOwn := func(name string) bool {
-		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
-	}
-	if !slices.ContainsFunc(p.installer.Server.Configs, isOwn) {
-		return
-	}
-	for i, f := range files {
-		if p.installer.IsConfig(f.Name) && !isOnHost(f) {
-			files[i].Name += ".from-" + id
-			p.log.Warn("this host keeps its own configuration: copy the settings of the cluster into it, such as the flags of kube-apiserver",
-				"from", files[i].Name)
-		}
-	}
-}
-
-func isOnHost(f snapshot.HostFile) bool {
-	there, err := os.ReadFile(f.Name)
-	return err == nil && bytes.Equal(there, f.Data)
-}
-
 // place compares a file with that of this host, and writes it if that is missing.
 func (p placer) place(f snapshot.HostFile) (state string, err error) {
 	there, err := os.ReadFile(f.Name)
 	switch {
 	case err == nil && bytes.Equal(there, f.Data):
 		return fileSame, nil
-	case err == nil && p.installer.Reissues(f.Name):
-		return fileReissued, nil
 	case err == nil:
 		return fileDiffers, nil
 	case !errors.Is(err, fs.ErrNotExist):

@@ -1,0 +1,115 @@
+package restorecmd
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/etcdha/etcdha/internal/filesearch"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// beside returns a file of a backup under a name that no program reads.
+func beside(f snapshot.HostFile, id string) snapshot.HostFile {
+	f.Name += ".from-" + id
+	return f
+}
+
+func isOnHost(f snapshot.HostFile) bool {
+	there, err := os.ReadFile(f.Name)
+	return err == nil && bytes.Equal(there, f.Data)
+}
+
+// adaptConfig keeps the settings of another host from taking effect here. Runbooks of earlier versions run the installer right
+// after this command, so the user cannot correct them.
+func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id string) (adapted []snapshot.HostFile) {
+	hasOwn := slices.ContainsFunc(p.installer.Server.Configs, func(name string) bool {
+		return !slices.ContainsFunc(files, func(f snapshot.HostFile) bool { return f.Name == name && isOnHost(f) })
+	})
+	for _, f := range files {
+		switch whole := beside(f, id); {
+		case !p.installer.IsConfig(f.Name) || isOnHost(f):
+		case hasOwn: // even a drop-in would override the addresses of this host
+			f = whole
+			p.log.Warn("this host keeps its own configuration: copy the settings of the cluster into it, such as the flags of kube-apiserver",
+				"from", f.Name)
+		default:
+			if data, removed := p.withoutOtherHost(ctx, f.Data); len(removed) > 0 {
+				f.Data, adapted = data, append(adapted, whole)
+				p.log.Warn("settings of the old host are left out: add what this host needs", "file", f.Name, "keys", strings.Join(removed, ","))
+			}
+		}
+		adapted = append(adapted, f)
+	}
+	return adapted
+}
+
+// withoutOtherHost removes the server to join from a configuration, and the name and addresses of another node. It removes nothing
+// from an invalid file, which the installer refuses.
+func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, removed []string) {
+	var document yaml.Node
+	if yaml.Unmarshal(config, &document) != nil || len(document.Content) == 0 || document.Content[0].Kind != yaml.MappingNode {
+		return config, nil
+	}
+	r, mapping := p.installer.Recovery, document.Content[0]
+	pairs := slices.Collect(slices.Chunk(mapping.Content, 2))
+	isSameNode := slices.ContainsFunc(pairs, func(pair []*yaml.Node) bool {
+		address, _, _ := strings.Cut(slices.Concat(pair[1].Content, pair[1:])[0].Value, ",") // the first of a list
+		return slices.Contains(r.PeerAddress, pair[0].Value) && host.IsNamed(ctx, address)
+	})
+	mapping.Content = nil
+	for _, pair := range pairs {
+		if key := strings.TrimSuffix(pair[0].Value, "+"); slices.Contains(r.Join, key) || !isSameNode && slices.Contains(r.OfNode, key) {
+			removed = append(removed, key)
+		} else {
+			mapping.Content = append(mapping.Content, pair...)
+		}
+	}
+	if len(mapping.Content) == 0 {
+		return nil, removed // a line that the user appends to {} would be invalid
+	}
+	data, err := yaml.Marshal(&document)
+	if err != nil {
+		return config, nil
+	}
+	return data, removed
+}
+
+// reconcile accepts the host's own version of a file if the cluster does not depend on the kept one. It may rename f.
+func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state string, err error) {
+	switch {
+	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
+		return fileReissued, nil
+	case slices.Contains(filesearch.Replaceable("/", p.installer), f.Name):
+		*f = beside(*f, id)
+		p.log.Warn("this host keeps its own version of a file: compare it with the kept one", "kept", f.Name)
+		return p.place(*f)
+	}
+	return fileDiffers, nil
+}
+
+// isValidEtcdClient reports whether a file of this host is the certificate of kube-apiserver for etcd, or its key, and from a kept CA.
+func isValidEtcdClient(name string, kept []snapshot.HostFile) bool {
+	stem := strings.TrimSuffix(name, path.Ext(name))
+	if path.Base(stem) != "apiserver-etcd-client" {
+		return false
+	}
+	pair, err := tls.LoadX509KeyPair(stem+".crt", stem+".key")
+	if err != nil {
+		return false
+	}
+	roots := x509.NewCertPool()
+	for _, f := range kept {
+		roots.AppendCertsFromPEM(f.Data)
+	}
+	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	return err == nil
+}
