@@ -19,7 +19,7 @@ func TestRunbookOfABackup(t *testing.T) {
 	w.mustDo(jobname.Snapshot, w.slot())
 	book, err := w.vault("local").Runbook(t.Context())
 	w.must(err)
-	for _, want := range []string{"export ETCDHA_STORE=" + w.config.Stores[0].URL + "\n", "BACKUP=" + w.ids("local")[0] + "\n"} {
+	for _, want := range []string{"export ETCDHA_STORE=" + w.config.Stores[0].URL + "\n", "BACKUP=" + w.ids("local")[0] + " &&\n"} {
 		if !strings.Contains(string(book), want) {
 			t.Errorf("%q is missing in the runbook:\n%s", want, book)
 		}
