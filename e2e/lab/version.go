@@ -49,8 +49,11 @@ func (v Version) String() string { return fmt.Sprint("1.", v.minor) }
 // RefusesCgroupsV1 reports whether kubelet needs a setting to run with cgroups of version 1.
 func (v Version) RefusesCgroupsV1() bool { return v.minor >= 35 }
 
-// HasReadinessProbes reports whether kubeadm gives them to etcd and kube-scheduler.
-func (v Version) HasReadinessProbes() bool { return v.minor >= 31 }
+// HasEtcdProbe reports whether kubeadm gives etcd a readiness probe.
+func (v Version) HasEtcdProbe() bool { return v.minor >= 31 }
+
+// HasSchedulerProbe reports whether kubeadm gives kube-scheduler a readiness probe.
+func (v Version) HasSchedulerProbe() bool { return v.minor > 31 }
 
 func (v Version) hasV1beta4() bool  { return v.minor >= 31 }
 func (v Version) needsCrictl() bool { return v.minor < 32 }

@@ -1,3 +1,3 @@
-{{if .Version.HasReadinessProbes -}}
+{{if .Version.HasEtcdProbe -}}
 spec: {containers: [{name: etcd, readinessProbe: {periodSeconds: 15}}]}
 {{end -}}

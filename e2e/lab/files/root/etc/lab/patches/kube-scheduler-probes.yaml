@@ -1,3 +1,3 @@
-{{if .Version.HasReadinessProbes -}}
+{{if .Version.HasSchedulerProbe -}}
 spec: {containers: [{name: kube-scheduler, readinessProbe: {periodSeconds: 15}}]}
 {{end -}}
