@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +14,17 @@ import (
 var keyFlags = []string{
 	"client-ca-file", "requestheader-client-ca-file", "etcd-cafile", "root-ca-file", "cluster-signing-cert-file", "cluster-signing-key-file",
 	"service-account-key-file", "service-account-signing-key-file", "service-account-private-key-file", "encryption-provider-config",
+}
+
+// keyFiles returns the files of [keyFlags] by their paths on the host.
+func (c component) keyFiles() (files []string) {
+	for _, flag := range keyFlags {
+		for _, name := range c.values(flag) {
+			onHost, _ := c.mounts.OnHost(name)
+			files = append(files, cmp.Or(onHost, name))
+		}
+	}
+	return files
 }
 
 func judgeKeys(o *observation, r *Result) {
@@ -41,9 +53,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 		if c.name != apiserverName && c.name != controllerName {
 			continue
 		}
-		for _, flag := range keyFlags {
-			files = append(files, c.values(flag)...)
-		}
+		files = append(files, c.keyFiles()...)
 	}
 	if len(files) == 0 {
 		o.named(r, apiserverName)
@@ -55,7 +65,9 @@ func judgeKeptFiles(o *observation, r *Result) {
 	list := strings.Join(files, ", ")
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 {
-		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\nthe daemon keeps them with files: kubeadm\nif there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
+		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
+			"the daemon keeps them with files: kubeadm; if it cannot read one, run: etcdha init\n"+
+			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
 			"no other host than %s is known to have the keys of the cluster: %s, and the private key of each CA", hosts[0], list)
 		return
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -103,6 +104,7 @@ type component struct {
 	state   State  // of its process or Pod
 	trouble string // why its Pod is not ready
 	args    []string
+	mounts  staticpod.Mounts // of its Pod; nil: not known
 
 	config     []string // settings in the file of its --config, or in the environment of etcd, as flags; nil: not read
 	encryption string   // the provider that encrypts new Secrets, see [newEncryption]; "": not read

@@ -20,6 +20,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/staticpod"
 )
 
 const (
@@ -88,7 +89,7 @@ func (o *observation) readPods(ctx context.Context, api *kube, n *node) error {
 			if p.Namespace == systemNamespace && len(args) > 0 && isComponent(path.Base(args[0])) {
 				_, version, _ := strings.Cut(path.Base(c.Image), ":")
 				version, _, _ = strings.Cut(version, "@")
-				own := component{name: path.Base(args[0]), node: n.name, version: version, args: args[1:]}
+				own := component{name: path.Base(args[0]), node: n.name, version: version, args: args[1:], mounts: mountsOf(&p, &c)}
 				own.state, own.trouble = podState(&p)
 				if own.name == etcdName {
 					own.config = podEnvironment(&c)
@@ -245,4 +246,17 @@ func clientsOf(config *clientcmdapi.Config, name, file, node string) []client {
 		return nil
 	}
 	return []client{{name: name, file: file, node: node, server: serverOf(cluster.Server)}}
+}
+
+// mountsOf returns the paths of the host that a container mounts.
+func mountsOf(p *corev1.Pod, c *corev1.Container) staticpod.Mounts {
+	mounts := make(staticpod.Mounts)
+	for _, m := range c.VolumeMounts {
+		for _, v := range p.Spec.Volumes {
+			if v.Name == m.Name && v.HostPath != nil {
+				mounts[path.Clean(m.MountPath)] = path.Join(v.HostPath.Path, m.SubPath)
+			}
+		}
+	}
+	return mounts
 }

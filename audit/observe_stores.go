@@ -95,7 +95,7 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 		return seen, err
 	}
 	for _, b := range backups {
-		seen.files = seen.files || b.Files != nil && b.Trusted()
+		seen.files = seen.files || b.Files.AreComplete() && b.Trusted()
 		seen.Backups = append(seen.Backups, observed.Backup(b))
 	}
 	newest, err := proveNewest(ctx, c, backups, seen.Backups)

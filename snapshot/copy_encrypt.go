@@ -164,7 +164,8 @@ func (c *Catalog) encryptFiles(ctx context.Context, b *Backup, to *Catalog, copi
 	if err != nil {
 		return err
 	}
-	copied.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: reader.Sum()}, Archive: b.Files.Archive}
+	copied.Files = new(*b.Files)
+	copied.Files.Sum = reader.Sum()
 	return to.putSame(ctx, path.Join(copied.prefix, filesName), sealed)
 }
 

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -37,10 +38,16 @@ var filesFormat = seal.Format{Compression: seal.Zstd, Encrypted: true}
 type KeptFiles struct {
 	StoredObject          // in the store
 	Archive      seal.Sum `json:"archive"` // before it was sealed
+
+	// Incomplete is set if some files could not be read.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Files is an archive of files.
-type Files struct{ archive []byte }
+type Files struct {
+	archive    []byte
+	incomplete bool
+}
 
 // HostFile is a file of a host.
 type HostFile struct {
@@ -74,8 +81,23 @@ func ReadFiles(names ...string) (*Files, error) {
 	if err := w.Close(); err != nil {
 		return nil, err
 	}
-	return &Files{archive.Bytes()}, nil
+	return &Files{archive: archive.Bytes()}, nil
 }
+
+// ReadRemainingFiles returns the readable files among some, marked as incomplete, or nil. It is for a caller that has already failed
+// to find or read all files, and reports that error.
+func ReadRemainingFiles(names ...string) *Files {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return addFile(tar.NewWriter(io.Discard), name) != nil })
+	files, err := ReadFiles(names...)
+	if err != nil || len(names) == 0 {
+		return nil
+	}
+	files.incomplete = true
+	return files
+}
+
+// AreComplete reports whether a backup has all files that it was meant to keep. k may be nil.
+func (k *KeptFiles) AreComplete() bool { return k != nil && !k.Incomplete }
 
 func addFile(w *tar.Writer, name string) error {
 	name, err := filepath.Abs(name)
@@ -157,7 +179,7 @@ func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
 	if err != nil {
 		return err
 	}
-	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum()}
+	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum(), Incomplete: s.Files.incomplete}
 	return c.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }
 
@@ -208,7 +230,7 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Files{archive}
+	f := &Files{archive: archive}
 	if f.sum() != b.Files.Archive {
 		return nil, fail.Verificationf("backup %s: the archive of its files has another SHA-256 than in the manifest", b.ID)
 	}

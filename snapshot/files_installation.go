@@ -41,7 +41,7 @@ func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Rec
 	if archive.Len() > maxInstallation {
 		return nil, fail.Usagef("the configuration and its secrets have more than %d KiB", maxInstallation>>10)
 	}
-	sealed, _, err := (&Files{archive.Bytes()}).seal(ctx, to)
+	sealed, _, err := (&Files{archive: archive.Bytes()}).seal(ctx, to)
 	return sealed, err
 }
 
@@ -56,7 +56,7 @@ func (m *Manifest) OpenInstallation(identities *seal.Identities) (map[string][]b
 	if err != nil {
 		return nil, fmt.Errorf("open the installation in backup %s: %w", m.ID, err)
 	}
-	all, err := (&Files{archive}).All()
+	all, err := (&Files{archive: archive}).All()
 	files := make(map[string][]byte)
 	for _, f := range all {
 		files[strings.TrimPrefix(f.Name, "/")] = f.Data

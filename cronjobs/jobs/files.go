@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/etcdha/etcdha/cronjobs/installation"
@@ -12,26 +13,29 @@ import (
 )
 
 // KeptFiles reads the files of this host that the backups of the cluster keep. It returns nil if there are none.
+// If some cannot be read, it returns the others with the error.
 func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	if len(w.cluster.WithFiles) == 0 {
 		return nil, nil
 	}
-	files, err := reading(w, "files to keep", func() (*snapshot.Files, error) {
-		names, omitted, err := host.KeptFiles(w.cluster.WithFiles)
-		if err != nil {
-			return nil, fail.As(fail.ErrUsage, err)
+	files, err := reading(w, "files to keep", w.readKeptFiles)
+	if files != nil {
+		if foreign := w.checkKeptFiles(); foreign != nil {
+			files, err = nil, foreign
 		}
-		if len(omitted) > 0 {
-			w.Log.Warn("not kept in the backup, but named by the control plane", "files", omitted)
-		}
-		return snapshot.ReadFiles(names...)
-	})
-	if err == nil {
-		err = w.checkKeptFiles()
 	}
-	if err != nil {
-		return nil, fail.WithHint(err, "the daemon needs the files on each host on which it runs, and the right to read them; "+
-			"etcdha init gives that to the service")
+	return files, fail.WithHint(err, "the daemon needs the files on each host on which it runs, and the right to read them; "+
+		"if they exist, as below /home or /root, run as root on each host: etcdha init")
+}
+
+func (w *Worker) readKeptFiles() (*snapshot.Files, error) {
+	names, omitted, err := host.KeptFiles(w.cluster.WithFiles)
+	if len(omitted) > 0 {
+		w.Log.Warn("not kept in the backup, but named by the control plane", "files", omitted)
+	}
+	files, unread := snapshot.ReadFiles(names...)
+	if err := errors.Join(err, unread); err != nil {
+		return snapshot.ReadRemainingFiles(names...), fail.As(fail.ErrUsage, err)
 	}
 	return files, nil
 }
@@ -50,11 +54,22 @@ func (w *Worker) checkKeptFiles() error {
 
 // withoutFiles is the error of a backup that lacks the files that it should keep. The data of etcd matter more: the backup is
 // taken, and the run fails.
-func withoutFiles(err error) error {
+func withoutFiles(kept *snapshot.Files, err error) error {
 	if err == nil {
 		return nil
 	}
+	if kept != nil {
+		return fmt.Errorf("the backup lacks some files of this host: %w", err)
+	}
 	return fmt.Errorf("the backup lacks the files of this host: %w", err)
+}
+
+// hasMoreFiles reports whether a new backup would keep files that b lacks.
+func (s *slot) hasMoreFiles(b *snapshot.Backup) bool {
+	if b.Files == nil {
+		return s.files != nil
+	}
+	return b.Files.Incomplete && s.files != nil && s.unkept == nil
 }
 
 // installation returns the sealed configuration and its secrets, or nil. A backup is complete without them, so a failure is only logged.

@@ -67,6 +67,31 @@ func TestFilesOfTheHost(t *testing.T) {
 	}
 }
 
+// One unreadable file does not cost the others. The run fails until a backup of its slot has all of them.
+func TestOneFileIsUnreadable(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "local")
+	key, err := age.GenerateX25519Identity()
+	w.must(err)
+	identity, hidden := filepath.Join(t.TempDir(), "identity"), filepath.Join(t.TempDir(), "keys.yaml")
+	w.must(os.WriteFile(identity, []byte(key.String()+"\n"), 0o600))
+	w.config.Encryption = config.Encryption{Recipients: []string{key.Recipient().String()}, IdentityFiles: []string{identity}}
+	w.config.WithFiles = []string{hidden, identity}
+
+	slot := w.slot()
+	for range 2 {
+		if _, err := w.do(jobname.Snapshot, slot); !strings.HasSuffix(fail.Hint(err), "etcdha init") {
+			t.Errorf("error %v, hint %q", err, fail.Hint(err))
+		}
+		w.wantFile(0, identity)
+	}
+	w.must(os.WriteFile(hidden, nil, 0o600))
+	w.mustDo(jobname.Snapshot, slot)
+	if all := w.backups("local"); len(all) != 2 || !all[1].Files.AreComplete() {
+		t.Errorf("backups: %+v", all)
+	}
+}
+
 // wantFile checks that backup number i has a file of the host, and nothing else.
 func (w *world) wantFile(i int, name string) {
 	w.Helper()

@@ -55,8 +55,8 @@ type slot struct {
 	cluster *snapshot.Cluster
 	run     cronjobs.Run
 
-	files  *snapshot.Files // to keep in the backup; nil if there are none, or if they cannot be read
-	unkept error           // why they cannot be read
+	files  *snapshot.Files // to keep in the backup; nil if there are none, or if none can be read
+	unkept error           // why some or all cannot be read
 
 	lineage    string // see [snapshot.SaveOptions]
 	newLineage bool
@@ -79,7 +79,7 @@ func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
 	}
 	s := &slot{Worker: w, cluster: cluster, run: run}
 	s.files, err = w.KeptFiles()
-	s.unkept = withoutFiles(err)
+	s.unkept = withoutFiles(s.files, err)
 	return s, nil
 }
 
@@ -136,7 +136,9 @@ func (s *slot) find(ctx context.Context, v *vault) (*snapshot.Backup, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.asConfigured(l, b) || s.files != nil && b.Files == nil:
+		case b.Kind != snapshot.KindOrdinary || b.Started.Before(s.run.Slot) || !s.asConfigured(l, b):
+			continue
+		case s.hasMoreFiles(b):
 			continue
 		}
 		if own, err := v.continued(ctx, s.cluster.Newest()); err != nil || own != nil && own.Cluster.Lineage == l.Lineage {
@@ -288,7 +290,7 @@ func (s *slot) err() error {
 	if err != nil && len(s.kept) > 0 {
 		err = inStore(fmt.Errorf("%s has the backup %s, but: %w", s.where(), s.kept[0].backup.ID, err))
 	}
-	if slices.ContainsFunc(s.kept, func(k *kept) bool { return k.backup.Files == nil }) { // an earlier run may have kept them
+	if slices.ContainsFunc(s.kept, func(k *kept) bool { return !k.backup.Files.AreComplete() }) { // an earlier run may have kept them
 		err = errors.Join(err, s.unkept)
 	}
 	return err

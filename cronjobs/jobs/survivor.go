@@ -219,7 +219,7 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 		}
 	}
 	if unkept != nil {
-		w.Log.Warn("the emergency backup lacks the files of this host", "error", unkept)
+		w.Log.Warn("the emergency backup lacks files of this host", "error", unkept)
 	}
 	i := slices.IndexFunc(saved.Stores, func(s snapshot.Stored) bool { return s.Backup != nil })
 	return saved.Stores[i].Backup.ID, nil

@@ -19,14 +19,12 @@ import (
 const Word = "kubeadm"
 
 // Resolve replaces [Word] in a list by the files of this host for which it stands. Each file is returned once. omitted is that
-// of [Files].
+// of [Files]. With an error, it still returns the files that were found.
 func Resolve(list []string) (names, omitted []string, err error) {
 	for _, name := range list {
 		found := []string{name}
 		if name == Word {
-			if found, omitted, err = Files("/"); err != nil {
-				return nil, nil, fail.WithHint(fmt.Errorf("files of kubeadm: %w", err), "name each file in place of %s", Word)
-			}
+			found, omitted, err = Files("/")
 		}
 		for _, name := range found {
 			if !slices.Contains(names, name) {
@@ -34,7 +32,10 @@ func Resolve(list []string) (names, omitted []string, err error) {
 			}
 		}
 	}
-	return names, omitted, nil
+	if err != nil {
+		err = fmt.Errorf("files of kubeadm: %w", err)
+	}
+	return names, omitted, err
 }
 
 const dir = "/etc/kubernetes"
@@ -54,6 +55,7 @@ var webhooks = []string{"authentication-token-webhook-config-file", "authorizati
 // of service accounts, and the configurations that its kube-apiserver reads. root is "/", or where that is mounted; the
 // names are below it. Missing files are allowed, such as ca.key with an external CA. But a file that
 // kube-apiserver reads, or to which a link leads, is an error if it is missing, as in a container that does not mount it.
+// The other files are returned with that error.
 //
 // The [Patches], and other files that static pods read and that kubeadm cannot make again, are found by a [search]. omitted lists
 // the skipped files, each with the reason.
@@ -61,7 +63,7 @@ func Files(root string) (files, omitted []string, err error) {
 	host := os.DirFS(root)
 	p, err := staticpod.Read(host, staticpod.Find(host, "kube-apiserver"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fmt.Errorf("this is not a control-plane host of kubeadm: %w", err)
+		return nil, nil, fail.WithHint(fmt.Errorf("this is not a control-plane host of kubeadm: %w", err), "name each file in place of %s", Word)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -80,20 +82,16 @@ func Files(root string) (files, omitted []string, err error) {
 			names = append(names, name)
 		}
 	}
-	if files, err = existing(root, names, named); err != nil {
-		return nil, nil, err
-	}
+	files, err = existing(root, names, named)
 	s := newSearch(root, certificates)
-	if err := s.pods(); err != nil {
-		return nil, nil, err
-	}
+	err = errors.Join(err, s.pods())
 	s.patches()
 	for _, name := range slices.Sorted(slices.Values(s.Found)) {
 		if !slices.Contains(names, name) {
 			files = append(files, filepath.Join(root, name))
 		}
 	}
-	return files, s.Omitted, nil
+	return files, s.Omitted, err
 }
 
 // signingKeyDirs returns the directories of sa.key among some files. After a rotation, they can have other [shared] files, too.
@@ -109,6 +107,7 @@ func signingKeyDirs(files []string) (dirs []string) {
 // existing returns the existing files below root. named has the files that kube-apiserver reads.
 func existing(root string, names, named []string) ([]string, error) {
 	var there []string
+	var failed []error
 	for _, name := range names {
 		file := filepath.Join(root, name)
 		_, err := os.Stat(file)
@@ -116,12 +115,12 @@ func existing(root string, names, named []string) ([]string, error) {
 		case err == nil:
 			there = append(there, file)
 		case !errors.Is(err, fs.ErrNotExist):
-			return nil, err
+			failed = append(failed, err)
 		case slices.Contains(named, name):
-			return nil, fmt.Errorf("kube-apiserver reads a file that is missing here: %w", err)
+			failed = append(failed, fmt.Errorf("kube-apiserver reads a file that is missing here: %w", err))
 		case noLink == nil:
-			return nil, fmt.Errorf("a file of kubeadm links to a file that is missing here: %w", err)
+			failed = append(failed, fmt.Errorf("a file of kubeadm links to a file that is missing here: %w", err))
 		}
 	}
-	return there, nil
+	return there, errors.Join(failed...)
 }

@@ -133,6 +133,12 @@ func TestLinkToNowhere(t *testing.T) {
 	if got, _, err := Files(root); err == nil || !strings.Contains(err.Error(), "links to a file that is missing here: stat "+root+dir+"/pki/ca.key") {
 		t.Errorf("a link: %q, %v", got, err)
 	}
+	if err := os.WriteFile(root+dir+"/pki/sa.key", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, _, err := Files(root); err == nil || len(got) != 1 {
+		t.Errorf("the other files: %q, %v", got, err)
+	}
 }
 
 func TestAnotherHost(t *testing.T) {

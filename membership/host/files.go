@@ -76,11 +76,13 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 }
 
 // SplitKeptFiles separates the entries of a list for [KeptFiles] whose files can all be read on this host from the others.
+// present also has the readable files of the others.
 func SplitKeptFiles(list []string) (present, missing []string) {
 	isUnreadable := func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) != nil }
 	for _, entry := range list {
 		if names, _, err := KeptFiles([]string{entry}); err != nil || slices.ContainsFunc(names, isUnreadable) {
 			missing = append(missing, entry)
+			present = append(present, slices.DeleteFunc(names, isUnreadable)...)
 		} else {
 			present = append(present, entry)
 		}
