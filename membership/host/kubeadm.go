@@ -64,15 +64,17 @@ func localEtcd(root *yaml.Node) *yaml.Node {
 }
 
 // etcdArguments returns the extra arguments of etcd: a map, or a list of names and values.
-func etcdArguments(root *yaml.Node) *yaml.Node {
+func etcdArguments(root *yaml.Node) *yaml.Node { return extraArguments(root, localEtcd(root)) }
+
+func extraArguments(root, program *yaml.Node) *yaml.Node {
 	kind := yaml.SequenceNode
 	if kubeadmversion.HasArgumentMaps(valueIn(root, "apiVersion", yaml.ScalarNode).Value) {
 		kind = yaml.MappingNode
 	}
-	return valueIn(localEtcd(root), "extraArgs", kind)
+	return valueIn(program, "extraArgs", kind)
 }
 
-// setArgument sets an argument of etcd, and reports whether that changes anything.
+// setArgument sets an argument of a program, and reports whether that changes anything.
 func setArgument(arguments *yaml.Node, name, value string) bool {
 	if arguments.Kind == yaml.MappingNode {
 		return setScalar(valueIn(arguments, name, yaml.ScalarNode), value)

@@ -55,6 +55,9 @@ func (c *KubeadmCluster) For(n KubeadmNode) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := c.setEncryption(root, n.Patches); err != nil {
+		return "", err
+	}
 	own, err := encodeKubeadm(c.initConfiguration(n, valueIn(root, "apiVersion", yaml.ScalarNode).Value))
 	if err != nil {
 		return "", err

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"math"
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -116,4 +118,35 @@ func TestReadKubeadmCluster(t *testing.T) {
 			t.Errorf("at revision %d: %v\n%s", revision, err, diff)
 		}
 	}
+}
+
+func TestEncryptionOfAManifestComesBack(t *testing.T) {
+	dir, d := t.TempDir(), dbtest.New(t)
+	d.Put("/registry/pods/kube-system/kube-apiserver-cp1", `{"spec": {
+		"containers": [{"command": ["kube-apiserver", "--encryption-provider-config=/enc/e.yaml"], "volumeMounts": [
+			{"name": "enc", "mountPath": "/enc"}, {"name": "kms", "mountPath": "/kms"}, {"name": "log", "mountPath": "/log"}]}],
+		"volumes": [{"name": "enc", "hostPath": {"path": "`+dir+`"}},
+			{"name": "kms", "hostPath": {"path": "/run/kms"}}, {"name": "log", "hostPath": {"path": "/log"}}]}}`)
+	data := d.Snapshot()
+	db, err := dbfile.Open(bytes.NewReader(data), int64(len(data)))
+	expect.NoError(t, err)
+	c, err := host.ReadKubeadmCluster(t.Context(), db, math.MaxInt64, "/registry", func(_, value []byte) ([]byte, error) { return value, nil })
+	expect.NoError(t, err)
+	check := func(configuration string, volumes int) string {
+		t.Helper()
+		c.Configuration = configuration
+		got, err := c.For(host.KubeadmNode{Name: "cp4", Patches: dir})
+		if err != nil || strings.Count(got, "mountPath") != volumes {
+			t.Errorf("%v; want %d volumes:\n%s", err, volumes, got)
+		}
+		return got
+	}
+	check(clusterHead, 0) // the host lacks the file
+	expect.NoError(t, os.WriteFile(dir+"/e.yaml", []byte("endpoint: unix:///kms/socket"), 0o600))
+	expect.Contains(t, check(clusterHead, 2), "value: /enc/e.yaml\n  extraVolumes:\n  - hostPath: "+dir+"\n    mountPath: /enc\n")
+	expect.Contains(t, check("apiVersion: kubeadm.k8s.io/v1beta3\n", 2), "encryption-provider-config: /enc/e.yaml")
+	check(clusterHead+"apiServer: {extraVolumes: [{name: own, mountPath: /enc/}]}", 2)
+	check(clusterHead+"apiServer: {extraArgs: [{name: encryption-provider-config, value: /e.yaml}]}", 0)
+	expect.NoError(t, os.WriteFile(dir+"/kube-apiserver+json.yaml", []byte("value: --encryption-provider-config=/enc/e.yaml"), 0o600))
+	check(clusterHead, 0)
 }

@@ -27,6 +27,8 @@ type KubeadmCluster struct {
 	APIServers    []netip.AddrPort // the one whose Pod has changed last comes first
 	Runtimes      []string         // the container runtimes of the control-plane nodes, such as containerd
 	Untainted     bool             // it has control-plane nodes, and none has the taint of one
+
+	Encryption []KubeadmEncryption // of the Pods of kube-apiserver, in the order of APIServers
 }
 
 // ReadKubeadmCluster reads a db at a revision. prefix is that of kube-apiserver's keys, and decrypt opens values that are encrypted at rest.
@@ -54,6 +56,7 @@ func ReadKubeadmCluster(ctx context.Context, db *dbfile.File, revision int64, pr
 		case strings.HasPrefix(key, "pods/kube-system/kube-apiserver-"):
 			var pod corev1.Pod
 			err = decode(&pod)
+			c.Encryption = append(encryptionOf(&pod), c.Encryption...)
 			if endpoint, invalid := netip.ParseAddrPort(pod.Annotations[endpointAnnotation]); invalid == nil {
 				c.APIServers = slices.Insert(c.APIServers, 0, endpoint)
 			}

@@ -225,6 +225,9 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 	if cluster.Kubelet == "" {
 		c.Log.Warn("the data have no ConfigMap kube-system/kubelet-config: kubelet gets the defaults of kubeadm")
 	}
+	if len(cluster.Encryption) > 0 && cluster.EncryptionHere() == nil {
+		c.Log.Warn("this host lacks the keys of Secrets: restore the file, and repeat the command", "file", cluster.Encryption[0].File)
+	}
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
 		c.Log.Warn("the cluster has no controlPlaneEndpoint: kube-proxy and the other nodes use the old address, so give it to this host", "address", cluster.APIServers[0].String())

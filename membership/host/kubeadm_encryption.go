@@ -1,0 +1,115 @@
+package host
+
+import (
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+)
+
+const (
+	encryptionFlag = "encryption-provider-config"
+	reloadFlag     = encryptionFlag + "-automatic-reload"
+)
+
+// KubeadmEncryption is how the Pod of a kube-apiserver has found its keys. The documentation of Kubernetes turns encryption on in
+// the manifest, so the ClusterConfiguration often lacks it.
+type KubeadmEncryption struct {
+	File string // on the host
+
+	inPod   string
+	reloads bool
+	mounts  staticpod.Mounts
+	names   map[string]string // of the volumes, by their paths in the Pod
+}
+
+func encryptionOf(pod *corev1.Pod) (all []KubeadmEncryption) {
+	for _, c := range pod.Spec.Containers {
+		args := slices.Concat(c.Command, c.Args)
+		e := KubeadmEncryption{mounts: make(staticpod.Mounts), names: make(map[string]string)}
+		e.inPod, _ = (&etcdservers.File{Args: args}).Value("--" + encryptionFlag)
+		e.reloads = slices.Contains(args, "--"+reloadFlag) || slices.Contains(args, "--"+reloadFlag+"=true")
+		for _, m := range c.VolumeMounts {
+			for _, v := range pod.Spec.Volumes {
+				if at := path.Clean(m.MountPath); v.Name == m.Name && v.HostPath != nil {
+					e.mounts[at], e.names[at] = path.Join(v.HostPath.Path, m.SubPath), v.Name
+				}
+			}
+		}
+		if e.File, _ = e.mounts.OnHost(e.inPod); e.File != "" {
+			all = append(all, e)
+		}
+	}
+	return all
+}
+
+// EncryptionHere returns the newest encryption whose file is on this host, or nil. kube-apiserver does not start without the file.
+func (c *KubeadmCluster) EncryptionHere() *KubeadmEncryption {
+	for _, e := range c.Encryption {
+		if HasContent(e.File) {
+			return &e
+		}
+	}
+	return nil
+}
+
+// setEncryption adds the flags and volumes of encryption to a ClusterConfiguration, unless it or a patch has the flag.
+func (c *KubeadmCluster) setEncryption(root *yaml.Node, patches string) error {
+	e := c.EncryptionHere()
+	if e == nil || isPatched(patches, encryptionFlag) {
+		return nil
+	}
+	apiServer := valueIn(root, "apiServer", yaml.MappingNode)
+	arguments := extraArguments(root, apiServer)
+	if hasArgument(arguments, encryptionFlag) {
+		return nil
+	}
+	setArgument(arguments, encryptionFlag, e.inPod)
+	if e.reloads {
+		setArgument(arguments, reloadFlag, "true")
+	}
+	volumes := valueIn(apiServer, "extraVolumes", yaml.SequenceNode)
+	for _, at := range e.neededMounts() {
+		isSame := func(v *yaml.Node) bool { return path.Clean(valueIn(v, "mountPath", yaml.ScalarNode).Value) == at }
+		if slices.ContainsFunc(volumes.Content, isSame) || isPatched(patches, at) {
+			continue
+		}
+		volume := new(yaml.Node) // it replaces a volume of kubeadm with the same name
+		if err := volume.Encode(map[string]any{"name": e.names[at], "hostPath": e.mounts[at], "mountPath": at, "readOnly": true}); err != nil {
+			return err
+		}
+		volumes.Content = append(volumes.Content, volume)
+	}
+	return nil
+}
+
+var kmsSocket = regexp.MustCompile(`unix://(/[^\s"',}]+)`)
+
+// neededMounts returns the paths in the Pod of the volumes with the file, and with the sockets that it names.
+func (e *KubeadmEncryption) neededMounts() []string {
+	needed := []string{path.Clean(e.inPod)}
+	content, _ := os.ReadFile(e.File) // only root can read it, and run kubeadm
+	for _, found := range kmsSocket.FindAllSubmatch(content, -1) {
+		needed = append(needed, string(found[1]))
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(e.mounts)), func(at string) bool {
+		return !slices.ContainsFunc(needed, func(name string) bool { return strings.HasPrefix(name+"/", at+"/") })
+	})
+}
+
+// isPatched reports whether a patch of kube-apiserver in a directory has a text.
+func isPatched(dir, text string) bool {
+	entries, _ := os.ReadDir(dir) // most hosts have none, and kubeadm reports unreadable ones
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		content, _ := os.ReadFile(path.Join(dir, e.Name()))
+		return strings.HasPrefix(e.Name(), "kube-apiserver") && strings.Contains(string(content), text)
+	})
+}
