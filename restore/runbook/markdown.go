@@ -85,6 +85,9 @@ func (c *Cluster) writeSettings(w io.Writer) {
 	if slices.ContainsFunc(slices.Concat(c.Connection, c.Store), isPath) {
 		fmt.Fprint(w, "The files and directories in these settings have to be on each host: copy or mount those that are not.\n\n")
 	}
+	if len(c.valuesOf("IDENTITY")) > 0 {
+		fmt.Fprint(w, "On a host that lacks the file of `ETCDHA_IDENTITY`, such as a new one, set it to the file of the recovery key.\n\n")
+	}
 	fmt.Fprint(w, "On each host, as root:\n\n")
 	for _, setting := range slices.Concat(c.Connection, c.Store) {
 		name, value, _ := strings.Cut(setting, "=")
