@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/salvage"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // Backup is what a restore would give on a host: a backup, and its changes.
@@ -33,6 +34,8 @@ type Backup struct {
 	Misdated bool    `json:"misdated,omitempty"` // Started is in the future
 	Store    Store   `json:"store"`
 	Copies   []Store `json:"copies,omitempty"` // other stores with the same backup and changes
+
+	LacksFiles bool `json:"lacksFiles,omitempty"` // some could not be read when it was taken
 
 	// Installation is nil if none is known.
 	Installation *Installation `json:"installation,omitempty"`
@@ -67,6 +70,9 @@ type Copy struct {
 type Content struct {
 	State
 	KubernetesCAs []string `json:"kubernetesCAs,omitempty"` // fingerprints of public keys
+
+	KeptFiles  []string            `json:"keptFiles,omitempty"`  // none if they cannot be read
+	Encryption []kubernetes.KeyUse `json:"encryption,omitempty"` // tried with the kept files
 }
 
 // Log is how far the captured changes lead from a backup. Without any, it ends where the backup does.

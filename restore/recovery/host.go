@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // Host is the report of one host.
@@ -110,6 +111,9 @@ type APIServer struct {
 	Runs    bool     `json:"runs"`            // it has a process now
 	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
 	Ready   bool     `json:"ready"`
+
+	KeysFile string             `json:"keysFile,omitempty"` // of --encryption-provider-config
+	Keys     kubernetes.Keyring `json:"keys"`
 
 	// DownOverrides has the servers of --etcd-servers-overrides by resource, such as "/events", if none of them serves.
 	DownOverrides map[string][]string `json:"downOverrides,omitempty"`

@@ -193,7 +193,7 @@ func (v *View) checkNotReplaced(s *source) error {
 
 // goBack returns the next step of a rollback, up to the restore. s is the present, whose members stay.
 func (v *View) goBack(s *source) (*Step, error) {
-	if err := cmp.Or(v.checkRestore(s), v.checkBackup(), v.checkCanSave()); err != nil {
+	if err := cmp.Or(v.checkRestore(s), v.checkBackup(), v.checkCanSave(), v.checkKeys(s)); err != nil {
 		return nil, err
 	}
 	isSaved := v.isPresentSaved(s)

@@ -68,7 +68,7 @@ func (v *View) certify(s *source) (*Step, error) {
 		case !slices.Contains(v.Readers(), h):
 			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and reads no backup with the settings of kubeadm", h.Name),
 				"give a --store that it can read; or leave it out with --gone %s, and add it later with kubeadm join", h.Name)
-		case !v.Backup.Files && !hasCAs:
+		case !v.Backup.mayKeepCAs() && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s has no CAs of the cluster, and the backup does not keep them", h.Name),
 				"copy the old certificatesDir to the same path there: with new CAs, all nodes and service accounts are refused\n"+
 					"if that is not %s, make this a link to it", host.KubeadmPKI)
@@ -77,6 +77,18 @@ func (v *View) certify(s *source) (*Step, error) {
 		}
 	}
 	return newStep(Certify, bare, v.certifyCommands), nil
+}
+
+// mayKeepCAs reports whether the backup has files, and has not missed a key that kubeadm would replace with a new one.
+func (b *Backup) mayKeepCAs() bool {
+	if !b.LacksFiles || b.Content == nil {
+		return b.Files
+	}
+	has := func(name string) bool { return slices.Contains(b.Content.KeptFiles, name) }
+	return slices.ContainsFunc(b.Content.KeptFiles, func(name string) bool {
+		dir, isCA := strings.CutSuffix(name, "/ca.key")
+		return isCA && has(dir+"/sa.key") && has(dir+"/front-proxy-ca.key")
+	})
 }
 
 func (v *View) certifyCommands(h *Host) (commands []remote.Command) {

@@ -23,7 +23,7 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 		return nil, nil
 	}
 	start := s.now()
-	files, err := s.keptFiles(ctx)
+	files, err := s.KeptFiles(ctx)
 	isUnknown := errors.Is(err, fail.ErrVerification) || errors.Is(err, seal.ErrNoIdentity)
 	if err != nil && !isUnknown {
 		return nil, err
@@ -45,10 +45,10 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	return snapshot.Checks{check}, nil
 }
 
-// keptFiles returns the contents of the files of the backup by path.
-func (s *Source) keptFiles(ctx context.Context) (map[string][]byte, error) {
+// KeptFiles returns the contents of the files of the backup by path.
+func (s *Source) KeptFiles(ctx context.Context) (map[string][]byte, error) {
 	files := make(map[string][]byte)
-	if s.Backup.Files == nil {
+	if s.Backup == nil || s.Backup.Files == nil {
 		return files, nil
 	}
 	archive, err := s.Catalog.Files(ctx, s.Backup)

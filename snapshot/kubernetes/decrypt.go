@@ -18,12 +18,17 @@ import (
 type Decrypter struct {
 	file string // that has the keys
 	keys []storageKey
+
+	plugins      []string // names of KMS plugins
+	refusesPlain bool     // kube-apiserver does not read Secrets that are not encrypted
 }
 
 // storageKey is a key of an EncryptionConfiguration.
 type storageKey struct {
-	prefix string // of the values that it encrypts
-	open   func(sealed, etcdKey []byte) ([]byte, error)
+	prefix      string // of the values that it encrypts
+	open        func(sealed, etcdKey []byte) ([]byte, error)
+	file        string
+	fingerprint string
 }
 
 // ciphers make the function that decrypts with a key, as the providers of kube-apiserver do (package
@@ -42,7 +47,7 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	if !bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return value, nil
 	}
-	plain, wrong := d.open(key, value)
+	plain, _, wrong := d.open(key, value)
 	if plain != nil {
 		return plain, nil
 	}
@@ -61,20 +66,20 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		"give --encryption-config with the file of kube-apiserver's --encryption-provider-config")
 }
 
-// open decrypts an encrypted value. Both results are nil if no key has its name.
-func (d *Decrypter) open(key, value []byte) (_ []byte, wrong error) {
-	for _, k := range d.keys {
+// open decrypts an encrypted value. All results are nil if no key has its name.
+func (d *Decrypter) open(key, value []byte) (_ []byte, with *storageKey, wrong error) {
+	for i, k := range d.keys {
 		sealed, ok := bytes.CutPrefix(value, []byte(k.prefix))
 		if !ok {
 			continue
 		}
 		plain, err := k.open(sealed, key)
 		if err == nil && isStored(plain) { // by chance, a wrong key gives a valid padding
-			return plain, nil
+			return plain, &d.keys[i], nil
 		}
 		wrong = cmp.Or(err, errSealed) // kube-apiserver also tries the other keys of this name
 	}
-	return nil, wrong
+	return nil, nil, wrong
 }
 
 // keyPrefix matches the provider and the name of a key. k3s ends the names of rotated keys with a time, which has colons.

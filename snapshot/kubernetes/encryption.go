@@ -2,12 +2,14 @@ package kubernetes
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -20,7 +22,9 @@ import (
 type encryptionConfiguration struct {
 	Kind      string `json:"kind"`
 	Resources []struct {
+		Resources []string `json:"resources"`
 		Providers []map[string]struct {
+			Name string `json:"name"` // of a KMS plugin
 			Keys []struct {
 				Name   string `json:"name"`
 				Secret []byte `json:"secret"`
@@ -49,11 +53,14 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 	case config.Kind != "EncryptionConfiguration" && config.Kind != "EncryptionConfig":
 		return nil, fail.Usagef("%s is not an EncryptionConfiguration: it has another kind, or none", file)
 	}
-	d := &Decrypter{file: file}
+	d := &Decrypter{file: file, refusesPlain: config.refusesPlainSecrets()}
 	for _, resource := range config.Resources {
 		for _, providers := range resource.Providers {
 			for provider, settings := range providers {
 				provider = strings.ToLower(provider)
+				if provider == kmsProvider {
+					d.plugins = append(d.plugins, settings.Name)
+				}
 				newCipher, ok := ciphers[provider]
 				if !ok {
 					continue
@@ -63,12 +70,32 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 					if err != nil {
 						return nil, fail.Usagef("%s: key %q of %s: %w", file, key.Name, provider, err)
 					}
-					d.keys = append(d.keys, storageKey{encryptedPrefix + provider + ":v1:" + key.Name + ":", open})
+					d.keys = append(d.keys, storageKey{encryptedPrefix + provider + ":v1:" + key.Name + ":", open, file, fingerprint(key.Secret)})
 				}
 			}
 		}
 	}
 	return d, nil
+}
+
+// refusesPlainSecrets reports whether Secrets have providers, and [Identity] is not among them.
+func (c *encryptionConfiguration) refusesPlainSecrets() (refuses bool) {
+	for _, r := range c.Resources {
+		if !slices.ContainsFunc(r.Resources, func(name string) bool { return name == "secrets" || name == "*." || name == "*.*" }) {
+			continue
+		}
+		refuses = true
+		for _, provider := range r.Providers {
+			if _, ok := provider[Identity]; ok {
+				return false
+			}
+		}
+	}
+	return refuses
+}
+
+func fingerprint(secret []byte) string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(append([]byte("etcdha key fingerprint:"), secret...)))
 }
 
 // yamlLine matches the line in an error of the YAML library.

@@ -94,9 +94,11 @@ func TestKeysInUseAgreeWithExtract(t *testing.T) {
 			rnd, s := rand.New(rand.NewPCG(seed, 0)), newStore(t)
 			keys := randomKeys(rnd)
 			live := s.writeHistory(rnd, keys)
+			all := configOf(keys...)
 			kept := slices.DeleteFunc(keys, func(k storageKey) bool { return k.provider == "kms" || rnd.IntN(4) == 0 })
 			got, claimed := make(map[string]kubernetes.KeyUse), 0
 			for _, use := range s.tryKeys(map[string][]byte{file: configOf(kept...), "/notes": []byte("{EncryptionConfiguration")}) {
+				use.Fingerprints, use.File = nil, ""
 				got[use.Name] = use
 				claimed += int(use.Unread)
 			}
@@ -106,6 +108,11 @@ func TestKeysInUseAgreeWithExtract(t *testing.T) {
 			must(t, os.WriteFile(file, configOf(kept...), 0o600))
 			decrypter, err := kubernetes.ReadEncryptionConfig(file)
 			must(t, err)
+			for _, use := range s.tryKeys(map[string][]byte{"/all": all}) {
+				if lacks := decrypter.Keyring().Lacks(use); lacks != (got[use.Name].Unread > 0) {
+					t.Errorf("the keyring lacks %+v: %t", use, lacks)
+				}
+			}
 			if _, result := s.extract("", "shop", kubernetes.ExtractOptions{Decrypter: decrypter}); result.Unread != claimed {
 				t.Errorf("%d objects are lost, and %d were claimed", result.Unread, claimed)
 			}
@@ -144,6 +151,26 @@ func TestTokenOpensTheKeyOfK3s(t *testing.T) {
 		uses := s.tryKeys(map[string][]byte{"/var/lib/rancher/rke2/server/token": []byte(token)})
 		if len(uses) != 1 || uses[0].Unread != unread {
 			t.Errorf("with %q: %+v", token, uses)
+		}
+	}
+}
+
+func TestPlainSecretsNeedIdentity(t *testing.T) {
+	s, key, file := newStore(t), storageKey{"aescbc", "k1", "0123456789abcdef"}, filepath.Join(t.TempDir(), "keys")
+	s.put("secrets/shop/old", storedObject)
+	s.put("secrets/shop/new", key.seal(t, "", storedObject))
+	s.put("configmaps/shop/prices", storedObject)
+	use, err := kubernetes.PlainSecrets(t.Context(), s.db(), "/registry/")
+	must(t, err)
+	strict := string(configOf(key))
+	for config, lacks := range map[string]bool{
+		strict: true, strict + "  - identity: {}": false, strings.ReplaceAll(strict, "*.*", "pods"): false,
+	} {
+		must(t, os.WriteFile(file, []byte(config), 0o600))
+		d, err := kubernetes.ReadEncryptionConfig(file)
+		must(t, err)
+		if use.Objects != 1 || d.Keyring().Lacks(use) != lacks {
+			t.Errorf("%+v with %s", use, config)
 		}
 	}
 }

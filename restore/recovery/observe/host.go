@@ -121,6 +121,7 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
+	a.KeysFile, a.Keys = keysOf(f)
 	if a.Runs {
 		a.Ready = isReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
 	}

@@ -178,6 +178,9 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 	}
 	content, err := observe.Content(ctx, in.DB, in.Report)
 	if err == nil {
+		err = observe.AddKeys(ctx, content, src, in)
+	}
+	if err == nil {
 		_, err = option.JSON.Print(c.Stdout, content)
 	}
 	return err

@@ -55,6 +55,7 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	if unknown := v.UnknownVersions(plan); unknown != "" {
 		console.Printf(c.Stdout, "%s\n", unknown)
 	}
+	printMissingKeys(c, v, plan)
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}
@@ -62,6 +63,13 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 		console.Printf(c.Stdout, "%s counts as gone for good. It may have newer data, and must never start with them.\n", u.Label())
 	}
 	printLoss(c, plan.Loss, v.GoesBack())
+}
+
+func printMissingKeys(c *cmdline.Call, v *recovery.View, plan *recovery.Plan) {
+	for _, err := range v.MissingKeys(plan) {
+		console.Printf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, console.Red, "RISK"), strings.ReplaceAll(err.Error(), "\n", "; "))
+		console.PrintIndented(c.Stdout, "        ", option.AddTypedFlags(c, fail.Hint(err)))
+	}
 }
 
 // printCommands prints the commands of a step, once for all hosts that share them.

@@ -240,6 +240,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return fail.WithHint(errors.New("a recovery would not succeed now"), "%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "mend that, and try again"))
 	}
 	console.Printf(c.Stdout, "If all disks were lost now, %s would come back.\n", v.Stored())
+	printMissingKeys(c, v, new(recovery.Plan))
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
 		c.Log.Warn("the store does not take the record for which the audit looks", "error", err)
 	}

@@ -18,6 +18,7 @@ import (
 // restoreFilesOptions are the flags of restore files.
 type restoreFilesOptions struct {
 	apply  bool
+	print  string
 	source option.Source
 }
 
@@ -31,12 +32,22 @@ etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply
 		ArgsUsage: "ID",
 		Description: `snapshot save --with-files keeps them. Without --apply, the command only shows what it
 would do. It never replaces a file.`,
-		Flags:  append([]cli.Flag{&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"}, cmdline.DryRunFlag()}, o.source.Flags()...),
+		Flags: append([]cli.Flag{
+			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"},
+			&cli.StringFlag{
+				Name: "print", Destination: &o.print, Action: cmdline.NotEmpty("print"),
+				Usage: "print the kept `FILE`, such as for a key that was rotated out",
+			},
+			cmdline.DryRunFlag(),
+		}, o.source.Flags()...),
 		Action: cmdline.Action(restoreFiles, o),
 	}
 }
 
 func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) error {
+	if o.apply && o.print != "" {
+		return fail.Usagef("--print writes no files: omit --apply")
+	}
 	o.apply = o.apply && !c.DryRun
 	id, err := c.OneArg("ID")
 	if err != nil {
@@ -59,7 +70,20 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if err != nil {
 		return err
 	}
+	if o.print != "" {
+		return o.printFile(c, files, b.ID)
+	}
 	return o.placeAll(ctx, c, files, b.ID)
+}
+
+func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFile, id string) error {
+	for _, f := range files {
+		if f.Name == o.print {
+			_, err := c.Stdout.Write(f.Data)
+			return err
+		}
+	}
+	return fail.WithHint(fail.Usagef("backup %s does not keep %s", id, o.print), "without --print, the command lists the kept files")
 }
 
 // placeAll prints the state of each file of a backup.

@@ -1,0 +1,99 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
+)
+
+// checkKeys refuses to take an API that serves back to data that its kube-apiservers cannot decrypt.
+func (v *View) checkKeys(s *source) error {
+	isUp := s.way == serves && slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Ready })
+	lacking := v.keysLackedByHosts(v.Backup.Content)
+	if !isUp || lacking == nil {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("going back could take the API down: %v", lacking),
+		"%s\nthen repeat the command; to go back without the key, first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
+}
+
+// MissingKeys returns warnings about keys that the restored objects need. For a plan without steps, they are about a loss of all disks.
+func (v *View) MissingKeys(p *Plan) []error {
+	stored := cmp.Or(v.Backup, new(Backup)).Content
+	restored, isTrial := stored, len(p.Steps) == 0
+	if v.Salvage != nil && v.source().way == salvages && !v.GoesBack() {
+		restored = &v.Salvage.Content
+	}
+	anyHost := func(*Host) bool { return true }
+	var all []error
+	if isTrial || p.does(anyHost, Restore) {
+		all = append(all, v.keysLackedByHosts(restored))
+	}
+	if isTrial || p.does(anyHost, Certify) {
+		all = append(all, v.keysLackedByBackup(stored, isTrial))
+	}
+	return filter(all, func(err error) bool { return err != nil })
+}
+
+// keysLackedByHosts names the keys that kube-apiservers are known to lack. c may be nil.
+func (v *View) keysLackedByHosts(c *Content) (err error) {
+	var hints []string
+	for _, u := range cmp.Or(c, new(Content)).Encryption {
+		if on := v.where(func(h *Host) bool { return h.APIServer.Keys.Lacks(u) }); len(on) > 0 {
+			lack := "lacks the key"
+			if u.Name == kubernetes.Identity {
+				lack = "lacks the provider"
+			} else if on[0].APIServer.Keys[u.Name] != nil {
+				lack = "has another key under the name"
+			}
+			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, text.Count(u.Objects, "object")))
+			hints = append(hints, v.howToAdd(u, on[0].APIServer.KeysFile))
+		}
+	}
+	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))
+}
+
+// howToAdd says how a key gets into the file of a kube-apiserver, which may have none.
+func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
+	if u.Name == kubernetes.Identity {
+		return `these Secrets are not encrypted: on each of these hosts, add "- identity: {}" as the last provider in ` + file
+	}
+	add := fmt.Sprintf("on each of these hosts, add %s as the last provider in %s\n", u.Name,
+		cmp.Or(file, "a file for --encryption-provider-config"))
+	if u.File == "" {
+		return add + inOtherBackup + text.Quote(cmp.Or(file, "FILE"))
+	}
+	return add + "this prints it: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
+}
+
+const inOtherBackup = "a backup from the time of the key may have it: etcdha restore files ID --print "
+
+// keysLackedByBackup names the keys that a new host does not get from the kept files. c may be nil.
+func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
+	if c == nil {
+		return nil
+	}
+	// Without kept files, users keep their keys elsewhere. Only a real recovery reminds them.
+	if len(c.KeptFiles) == 0 && (isTrial || v.Backup.Files) {
+		return nil
+	}
+	var keys []string
+	for _, u := range filter(c.Encryption, func(u kubernetes.KeyUse) bool { return u.Unread > 0 && !u.IsKMS }) {
+		keys = append(keys, fmt.Sprintf("the key %s (%s)", u.Name, text.Count(u.Unread, "object")))
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	err := fmt.Errorf("a new host needs %s, which backup %s does not keep", strings.Join(keys, " and "), v.Backup.ID)
+	if isTrial {
+		return fail.WithHint(err, installer.KeepKeys)
+	}
+	return fail.WithHint(err, "each new host needs it in the file of --encryption-provider-config, at the old path\n%sFILE", inOtherBackup)
+}
