@@ -146,6 +146,9 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 	case Certify:
 		h.Kubeadm = Kubeadm{Program: true, CA: true, Authorities: !s.state.isExternal(), Certificates: true, Kubelet: true, Embedded: true}
 		h.Etcd.Service, h.Etcd.Unmarked = cmp.Or(h.Etcd.Service, membership.RenderStaticPod), true
+		if v.Backup.Files {
+			h.MissingFiles = nil
+		}
 	case Mark:
 		h.Etcd.Unmarked = false
 	case Rotate:
