@@ -170,17 +170,6 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 	}
 }
 
-// tryLock adds an entry to the attendance list of the election and removes it again. It does not take the lock.
-func (s *Service) tryLock(ctx context.Context, cluster config.Cluster) error {
-	r := s.checkingRegistry(cluster)
-	defer r.Close()
-	lock, err := r.Attend(ctx)
-	if err != nil {
-		return err
-	}
-	return lock.Release(ctx)
-}
-
 func (t *Checked) add(name, detail string, err error) {
 	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail}
 	if err != nil {

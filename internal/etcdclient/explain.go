@@ -1,11 +1,8 @@
 package etcdclient
 
 import (
-	"context"
-	"errors"
 	"strings"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -83,7 +80,7 @@ func Explain(endpoint string, err error) error {
 			return fail.WithHint(&endpointError{endpoint, e.reason, err}, "%s", e.hint)
 		}
 	}
-	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+	if IsTimeout(err) {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},
 			"check the endpoint, and whether a firewall drops packets; if the member is only slow, allow more time or reduce its load")
 	}

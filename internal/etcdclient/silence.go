@@ -50,10 +50,15 @@ func (c Config) Answers(ctx context.Context, endpoint string) error {
 	return Explain(endpoint, err)
 }
 
+// IsTimeout reports whether a request has run out of time.
+func IsTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
+}
+
 // Silence finds out why a server gave no answer in time. It returns any other error as it is. ctx is not that of the
 // request, whose time is over.
 func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
-	if !errors.Is(err, context.DeadlineExceeded) && status.Code(err) != codes.DeadlineExceeded || ctx.Err() != nil {
+	if !IsTimeout(err) || ctx.Err() != nil {
 		return err
 	}
 	security, tlsErr := c.TLS()
