@@ -199,7 +199,8 @@ test-kubernetes: static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(say) test './e2e/controlplane'
 	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons TestCauses|TestAudit)
 
-NODE_QUEUES := TestRandomLives|TestUpgrade TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts TestRewiring|TestOneNode|TestEtcd34 \
+NODE_QUEUES := TestRandomLives|TestUpgrade TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts \
+  TestRewiring|TestOneNode|TestEtcd34|TestKubespray \
   TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine \
   TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack
 
