@@ -38,8 +38,8 @@ func judgeKeys(o *observation, r *Result) {
 	}
 }
 
-// judgeKeptFiles passes if any files are kept outside of this host: a backup names them only to those who can decrypt it. Copies
-// elsewhere cannot be seen, and the operator has to confirm them.
+// judgeKeptFiles passes if any files are kept outside of this host. It does not check their names, which a backup encrypts.
+// The audit cannot see other copies, so the operator has to confirm them.
 func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {
 		return

@@ -37,8 +37,8 @@ func Socket(root fs.FS) string {
 	return ""
 }
 
-// Choose returns the socket for a kubelet that is being set up, or "" if there is no choice. The settings of the host decide first,
-// and then the runtimes of the old Nodes. If neither decides between several sockets, that is an error.
+// Choose returns the socket for a new kubelet. It prefers the socket in the host's settings, then the runtime of the old Nodes.
+// Without a setting, it returns "" if the host has fewer than two sockets, and an error if the old Nodes do not select exactly one.
 func Choose(root fs.FS, runtimes []string) (string, error) {
 	for _, socket := range namedSockets(root) {
 		if exists(root, socket) {

@@ -33,7 +33,7 @@ const (
 const (
 	// endpointLimit allows for a load balancer that needs five health checks, 30 seconds apart.
 	endpointLimit = 3 * time.Minute
-	// shortEndpointLimit allows for an election of kube-vip. It applies if there is no reason to expect a change.
+	// shortEndpointLimit allows for an election of kube-vip. It applies unless the recovery should have repaired the endpoint.
 	shortEndpointLimit = 30 * time.Second
 )
 
