@@ -42,6 +42,8 @@ type Check struct {
 	// LacksKeys is set if the kept files do not decrypt every object. The verdict is then NotComparable: after a Mismatch, every
 	// version would take the snapshot for damaged, and would neither choose nor keep it.
 	LacksKeys bool `json:"lacksKeys,omitempty"`
+	// FilesUnread is set if no key was tried, because the kept files could not be read.
+	FilesUnread bool `json:"filesUnread,omitempty"`
 }
 
 // Checks are the checks of a verification or a rehearsal, in order.

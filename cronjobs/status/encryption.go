@@ -3,8 +3,8 @@ package status
 import "github.com/etcdha/etcdha/internal/installer"
 
 // Encryption returns whether the kept files of the newest rehearsed backup decrypt its objects. Its verdict is "" if no rehearsal
-// has found objects that are encrypted at rest. A newer backup counts only after its own rehearsal, and a backup without files
-// does not end the lack of a key.
+// has found objects that are encrypted at rest. A newer backup counts only after its own rehearsal, and a backup without readable
+// files does not end the lack of a key.
 func (c *Cluster) Encryption() Stage {
 	if b := c.decidesEncryption(); b != nil {
 		return b.Encryption
@@ -17,7 +17,8 @@ func (c *Cluster) decidesEncryption() *Backup {
 	var tried *Backup
 	for i := range c.Stores {
 		b := c.Stores[i].last(func(b *Backup) bool {
-			return b.Suspicious == "" && b.Rung == Rehearsed && b.Encryption.Verdict != "not-asked"
+			isUntried := b.Encryption.Verdict == "not-asked" || b.Encryption.FilesUnread
+			return b.Suspicious == "" && b.Rung == Rehearsed && !isUntried
 		})
 		if b != nil && (tried == nil || b.Started.After(tried.Started)) {
 			tried = b

@@ -176,7 +176,8 @@ type Stage struct {
 	Detail  string
 	Seconds float64
 
-	LacksKeys bool // the kept files do not decrypt every object
+	LacksKeys   bool // the kept files do not decrypt every object
+	FilesUnread bool // the kept files could not be read
 }
 
 // Certificate is a certificate in use, with its expiry.

@@ -37,12 +37,23 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	case s.Backup.Files == nil:
 		check.Verdict, check.Detail = snapshot.NotAsked, "the backup keeps no files; a new host needs "+nameKeys(uses)
 	case isUnknown:
-		check.Verdict, check.Detail = snapshot.NotComparable, "the kept files cannot be read here; a new host needs "+nameKeys(uses)
+		check = s.judgeUnreadFiles(ctx, uses)
 	default:
 		check = judgeKeys(uses)
 	}
 	check.Name, check.Seconds = snapshot.RungEncryption, s.now().Sub(start).Seconds()
 	return snapshot.Checks{check}, nil
+}
+
+// judgeUnreadFiles repeats a lack of keys from the last rehearsal of the backup, because only the newest report counts.
+func (s *Source) judgeUnreadFiles(ctx context.Context, uses []kubernetes.KeyUse) snapshot.Check {
+	if last, _ := s.Catalog.LatestReport(ctx, s.Backup, snapshot.ReportRehearsal); last != nil { // another check covers reports
+		if i := slices.IndexFunc(last.Checks, func(c snapshot.Check) bool { return c.LacksKeys }); i >= 0 {
+			return last.Checks[i]
+		}
+	}
+	detail := "the kept files cannot be read here; a new host needs " + nameKeys(uses)
+	return snapshot.Check{Verdict: snapshot.NotComparable, Detail: detail, FilesUnread: true}
 }
 
 // KeptFiles returns the contents of the files of the backup by path.

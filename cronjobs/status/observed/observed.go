@@ -102,7 +102,10 @@ func damaged(r, other *snapshot.Report) bool {
 func stages(checks snapshot.Checks) []status.Stage {
 	var out []status.Stage
 	for _, c := range checks {
-		out = append(out, status.Stage{Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds, LacksKeys: c.LacksKeys})
+		out = append(out, status.Stage{
+			Name: c.Name, Verdict: string(c.Verdict), Detail: c.Detail, Seconds: c.Seconds,
+			LacksKeys: c.LacksKeys, FilesUnread: c.FilesUnread,
+		})
 	}
 	return out
 }
