@@ -2,6 +2,7 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -66,13 +67,15 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		}
 		i := etcdflags.OfHost("/").Installer
 		if i == nil || i.Word() != name {
-			return nil, nil, fail.WithHint(fmt.Errorf("this is not a host of %s", name), "name each file in its place, or write ./%s for a file of that name", name)
+			err = fail.WithHint(fmt.Errorf("this is not a host of %s", name),
+				"name each file in its place, or write ./%s for a file of that name", name)
+			continue
 		}
 		found, skipped := filesearch.OfInstaller("/", i)
 		names, omitted = append(names, found...), append(omitted, skipped...)
 	}
-	names, skipped, err := kubeadm.Resolve(names)
-	return names, append(omitted, skipped...), err
+	names, skipped, unresolved := kubeadm.Resolve(names)
+	return names, append(omitted, skipped...), cmp.Or(err, unresolved)
 }
 
 // SplitKeptFiles separates the entries of a list for [KeptFiles] whose files can all be read on this host from the others.

@@ -116,7 +116,7 @@ func (o *applyOptions) openBackup(ctx context.Context, c *cmdline.Call) (func(co
 	if err != nil || lost != nil {
 		return nil, errors.Join(err, lost)
 	}
-	if s.Files, err = option.ReadKeptFiles(c, o.store.Settings.KeptFiles(c, nil)); err != nil {
+	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.store.Settings.KeptFiles(c, nil)); err != nil {
 		c.Log.Warn("the backup lacks the files of the control plane", "error", err)
 	}
 	config, err := o.step.cluster.Etcd.Config(ctx, c)

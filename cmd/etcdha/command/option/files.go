@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -73,8 +74,8 @@ func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; also k3s, rke2, k0s, kubespray; may be repeated"}
 }
 
-// ReadKeptFiles reads the files that the flag names; nil if there are none.
-func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
+// ReadKeptFiles reads the files of [Settings.KeptFiles]; nil if there are none. If that has skipped some, they are marked as incomplete.
+func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(values)
 	if err != nil && !c.IsSet("with-files") {
 		err = fail.As(fail.ErrUsage, fmt.Errorf("the files that the configuration keeps: %w", err))
@@ -92,7 +93,12 @@ func ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 	for _, name := range omitted {
 		c.Log.Warn("not kept in the backup, but named by the control plane", "file", name)
 	}
-	return snapshot.ReadFiles(names...)
+	files, err := snapshot.ReadFiles(names...)
+	areConfigured := !c.IsSet("with-files") && s.Cluster != nil
+	if err == nil && areConfigured && !slices.Equal(values, s.Cluster.WithFiles) {
+		files = snapshot.ReadRemainingFiles(names...)
+	}
+	return files, err
 }
 
 // CheckKeptFiles refuses the files of a host whose control plane uses another etcd.

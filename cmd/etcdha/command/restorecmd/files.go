@@ -73,6 +73,9 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	if o.print != "" {
 		return o.printFile(c, files, b.ID)
 	}
+	if !b.Files.AreComplete() {
+		c.Log.Warn("some files could not be read when this backup was taken: check that all CAs and keys are listed, or try an older backup")
+	}
 	return o.placeAll(ctx, c, files, b.ID)
 }
 

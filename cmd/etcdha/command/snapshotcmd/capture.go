@@ -64,7 +64,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := o.seal.Apply(&s); err != nil {
 		return err
 	}
-	if _, err := option.ReadKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
+	if _, err := o.store.Settings.ReadKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
 		return err
 	}
 	if c.Would("capture into %s every %s", o.store.URLs.Value()[0], o.interval) {
@@ -103,7 +103,7 @@ func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdc
 		return err
 	}
 	defer cluster.Close()
-	if s.Files, err = option.ReadKeptFiles(c, o.files.Value()); err == nil && s.Files != nil {
+	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.files.Value()); err == nil && s.Files != nil {
 		err = option.CheckKeptFiles(ctx, o.files.Value(), cluster)
 	}
 	if err != nil {

@@ -91,7 +91,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 	files := o.store.Settings.KeptFiles(c, o.files.Value())
 	var err error
-	if s.Files, err = option.ReadKeptFiles(c, files); err != nil {
+	if s.Files, err = o.store.Settings.ReadKeptFiles(c, files); err != nil {
 		return err
 	}
 	if c.Would("save a snapshot to %s", strings.Join(slices.Concat(c.Args, o.store.URLs.Value()), ", ")) {
