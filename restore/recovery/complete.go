@@ -94,6 +94,14 @@ func (v *View) startEvents(*source) (*Step, error) {
 	return newStep(ClearEvents, members, always(etcdha("host clear-events", "--restore-id="+v.RestoreID, "--initial-cluster="+strings.Join(cluster, ",")))), nil
 }
 
+func (v *View) awaitAPIServers(all []*Host) *Step {
+	step := newStep(AwaitAPIServer, filter(all, func(h *Host) bool { return !h.APIServer.Ready }), nil)
+	if step != nil && v.hasRestoredBackup() {
+		step.lackedKeys = v.keysLackedByHosts(v.Backup.Content)
+	}
+	return step
+}
+
 // finishNodes returns the steps that need the API.
 func (v *View) finishNodes(s *source) *Step {
 	all := v.apiServers(s)
@@ -101,7 +109,7 @@ func (v *View) finishNodes(s *source) *Step {
 		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h)
 	})
 	return cmp.Or(
-		newStep(AwaitAPIServer, filter(all, func(h *Host) bool { return !h.APIServer.Ready }), nil),
+		v.awaitAPIServers(all),
 		newStep(Mark, filter(all, v.isUnmarked), mark),
 		newStep(Rotate, filter(all, func(h *Host) bool { return h.Kubeadm.Program && h.Kubeadm.Embedded }), rotate),
 		newStep(Rewire, behind[:min(1, len(behind))], always(rewire(s.state))), // one restarts at a time
@@ -118,11 +126,12 @@ func (s *State) isMoreThan(servers []string) bool {
 // finishStore takes the first backup of a restored cluster, and compares the cluster with the old one.
 func (v *View) finishStore(s *source) *Step {
 	on := v.savers(s)
+	isComparable := v.hasDone(Restore) || v.hasDone(Save) && v.hasRestoredBackup()
 	switch {
 	case len(on) == 0:
 	case v.lacksBackup(s) && v.canSave(s) && !slices.Contains(v.skipped, Save):
 		return newStep(Save, on[:1], v.save)
-	case v.hasDone(Restore) && !v.hasDone(Compare) && !slices.Contains(v.skipped, Compare):
+	case isComparable && !v.hasDone(Compare) && !slices.Contains(v.skipped, Compare):
 		return newStep(Compare, on[:1], v.compare)
 	}
 	return nil

@@ -111,6 +111,7 @@ type APIServer struct {
 	Runs    bool     `json:"runs"`            // it has a process now
 	Aside   bool     `json:"aside,omitempty"` // it runs without its manifest, until kubelet notices that
 	Ready   bool     `json:"ready"`
+	Unready string   `json:"unready,omitempty"` // why its probe has failed
 
 	KeysFile string             `json:"keysFile,omitempty"` // of --encryption-provider-config
 	Keys     kubernetes.Keyring `json:"keys"`

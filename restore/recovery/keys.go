@@ -33,7 +33,7 @@ func (v *View) MissingKeys(p *Plan) []error {
 	}
 	anyHost := func(*Host) bool { return true }
 	var all []error
-	if isTrial || p.does(anyHost, Restore) {
+	if isTrial || p.does(anyHost, Restore) || v.hasRestoredBackup() {
 		all = append(all, v.keysLackedByHosts(restored))
 	}
 	if isTrial || p.does(anyHost, Certify) {

@@ -93,6 +93,13 @@ func (v *View) hasRestored(s *source) bool {
 	return v.roster(s).Cluster != s.state.Cluster || v.hasDone(Restore)
 }
 
+// hasRestoredBackup reports whether the cluster was restored to the moment that this call reads from the store. An interrupted
+// call may have had another --at, or may have taken a newer backup.
+func (v *View) hasRestoredBackup() bool {
+	loss := v.Loss()
+	return loss != nil && v.Backup != nil && loss.Revision == v.storeEnd().Revision
+}
+
 // OldData returns the directories that were set aside, as HOST:PATH.
 func (v *View) OldData() (all []string) {
 	for _, h := range v.Hosts {

@@ -224,6 +224,8 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 	case (k == Save || k == Compare) && !errors.Is(err, context.Canceled):
 		v := r.plan.view
 		isOptional := v.StoresAreImplied && v.source().way != restores && v.CurrentRollback() == nil
+		// After the restore of an earlier call, users may have changed much.
+		isOptional = isOptional || k == Compare && !slices.Contains(r.done, Restore)
 		if k == Compare && !isOptional { // it only reads, and members that have just joined can be slow
 			return r.attempts[attempt{k, h.Destination}] < maxStarts
 		}
@@ -264,7 +266,7 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 		}
 		limit := step.Limit(cmp.Or(step.On[0].state(), v.source().state).Size)
 		if r.Now().Sub(began) >= limit {
-			return nil, r.withLogs(ctx, fmt.Errorf("%s: it does not serve after %s", step.Label(), limit), step.Kind, step.On...)
+			return nil, r.withLogs(ctx, step.timedOut(limit), step.Kind, step.On...)
 		}
 		r.Waiting(step, limit)
 		if err = r.Sleep(ctx, pause); err == nil {

@@ -1,9 +1,12 @@
 package recovery
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -48,6 +51,19 @@ type Step struct {
 	Commands func(*Host) []remote.Command
 
 	removes []dbfile.Member
+
+	lackedKeys error // may keep the awaited kube-apiservers from getting ready
+}
+
+// Causes returns what is known about why a wait for a host goes on.
+func (s *Step) Causes(h *Host) (causes []string) {
+	if s.Kind == AwaitAPIServer && h.APIServer.Unready != "" {
+		causes = append(causes, h.APIServer.Unready)
+	}
+	if s.lackedKeys != nil {
+		causes = append(causes, strings.Split(s.lackedKeys.Error(), "\n")...)
+	}
+	return causes
 }
 
 // newStep returns a step, or nil if it has no hosts.
@@ -77,4 +93,18 @@ func (k Kind) Limit(size int64) time.Duration {
 	default: // the commands have limits of their own, with better messages
 		return 15*time.Minute + transfer
 	}
+}
+
+// timedOut returns the error of a wait that has reached its limit.
+func (s *Step) timedOut(limit time.Duration) error {
+	err := fmt.Errorf("%s: it does not serve after %s", s.Label(), limit)
+	for _, h := range s.On {
+		for _, cause := range s.Causes(h) {
+			err = fmt.Errorf("%w\n  %s: %s", err, h.Name, cause)
+		}
+	}
+	if s.lackedKeys != nil {
+		return fail.WithHint(err, "%s\nthen run etcdha host restart apiserver there, and repeat the command", fail.Hint(s.lackedKeys))
+	}
+	return err
 }

@@ -123,7 +123,11 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	a.KeysFile, a.Keys = keysOf(f)
 	if a.Runs {
-		a.Ready = isReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
+		err := checkReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
+		a.Ready = err == nil
+		if err != nil {
+			a.Unready = err.Error()
+		}
 	}
 	if overrides, _ := f.Value("--etcd-servers-overrides"); overrides != "" && !a.Ready {
 		a.DownOverrides = downOverrides(ctx, client, overrides, f.Servers)
@@ -134,8 +138,8 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 // withoutEtcd is the time for the answer of a kube-apiserver whose servers all refuse connections. It listens then, and does not answer.
 const withoutEtcd = 500 * time.Millisecond
 
-// isReady reports whether the probe of a kube-apiserver with these servers passes.
-func isReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) bool {
+// checkReady runs the probe of a kube-apiserver with these servers.
+func checkReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout/2)
 	defer cancel()
 	mayServe := func(url string) bool {
@@ -147,7 +151,7 @@ func isReady(ctx context.Context, config etcdclient.Config, servers []string, pr
 			cancel()
 		}
 	}).Stop()
-	return probe(ctx) == nil
+	return probe(ctx)
 }
 
 // downOverrides returns the other etcds that do not serve. overrides has the form GROUP/RESOURCE#URL;URL,...

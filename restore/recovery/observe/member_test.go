@@ -137,7 +137,7 @@ func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
 	m := startMember(t)
 	config, servers := m.cluster.Config(), []string{m.ClientURL}
 	slow := func(ctx context.Context) error { return timer.Sleep(ctx, 2*withoutEtcd) }
-	equal(t, "ready with etcd", isReady(t.Context(), config, servers, slow), true)
+	equal(t, "ready with etcd", checkReady(t.Context(), config, servers, slow) == nil, true)
 
 	m.cluster.Kill()
 	var end error
@@ -146,7 +146,7 @@ func TestOnlyAnAPIServerWithAnEtcdMayAnswerSlowly(t *testing.T) {
 		end = ctx.Err()
 		return end
 	}
-	equal(t, "ready without etcd", isReady(t.Context(), config, servers, hangs), false)
+	equal(t, "ready without etcd", checkReady(t.Context(), config, servers, hangs) == nil, false)
 	equal(t, "the probe ends before its deadline", errors.Is(end, context.Canceled), true)
 }
 

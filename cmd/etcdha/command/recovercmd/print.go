@@ -174,7 +174,8 @@ func (p *progress) report(host, line string) {
 func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 	p.hadWork = true
 	for _, h := range step.On {
-		p.report(h.Name, fmt.Sprintf("%s, for at most %s", step.Kind, limit))
+		wait := fmt.Sprintf("%s, for at most %s", step.Kind, limit)
+		p.report(h.Name, strings.Join(append([]string{wait}, step.Causes(h)...), "; "))
 	}
 }
 
