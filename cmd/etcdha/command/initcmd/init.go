@@ -264,7 +264,7 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 	case len(s.namedHosts()) > 0:
 		console.PrintNext(s.out, "etcdha status")
 	case s.wantsService() && len(f.Clusters) == 1 && f.Clusters[0].IsOffline(): // instances could not elect one
-		console.PrintNext(s.out, startService)
+		console.PrintNext(s.out, "%s", nextForService(ctx))
 	case s.wantsService():
 		if others := otherHosts(ctx, f); len(others) > 0 {
 			console.Printf(s.out, "\nThis starts the service here, and sets up the other members over ssh:")
@@ -272,7 +272,7 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 			break
 		}
 		console.Printf(s.out, "\nFor each further node of the control plane, run here: %s\n", joinNode)
-		console.PrintNext(s.out, startService)
+		console.PrintNext(s.out, "%s", nextForService(ctx))
 	default:
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))
 	}

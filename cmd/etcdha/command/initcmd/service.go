@@ -118,6 +118,14 @@ func (s *setup) restartService(ctx context.Context) error {
 	return nil
 }
 
+// nextForService returns the command that starts the service, or that checks it if it is enabled and runs.
+func nextForService(ctx context.Context) string {
+	if systemctl(ctx, unitLimit, "is-active", "etcdha") == nil && systemctl(ctx, unitLimit, "is-enabled", "etcdha") == nil {
+		return "etcdha status"
+	}
+	return startService
+}
+
 func systemctl(ctx context.Context, limit time.Duration, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
