@@ -1061,7 +1061,7 @@ tests:
           The certificate client of production expires in 19d 23h 40m 0s.
         description: >-
           With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          restart the components that use the certificates.
+          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
   - {alertname: EtcdhaCertificateExpires, eval_time: 20m}
 
 - name: 'a certificate expires on one host'
@@ -1080,7 +1080,7 @@ tests:
           The certificate client of production expires in 10m 0s.
         description: >-
           With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          restart the components that use the certificates.
+          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
   - alertname: EtcdhaCertificateExpires
     eval_time: 40m
     exp_alerts:
@@ -1090,7 +1090,7 @@ tests:
           The certificate client of production has expired.
         description: >-
           With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          restart the components that use the certificates.
+          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
 
 - name: 'certificates that last'
   interval: 1m

@@ -367,7 +367,7 @@ groups:
       summary: The certificate {{ $labels.certificate }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}.
       description: >-
         With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-        restart the components that use the certificates.
+        etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
 
   - alert: EtcdhaCertificateExpires
     expr: |-
@@ -379,7 +379,7 @@ groups:
         {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}.
       description: >-
         With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-        restart the components that use the certificates.
+        etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
 
 - name: etcdha-daemon
   rules:
