@@ -52,8 +52,9 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
-	d.When += " Each also needs etcd, and certificates of the same CA in " + kubeadm.PKI +
-		"/etcd, or else your own paths in " + c.Etcd.File + "."
+	d.When += " Each also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd, also with another certificatesDir: " +
+		"the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them there as " +
+		"ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {
 		d.When += " The kube-apiservers on the lost hosts are lost, too: new ones need their manifest or unit, and their certificates, first."
 	}
