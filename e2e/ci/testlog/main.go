@@ -2,6 +2,7 @@
 //
 //	testlog run FILE go test -json ...   run the command, and print what it would print without -json
 //	testlog slowest FILE...              list the twenty slowest tests
+//	testlog failed FILE...               print the last message of each failed test, and the lines around it
 //	testlog omitted FILE...              list what skipped tests need
 package main
 
@@ -37,10 +38,12 @@ func dispatch(args []string) error {
 		return run(os.Stdout, args[1], args[2:])
 	case len(args) > 1 && args[0] == "slowest":
 		return slowest(os.Stdout, args[1:])
+	case len(args) > 1 && args[0] == "failed":
+		return failed(os.Stdout, args[1:])
 	case len(args) > 1 && args[0] == "omitted":
 		return omitted(os.Stdout, args[1:])
 	}
-	return errors.New("usage: testlog run FILE COMMAND... | slowest FILE... | omitted FILE... (see go doc)")
+	return errors.New("usage: testlog run FILE COMMAND... | slowest FILE... | failed FILE... | omitted FILE... (see go doc)")
 }
 
 // run runs go test -json, and copies its events to a file. It prints each package when it ends, or with -v each line at once.

@@ -44,6 +44,11 @@ func TestOutputOfGoTest(t *testing.T) {
 	if strings.Contains(out, "quiet") || strings.Contains(out, "TestPasses") {
 		t.Errorf("passed tests are shown:\n%s", out)
 	}
+	var causes strings.Builder
+	check(t, failed(&causes, []string{events}))
+	if got := causes.String(); !strings.Contains(got, "one\n        two\n") || strings.Contains(got, "quiet") {
+		t.Errorf("the messages of failed tests:\n%s", got)
+	}
 	goTest("./passes -v", 0, "quiet\n--- PASS: TestA")
 	goTest("./passes", 0, "ok  \tm/passes\t(cached)\n")
 

@@ -71,6 +71,34 @@ func slowest(w io.Writer, files []string) error {
 	return table.Flush()
 }
 
+// message matches the first line of what a test has reported.
+var message = regexp.MustCompile(`^ +\w+\.go:\d+: `)
+
+// failed repeats why tests have failed, because a service may keep only the end of a long output.
+func failed(w io.Writer, files []string) error {
+	return readFiles(files, func(_ string, s *suite) {
+		for _, t := range s.tests {
+			if t.result != "fail" || t.log.Len() == 0 {
+				continue
+			}
+			fmt.Fprint(w, "\n", t.verdict)
+			for _, line := range aroundLastMessage(t.log.String()) {
+				fmt.Fprintf(w, "%.200s\n", line)
+			}
+		}
+	})
+}
+
+func aroundLastMessage(log string) []string {
+	const around = 6
+	lines := strings.Split(strings.TrimSuffix(log, "\n"), "\n")
+	last := len(lines) - 1
+	for last > 0 && !message.MatchString(lines[last]) {
+		last--
+	}
+	return lines[max(0, last-around):min(len(lines), last+around+1)]
+}
+
 // needs matches the message with which package internal/testing/need skips a test.
 var needs = regexp.MustCompile(`(?m)\b(needs .+): (make .+)$`)
 
