@@ -23,6 +23,8 @@ const (
 	pollInterval = 250 * time.Millisecond
 	// settleTime is how long a process has to run to count as started. With wrong flags or damaged data, most end sooner.
 	settleTime = 2 * time.Second
+	// exitDelay is how long a busy container runtime may report a process that has ended.
+	exitDelay = 15 * time.Second
 	// maxExits allows for one failure, after which kubelet starts a container again at once. After the second one, its back-off begins.
 	maxExits = 2
 )
@@ -189,11 +191,11 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 			exits++
 		}
 		last = s
-		settled := c.Now().Sub(cmp.Or(s.since, seen)).Abs() >= settleTime // the clock may have been set back
+		age := c.Now().Sub(cmp.Or(s.since, seen)).Abs() // the clock may have been set back
 		switch {
 		case exits >= maxExits, s.gaveUp:
 			return "", fmt.Errorf("%s %w", p.Name, ErrExits)
-		case s.run == "", s.stale, !settled:
+		case s.run == "", s.stale, age < p.timeToSettle(s):
 			return p.Name + " does not run yet", nil
 		}
 		return "", nil

@@ -131,6 +131,15 @@ func (p *Program) HasProcess(ctx context.Context) bool {
 	return s.run != "" || unknown != nil && p.sign != nil && p.sign() != ""
 }
 
+// timeToSettle returns how long the program has to run to count as started. A container without its sign may have ended already.
+func (p *Program) timeToSettle(s state) time.Duration {
+	isContainer := !s.since.IsZero()
+	if isContainer && p.exact && p.sign() == "" {
+		return exitDelay
+	}
+	return settleTime
+}
+
 // Prepare returns an error if the program could not be stopped and started as it is set up. It pulls the image of a static pod if that is missing.
 func (p *Program) Prepare(ctx context.Context) error {
 	if err := p.manager.check(true); err != nil {

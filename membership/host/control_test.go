@@ -1,0 +1,36 @@
+package host
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+// lateRuntime reports a running container, whatever its process does.
+type lateRuntime struct {
+	manager
+	started time.Time
+}
+
+func (r lateRuntime) state(context.Context) (state, error) {
+	return state{exists: true, active: true, run: "container", since: r.started}, nil
+}
+
+func TestEndedEtcdDoesNotCountAsStarted(t *testing.T) {
+	started := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, tt := range []struct {
+		age        time.Duration
+		sign, want string
+	}{
+		{time.Second, "the db is locked", "etcd does not run yet"},
+		{3 * time.Second, "the db is locked", ""},
+		{3 * time.Second, "", "etcd does not run yet"},
+		{time.Minute, "", ""}, // its db may be elsewhere
+	} {
+		c := &Control{Now: func() time.Time { return started.Add(tt.age) }}
+		p := &Program{Name: "etcd", manager: lateRuntime{started: started}, exact: true, sign: func() string { return tt.sign }}
+		if got, err := c.starting(t.Context(), p, state{})(); got != tt.want || err != nil {
+			t.Errorf("after %s with the sign %q: got %q, %v, want %q", tt.age, tt.sign, got, err, tt.want)
+		}
+	}
+}
