@@ -35,7 +35,9 @@ func TestUpgrade(t *testing.T) {
 
 	check(t, cp1.host.Install(t.Context(), builtVersion(t, "1.34")))
 	c.upgradeKubernetes(cp1)
-	cp1.must("systemctl restart kubelet")
+	// kubelet 1.34 computes other ids for the static pods, and replaces them a few seconds after its start.
+	cp1.must("pgrep -f '^(etcd|kube-apiserver) --advertise' >replaced; systemctl restart kubelet")
+	cp1.eventually("! ps $(cat replaced)")
 	cp1.runsVersions("v1.34.", "3.6.")
 	cp1.isGuardedHost()
 	cp1.prints("etcdha member guard", 0, "nothing to do: ")
