@@ -55,6 +55,9 @@ func (v Version) HasEtcdProbe() bool { return v.minor >= 31 }
 // HasSchedulerProbe reports whether kubeadm gives kube-scheduler a readiness probe.
 func (v Version) HasSchedulerProbe() bool { return v.minor > 31 }
 
+// ForgetsPromotions reports whether etcd has the bug for which etcdha refuses to promote a learner.
+func (v Version) ForgetsPromotions() bool { return v.Etcd == "etcd3510" }
+
 func (v Version) hasV1beta4() bool  { return v.minor >= 31 }
 func (v Version) needsCrictl() bool { return v.minor < 32 }
 

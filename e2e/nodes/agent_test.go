@@ -31,7 +31,12 @@ func (r *rewiring) byAgents() {
 		target += fmt.Sprintf("- {name: %s, peerURLs: ['https://%s:2380']}\n", n.name, n.address)
 	}
 	cp1.write("target.yaml", target)
-	apply := cp1.start("etcdha member apply --target=target.yaml --no-backup --yes --wait=10m")
+	line := "etcdha member apply --target=target.yaml --no-backup --yes --wait=10m"
+	if r.lab.Version().ForgetsPromotions() {
+		cp1.prints(line, 11, "can forget a promotion", "upgrade every member")
+		line += " --force-unsafe='etcd is upgraded later'"
+	}
+	apply := cp1.start(line)
 	cp1.eventually("etcdha member list | grep " + w4.address)
 	asUnit(w4, "existing", append(wanted, r.members[0])...)
 	check(r.t, apply.wait().err())
