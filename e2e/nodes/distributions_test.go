@@ -20,6 +20,7 @@ func (c *cluster) bootWithoutKubeadm(count int) (hosts []*node) {
 		n.must("mv " + etcdPKI + " pki; rm -r /etc/kubernetes; mkdir -p /var/backups")
 		hosts = append(hosts, n)
 	}
+	ca.destroy()
 	return hosts
 }
 
@@ -96,6 +97,9 @@ func (d distribution) recoversOnNewHost(hosts []*node, spare *node) {
 	spare.prints(d.name+" kubectl get secret till -o jsonpath={.data.pin} | base64 -d", 0, "4711")
 	if d.name == "k0s" {
 		spare.prints(rejoin, 1, "the unit has no --token-file")
+		spare.must("systemctl stop apiserver " + d.unit + "; rm -r " + d.root + "/etcd " + d.config()) // a default k0s has no configuration
+		spare.must(restore)
+		spare.eventually(ctl + "get /registry/configmaps/shop/last | grep -x 2")
 	}
 	if len(hosts) > 1 {
 		d.install(hosts[1], spare)
