@@ -95,7 +95,7 @@ export ETCDHA_STORE="s3://bench/etcdha?endpoint=$S3_ENDPOINT_URL&path-style=true
 	}
 	return runOn(ctx, n, `mkdir objects
 export ROOT_ACCESS_KEY=$AWS_ACCESS_KEY_ID ROOT_SECRET_KEY=$AWS_SECRET_ACCESS_KEY
-systemd-run -E ROOT_ACCESS_KEY -E ROOT_SECRET_KEY /share/versitygw --port :7070 /root/objects
+systemd-run -E GOMAXPROCS= -E ROOT_ACCESS_KEY -E ROOT_SECRET_KEY /share/versitygw --port :7070 /root/objects
 /share/s5cmd mb s3://bench`) // s5cmd retries until the server listens
 }
 

@@ -21,7 +21,7 @@ import (
 // imagePath is the PATH of every image.
 const imagePath = "/usr/local/bin"
 
-// FrugalGo is the environment of Kubernetes, etcd and containerd. Dozens of them share few cores, where idle threads that look for work and
+// FrugalGo is the environment of all services and containers. Dozens of them share few cores, where idle threads that look for work and
 // frequent garbage collections only take time from the others.
 var FrugalGo = []string{"GOMAXPROCS=1", "GOGC=300"}
 

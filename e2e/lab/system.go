@@ -29,6 +29,13 @@ var maskedUnits = []string{
 	"systemd-pstore.service", "systemd-random-seed.service", "systemd-remount-fs.service", "systemd-udevd.service",
 	"systemd-udev-trigger.service", "modprobe@.service", "dev-hugepages.mount", "sys-kernel-debug.mount", "sys-kernel-tracing.mount",
 	"sys-kernel-config.mount", "sys-fs-fuse-connections.mount", "getty.target", "timers.target",
+	"systemd-logind.service", "ldconfig.service", "systemd-journal-catalog-update.service",
+}
+
+// maskedGenerators would run at each daemon-reload, and have nothing to do on a node.
+var maskedGenerators = []string{
+	"cryptsetup", "debug", "getty", "gpt-auto", "hibernate-resume", "integritysetup", "rc-local", "run", "system-update", "sysv",
+	"veritysetup",
 }
 
 // A system is a new Debian with what the packages of containerd, kubelet and kubeadm install. The templates in files/root use
@@ -108,8 +115,9 @@ func (s system) symlinks() map[string]string {
 		wants + "kubelet.service":    unitDir + "/kubelet.service",
 		wants + "containerd.service": "/lib/systemd/system/containerd.service",
 		wants + "ssh.service":        "/lib/systemd/system/ssh.service",
-
-		"/etc/systemd/system-generators/systemd-sysv-generator": os.DevNull,
+	}
+	for _, name := range maskedGenerators {
+		links["/etc/systemd/system-generators/systemd-"+name+"-generator"] = os.DevNull
 	}
 	for _, unit := range maskedUnits {
 		links[filepath.Join(unitDir, unit)] = os.DevNull

@@ -81,7 +81,6 @@ func (n *node) issue(ca *pkitest.CA, name, address string, usages ...x509.ExtKey
 // unitOf returns a unit of etcd. The timeouts are for many clusters on few cores.
 func unitOf(n *node, state string, members ...*node) string {
 	return fmt.Sprintf(`[Service]
-Environment=GOMAXPROCS=1
 ExecStart=/usr/bin/etcd --name=%[1]s --data-dir=/var/lib/etcd --heartbeat-interval=300 --election-timeout=2000 --log-level=error \
   --listen-client-urls=https://127.0.0.1:2379,https://%[2]s:2379 --advertise-client-urls=https://%[2]s:2379 \
   --listen-peer-urls=https://%[2]s:2380 --initial-advertise-peer-urls=https://%[2]s:2380 \

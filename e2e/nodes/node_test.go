@@ -46,7 +46,7 @@ type command struct {
 func (n *node) start(line string) *command {
 	ctx, cancel := context.WithTimeout(n.t.Context(), commandLimit)
 	var stdout, stderr strings.Builder
-	cmd := n.host.Command(ctx, line)
+	cmd := n.host.Command(ctx, "export GOGC=300; "+line) // saves a third of the CPU of a short command
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	c := &command{ended: make(chan struct{})}
 	began := time.Now()

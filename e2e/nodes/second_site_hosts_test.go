@@ -48,7 +48,7 @@ func startSiteStore(n *node) string {
 
 // runStore starts the S3 server, or starts it again with another secret key of the writer.
 func (n *node) runStore(secret string) {
-	n.must(fmt.Sprintf(`mkdir -p objects; systemctl stop store || true
+	n.must(fmt.Sprintf(`mkdir -p objects; systemctl stop store kubelet || true
 systemd-run --unit=store --collect -E ROOT_ACCESS_KEY=%s -E ROOT_SECRET_KEY=%s \
   ./versitygw --port %s:7070 --iam-dir /root/iam /root/objects`,
 		siteWriter, secret, n.address))

@@ -113,7 +113,6 @@ users: [{name: c, user: {client-certificate: $client.crt, client-key: $client.ke
 contexts: [{name: c, context: {cluster: c, user: c}}]
 current-context: c
 END
-  export GOMAXPROCS=1 GOGC=300
   [ "$name" = k0s ] || exec kube-apiserver "${flags[@]}" "--$(setting kube-apiserver-arg v=0)"
   exec setpriv --reuid=nobody --regid=nogroup --clear-groups kube-apiserver "${flags[@]}" --advertise-address="$address" \
     --encryption-provider-config="$(setting encryption-provider-config)"
