@@ -200,9 +200,9 @@ test-kubernetes: static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons TestCauses|TestAudit)
 
 NODE_QUEUES := TestRandomLives|TestUpgrade TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts \
-  TestRewiring|TestOneNode|TestEtcd34|TestKubespray \
-  TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine \
-  TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack
+  TestRewiring|TestOneNode \
+  TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine|TestKubespray \
+  TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack|TestEtcd34
 
 # Needs root. Six stories at a time keep two cores busy; with eight, apiservers starve. Never from the cache: go does not see what
 # the nodes read.
