@@ -59,6 +59,7 @@ func TestUpgrade(t *testing.T) {
 // runsVersions waits until the versions of kube-apiserver, kubelet and etcd have these prefixes.
 func (n *node) runsVersions(kubernetes, etcd string) {
 	n.t.Helper()
+	n.eventually("kubectl get --raw /readyz") // until then, the load balancer may pass some requests, and then drop the apiserver
 	n.eventually(fmt.Sprintf(`kubectl get --raw /version | grep -F %s; kubectl get node %s | grep -F %[1]s
 etcdha endpoint status | grep -F ' %[3]s'`, kubernetes, n.name, etcd))
 }
