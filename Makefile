@@ -110,7 +110,7 @@ compile = $(hurry) go list -e -test -export >/dev/null
 
 # The packages that test the binary with real clusters. members takes longest. deploy is next, because it starts the
 # fewest clusters beside the soak in members.
-STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture ./e2e/salvage ./e2e/servers
+STORIES := ./e2e/members ./e2e/deploy ./e2e ./e2e/daemon ./e2e/backup ./e2e/restore ./e2e/capture ./e2e/salvage ./e2e/servers ./e2e/guides
 
 # The other packages that take longest. They start first, so that none of them runs alone at the end.
 SLOWEST := ./snapshot ./cronjobs ./membership

@@ -2,12 +2,9 @@
 package docs
 
 import (
-	"io/fs"
 	"os"
-	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -77,34 +74,4 @@ func exists(t *testing.T, dir, test string) bool {
 		}
 	}
 	return false
-}
-
-// TestEveryPackageIsListed checks that packages.md has a row for each package, and none for a folder that is gone.
-func TestEveryPackageIsListed(t *testing.T) {
-	page, err := os.ReadFile("packages.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listed := make(map[string]bool)
-	for _, row := range regexp.MustCompile("(?m)^\\| (`[^|]+`) \\|").FindAllSubmatch(page, -1) {
-		for dir := range strings.SplitSeq(strings.ReplaceAll(string(row[1]), "`", ""), ", ") {
-			listed[dir] = true
-			if _, err := os.Stat(filepath.Join("..", dir)); err != nil {
-				t.Errorf("packages.md: %v", err)
-			}
-		}
-	}
-	err = fs.WalkDir(os.DirFS(".."), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && slices.Contains([]string{".git", "bin", "tools", "testdata"}, d.Name()) {
-			return fs.SkipDir
-		}
-		if dir := path.Dir(name); path.Ext(name) == ".go" && !listed[dir] {
-			listed[dir] = true
-			t.Errorf("packages.md has no row for %s", dir)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -7,10 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -65,17 +65,7 @@ func output(name string, args ...string) (string, error) {
 
 // blocks returns the indented blocks under a heading of a page in docs.
 func blocks(page, heading string) ([]string, error) {
-	text, err := os.ReadFile(filepath.Join(tree, "docs", page))
-	if err != nil {
-		return nil, err
-	}
-	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	found := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, -1)
-	if len(found) == 0 {
-		return nil, fmt.Errorf("%s has no lines to run under %q", page, heading)
-	}
-	return found, nil
+	return manual.Blocks("docs/"+page, heading, "sh")
 }
 
 // lines returns all blocks under a heading of install.md. A block that the test does not know of fails it.

@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
-	"regexp"
-	"slices"
-	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 // checkManual checks the man page, and the manual in a directory of the host.
@@ -22,40 +20,14 @@ func (h *host) checkManual(dir string) {
 		h.t.Errorf("man warns:\n%s", warnings)
 	}
 
-	manual := os.DirFS(fmt.Sprintf("/proc/%d/root%s", h.pid, dir))
+	installed := os.DirFS(fmt.Sprintf("/proc/%d/root%s", h.pid, dir))
 	pages, err := fs.Glob(os.DirFS(tree), "docs/*.md")
 	check(h.t, err)
 	for _, page := range append(pages, "README.md", "SECURITY.md", "CONTRIBUTING.md") {
-		text, err := fs.ReadFile(manual, page)
-		check(h.t, err)
-		for _, link := range regexp.MustCompile(`\]\(([^):]+)\)`).FindAllStringSubmatch(string(text), -1) {
-			if err := follow(manual, page, link[1]); err != nil {
-				h.t.Errorf("%s links to %s: %v", page, link[1], err)
-			}
+		if err := manual.CheckLinks(installed, page); err != nil {
+			h.t.Error(err)
 		}
 	}
-}
-
-// follow returns an error unless a relative link of a page leads to a file, and to a heading if it names one.
-func follow(manual fs.FS, page, link string) error {
-	file, anchor, _ := strings.Cut(link, "#")
-	if file != "" {
-		page = path.Join(path.Dir(page), file)
-	}
-	if _, err := fs.Stat(manual, page); err != nil || anchor == "" {
-		return err
-	}
-	text, err := fs.ReadFile(manual, page)
-	if err != nil {
-		return err
-	}
-	punctuation := regexp.MustCompile(`[^\w -]`)
-	if !slices.ContainsFunc(regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(string(text), -1), func(heading []string) bool {
-		return anchor == strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading[1]), ""), " ", "-") // as GitHub does
-	}) {
-		return fmt.Errorf("%s has no such heading", page)
-	}
-	return nil
 }
 
 // checkShells checks that bash, zsh and fish complete a line. zsh gets its directory, which differs between distributions.

@@ -80,7 +80,7 @@ func (f form) test(t *testing.T) {
 func (h *host) startService() (verify string) {
 	h.t.Helper()
 	typed := lines(h.t, "Start the service", 2)
-	header := h.must(`sed -n '/^$/q; s/^#   /    /p' /etc/etcdha/config.yaml`)
+	header := h.must(`sed -n '/^$/q; s/^#   //p' /etc/etcdha/config.yaml`)
 	if header != typed[0] {
 		h.t.Errorf("the configuration says\n%sand install.md\n%s", header, typed[0])
 	}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
@@ -84,7 +85,7 @@ func linesForNewHost(t *testing.T, runbook string) string {
 	t.Helper()
 	var all []string
 	for _, block := range regexp.MustCompile(`On the first new host:\n\n((?: {4}.*\n)+)`).FindAllStringSubmatch(runbook, -1) {
-		all = append(all, unindent(block[1]))
+		all = append(all, manual.Unindent(block[1]))
 	}
 	lines := pasted.Script(all...)
 	if !strings.Contains(lines, "kubeadm init --config") {

@@ -18,7 +18,7 @@ func Script(blocks ...string) string {
 
 var (
 	// An empty line does not end an indented block.
-	codeBlock = regexp.MustCompile("(?m)^ *```(\\w*)\n((?s:.*?))^ *```$|^\n((?: {4}.*\n)(?:\n* {4}.*\n)*)")
+	codeBlock = regexp.MustCompile("(?m)^ *```(\\w*).*\n((?s:.*?))^ *```$|^\n((?: {4}.*\n)(?:\n* {4}.*\n)*)")
 	// An indented block does not name its language.
 	commandLine = regexp.MustCompile(`(?m)^[({ ]{0,2}(?:\w+=|\S+\.sh\b|(?:\S*bin/\S+|etcd(?:ha|utl)|\w+ctl|kubeadm|k[03]s|rke2|oc|helm|` +
 		`ansible\S*|docker|age\S*|openssl|ssh\S*|scp|curl|git|go|make|sudo|export|cd|cp|mv|rm|mkdir|install|tar|cat|echo|sed|dpkg|rpm) )`)

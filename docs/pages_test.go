@@ -1,0 +1,111 @@
+package docs
+
+import (
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
+	"github.com/etcdha/etcdha/internal/testing/pasted"
+)
+
+var tree = os.DirFS("..")
+
+// pages returns the paths of the pages, relative to the repository.
+func pages(t *testing.T) []string {
+	t.Helper()
+	found, err := fs.Glob(tree, "docs/*.md")
+	if err != nil || len(found) == 0 {
+		t.Fatalf("no pages found: %v", err)
+	}
+	return append(found, "README.md", "CONTRIBUTING.md", "SECURITY.md")
+}
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	text, err := fs.ReadFile(tree, file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// sources returns the text of the Go and YAML files, by path.
+func sources(t *testing.T) map[string]string {
+	t.Helper()
+	texts := make(map[string]string)
+	err := fs.WalkDir(tree, ".", func(name string, _ fs.DirEntry, err error) error {
+		if name == "bin" || path.Base(name) == "testdata" {
+			return fs.SkipDir
+		}
+		if ext := path.Ext(name); ext == ".go" || ext == ".yaml" {
+			texts[name] = read(t, name)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return texts
+}
+
+func TestBlocksStopAtAFailure(t *testing.T) {
+	for _, page := range pages(t) {
+		if err := pasted.Check(read(t, page)); err != nil {
+			t.Errorf("%s: %v", page, err)
+		}
+	}
+}
+
+func TestLinks(t *testing.T) {
+	for _, page := range pages(t) {
+		if err := manual.CheckLinks(tree, page); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// namedByReleases has the pages and headings to which released messages, alerts and runbooks refer.
+const namedByReleases = `audit.md backup.md command-line.md control-plane-nodes.md costs.md daemon-config.md daemon.md
+disasters.md#by-hand disasters.md#certificates-that-ran-out install.md keys.md kubernetes.md loadbalancer.md locks.md
+membership.md#new-addresses metrics.md power-cut.md restore.md storage.md store-format.md`
+
+func TestNamedPagesExist(t *testing.T) {
+	for target := range strings.FieldsSeq(namedByReleases) {
+		if err := manual.Find(tree, "docs/"+target); err != nil {
+			t.Errorf("a release names %s: %v", target, err)
+		}
+	}
+	reference := regexp.MustCompile(`docs/[a-z0-9-]+\.md(#[a-z0-9-]+)?`)
+	for file, text := range sources(t) {
+		for _, target := range reference.FindAllString(text, -1) {
+			if err := manual.Find(tree, target); err != nil {
+				t.Errorf("%s names %s: %v", file, target, err)
+			}
+		}
+	}
+}
+
+func TestExamplesNameTheirTests(t *testing.T) {
+	tests := make(map[string]bool)
+	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(`)
+	for _, text := range sources(t) {
+		for _, match := range declaration.FindAllStringSubmatch(text, -1) {
+			tests[match[1]] = true
+		}
+	}
+	for _, page := range pages(t) {
+		blocks, err := manual.Read(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, b := range blocks {
+			if b.Language == "console" && !tests[b.Test] {
+				t.Errorf("%s: an example under %q needs a test, and names %q", page, b.Heading, b.Test)
+			}
+		}
+	}
+}
