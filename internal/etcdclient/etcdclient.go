@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -70,6 +71,12 @@ func (c Config) Dial(endpoint string, options ...grpc.DialOption) (*clientv3.Cli
 		grpc.WithChainUnaryInterceptor(loginAtOnce, withHeader),
 		grpc.WithInitialWindowSize(streamWindow), grpc.WithInitialConnWindowSize(streamWindow),
 		grpc.WithReadBufferSize(readBuffer))
+	if proxy := proxyFor(endpoint); proxy != nil {
+		dial := func(ctx context.Context, address string) (net.Conn, error) {
+			return dialWithFallback(ctx, proxy, address)
+		}
+		cfg.DialOptions = append(cfg.DialOptions, grpc.WithContextDialer(dial))
+	}
 	cfg.DialOptions = append(cfg.DialOptions, options...)
 	client, err := clientv3.New(*cfg)
 	if err != nil {

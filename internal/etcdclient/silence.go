@@ -69,6 +69,9 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 		security = nil
 	}
 	conn, dialErr := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
+	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
+		return because(endpoint, err, noConnection, "check the address, its host, and the proxy "+proxy.Host+", which HTTPS_PROXY names")
+	}
 	if dialErr != nil {
 		return because(endpoint, err, noConnection, "check the address, and whether its host is up; if it is, a firewall drops packets")
 	}

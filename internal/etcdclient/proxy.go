@@ -1,0 +1,118 @@
+package etcdclient
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Like etcdctl, a client reaches members through the proxy in HTTPS_PROXY. That variable is often meant for the Internet only,
+// so the client connects directly if the proxy fails. The dialer of gRPC cannot do that.
+
+// proxyHeadStart is how long only the proxy is tried. It leaves half of the default timeout for a direct connection.
+const proxyHeadStart = defaultDialTimeout / 2
+
+// maxProxyReply limits the header of a proxy's reply, in bytes.
+const maxProxyReply = 64 << 10
+
+// proxyFor returns the proxy that gRPC would use for an endpoint, or nil.
+func proxyFor(endpoint string) *url.URL {
+	if strings.HasPrefix(endpoint, "unix:") || strings.HasPrefix(endpoint, "unixs:") {
+		return nil
+	}
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: hostOf(endpoint)}}) // fails only for http
+	return proxy
+}
+
+// An attempt is the result of one way to connect.
+type attempt struct {
+	conn net.Conn
+	err  error
+}
+
+// dialWithFallback connects through a proxy. If the proxy fails or is slow, it also connects directly, and the first connection wins.
+func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	headStart, endHeadStart := context.WithTimeout(ctx, proxyHeadStart)
+	defer endHeadStart()
+	directly := make(chan attempt, 1)
+	context.AfterFunc(headStart, func() {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err == nil {
+			cancel()
+		}
+		directly <- attempt{conn, err}
+	})
+	tunnel, err := dialTunnel(ctx, proxy, address)
+	if err == nil {
+		cancel()
+		if direct := <-directly; direct.err == nil {
+			_ = direct.conn.Close()
+		}
+		return tunnel, nil
+	}
+	endHeadStart()
+	direct := <-directly
+	if direct.err != nil {
+		return nil, fmt.Errorf("%w; the proxy %s has failed too", direct.err, proxy.Host)
+	}
+	return direct.conn, nil
+}
+
+// dialTunnel opens a tunnel with the method CONNECT: RFC 9110, section 9.3.6.
+func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
+	host := proxy.Host
+	if proxy.Port() == "" {
+		host = net.JoinHostPort(proxy.Hostname(), "443") // the default of gRPC
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	rest, err := requestTunnel(conn, proxy.User, address)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return tunnelConn{conn, io.MultiReader(rest, conn)}, nil
+}
+
+// requestTunnel returns the first bytes of the member, which may arrive together with the reply of the proxy.
+func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader, error) {
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Host: address}, Header: http.Header{}}
+	if user != nil {
+		password, _ := user.Password()
+		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if err := request.Write(conn); err != nil {
+		return nil, err
+	}
+	buffer := bufio.NewReader(io.LimitReader(conn, maxProxyReply))
+	reply, err := http.ReadResponse(buffer, request)
+	if err != nil {
+		return nil, err
+	}
+	if reply.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("the proxy answers with status %d", reply.StatusCode)
+	}
+	return io.LimitReader(buffer, int64(buffer.Buffered())), nil
+}
+
+type tunnelConn struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c tunnelConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
