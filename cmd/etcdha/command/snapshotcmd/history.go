@@ -145,8 +145,17 @@ func printHistory(w io.Writer, periods []listedPeriod) error {
 		if p.Suspicious {
 			lineage += " (suspicious)"
 		}
-		row := []any{option.InUTC(p.Since), p.Until.UTC().Format(time.RFC3339), fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole, lineage}
+		since, until := formatPeriod(p.Period)
+		row := []any{since, until, fmt.Sprintf("%d to %d", p.First, p.Last), p.Backups, hole, lineage}
 		console.PrintRow(tab, row[:len(heading)]...)
 	}
 	return tab.Flush()
+}
+
+// formatPeriod rounds both ends inwards, so that --at accepts them. A period that contains no full second keeps its fractions.
+func formatPeriod(p snapshot.Period) (since, until string) {
+	if p.Until.Truncate(time.Second).Before(p.Since) {
+		return p.Since.UTC().Format(time.RFC3339Nano), p.Until.UTC().Format(time.RFC3339Nano)
+	}
+	return option.InUTC(p.Since), p.Until.UTC().Format(time.RFC3339)
 }
