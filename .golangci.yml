@@ -39,9 +39,14 @@ linters:
           msg: return the error; main alone knows exit codes
         - pattern: ^(fmt\.Print(f|ln)?|print(ln)?)$
           msg: results are written by cmd, to the writer it was given
+        - pattern: ^((os|fs)\.ReadFile|tls\.LoadX509KeyPair)$
+          msg: a file that is read whole needs a limit; see internal/textfile
 
   exclusions:
     rules:
+      - linters: [forbidigo]
+        path: ^(e2e|internal/testing)/|test/|_test\.go$
+        text: needs a limit
       # The clock, the terminal and the exit belong to the outermost layer; tests may measure time.
       # Each is named by its message above, which a renamed import does not change.
       - linters: [forbidigo]

@@ -57,12 +57,15 @@ func openKube(file string) (*kube, error) {
 			file = "your kubeconfig"
 		}
 	}
+	if err := textfile.CheckSize(rules.GetLoadingPrecedence()...); err != nil {
+		return nil, fmt.Errorf("the Kubernetes API, by a kubeconfig (%w)", err)
+	}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil).ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
 		return nil, errors.New("the Kubernetes API: --kubeconfig")
 	}
 	if err != nil {
-		if data, readErr := os.ReadFile(file); readErr == nil && textfile.PastedSpace(string(data)) != "" {
+		if data, readErr := textfile.Read(file); readErr == nil && textfile.PastedSpace(string(data)) != "" {
 			err = fmt.Errorf("%w; it has %s", err, textfile.PastedSpace(string(data)))
 		}
 		return nil, fmt.Errorf("the Kubernetes API, by a kubeconfig (%w)", err)

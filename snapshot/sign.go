@@ -6,7 +6,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -51,7 +50,7 @@ func ReadVerifyKey(name string) (ed25519.PublicKey, error) {
 }
 
 func readKey(name, kind string) ([]byte, error) {
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("read key: %w", err))
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/internal/yaml3"
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Kind is the kind of a [Reference].
@@ -39,9 +40,9 @@ type Reference struct {
 
 // Options provide the configuration and everything it refers to.
 type Options struct {
-	// ReadConfig reads the file itself; default os.ReadFile.
+	// ReadConfig reads the file itself; default: from the disk, up to 16 MiB.
 	ReadConfig func(name string) ([]byte, error)
-	// ReadFile reads files that hold a secret, each once; default os.ReadFile. Only the first
+	// ReadFile reads files that hold a secret, each once; default: from the disk, up to 16 MiB. Only the first
 	// line is used.
 	ReadFile func(name string) ([]byte, error)
 	// LookupEnv finds a variable for ${NAME}; default os.LookupEnv.
@@ -63,7 +64,7 @@ func WithoutSecrets() Options {
 // relative to its directory.
 func Read(path string, o Options) (*File, error) {
 	if o.ReadConfig == nil {
-		o.ReadConfig = os.ReadFile
+		o.ReadConfig = textfile.Read
 	}
 	data, err := o.ReadConfig(path)
 	if err != nil {
@@ -100,7 +101,7 @@ type parsed struct {
 
 func read(path string, data []byte, o Options) (*File, error) {
 	if o.ReadFile == nil {
-		o.ReadFile = os.ReadFile
+		o.ReadFile = textfile.Read
 	}
 	if o.LookupEnv == nil {
 		o.LookupEnv = os.LookupEnv

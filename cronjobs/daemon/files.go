@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"sync"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -57,7 +57,7 @@ func (f *files) reading(name string) *reading {
 	}
 	r.Call = timer.Start(func() ([]byte, error) {
 		defer f.over(name, r)
-		return os.ReadFile(name)
+		return textfile.Read(name)
 	})
 	if f.going == nil {
 		f.going = make(map[string]*reading)

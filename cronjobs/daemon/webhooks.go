@@ -5,13 +5,13 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // report takes an event of package cronjobs, which knows only this process. A single run sends it as it is. A daemon leaves
@@ -117,8 +117,8 @@ func (s *Service) alerter(c config.Cluster) *alerter {
 
 // machine tells a host from a clone with the same name, as far as this process can read its ids.
 func machine() string {
-	system, _ := os.ReadFile("/etc/machine-id")
-	hardware, _ := os.ReadFile("/sys/class/dmi/id/product_uuid")
+	system, _ := textfile.Read("/etc/machine-id")
+	hardware, _ := textfile.Read("/sys/class/dmi/id/product_uuid")
 	return digest("etcdha " + string(system) + string(hardware))
 }
 

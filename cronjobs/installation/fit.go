@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -44,7 +45,7 @@ func (in *Installation) Fit(h Host) (omitted []string, _ error) {
 		if content, ok := in.Secrets[name]; ok {
 			return content, nil
 		}
-		return os.ReadFile(name) // a certificate that the host has named for its store
+		return textfile.Read(name) // a certificate that the host has named for its store
 	})
 }
 

@@ -121,7 +121,7 @@ func serveAssets(mux *http.ServeMux) {
 		panic(err) // impossible: the files are embedded
 	}
 	for _, e := range entries {
-		content, err := fs.ReadFile(files, "assets/"+e.Name())
+		content, err := files.ReadFile("assets/" + e.Name())
 		if err != nil {
 			panic(err)
 		}

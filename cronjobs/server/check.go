@@ -2,9 +2,9 @@ package server
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Check reads the files that the section server of the configuration at path names, as [Listen] does later. Each
@@ -16,8 +16,8 @@ func Check(path string, c config.Server) (found config.Errors) {
 		}
 	}
 	if c.CertFile != "" {
-		_, certErr := os.ReadFile(c.CertFile)
-		_, keyErr := os.ReadFile(c.KeyFile)
+		_, certErr := textfile.Read(c.CertFile)
+		_, keyErr := textfile.Read(c.KeyFile)
 		wrong("certFile", certErr, "put a certificate there, or remove certFile and keyFile to use a new self-signed one")
 		wrong("keyFile", keyErr, "put the certificate's key there, readable by the user of the daemon")
 		if certErr == nil && keyErr == nil {

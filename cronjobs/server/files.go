@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 
@@ -51,7 +50,7 @@ func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ..
 func readAll(paths []string) ([][]byte, error) {
 	var all [][]byte
 	for _, path := range paths {
-		data, err := os.ReadFile(path)
+		data, err := textfile.Read(path)
 		if err != nil {
 			return nil, err
 		}

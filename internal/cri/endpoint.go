@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // settings are the files that can name the socket, by descending priority: a flag of kubelet overrides its configuration.
@@ -67,7 +68,7 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 
 func namedSockets(root fs.FS) (sockets []string) {
 	for _, name := range settings {
-		text, _ := fs.ReadFile(root, name) // most hosts have only some of them
+		text, _ := textfile.ReadFS(root, name) // most hosts have only some of them
 		if found := setting.FindSubmatch(text); found != nil {
 			sockets = append(sockets, string(found[1]))
 		}

@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/procfs"
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Value returns the value of a flag on a command line. The last one counts, with one dash or with two. It is not for flags
@@ -117,7 +119,7 @@ func fromFile(name string) (flags []string, err error) {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() { // opening a device may block
 		return nil, errors.Join(err, errors.New("not a regular file"))
 	}
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Search collects files by their names on the host.
@@ -109,7 +111,7 @@ func (s *Search) Add(host, name string, see View) {
 		s.Omit(host, "too large")
 		return
 	}
-	content, _ := os.ReadFile(filepath.Join(s.root, host)) // the error comes again when the file is kept
+	content, _ := textfile.Read(filepath.Join(s.root, host)) // the error comes again when the file is kept
 	if bytes.IndexByte(content, 0) >= 0 {
 		s.Omit(host, "a program")
 		return

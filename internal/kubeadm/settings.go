@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const (
@@ -60,7 +61,7 @@ func CertificatesDir(host fs.FS) string {
 	var kubelet struct {
 		Authentication struct{ X509 struct{ ClientCAFile string } }
 	}
-	data, _ := fs.ReadFile(host, KubeletSettings[1:])
+	data, _ := textfile.ReadFS(host, KubeletSettings[1:])
 	_ = yaml.Unmarshal(data, &kubelet) // invalid settings show nothing
 	ofKubelet := path.Dir(kubelet.Authentication.X509.ClientCAFile)
 	if _, err := fs.Stat(host, path.Join(".", ofKubelet, client)); err != nil {

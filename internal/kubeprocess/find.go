@@ -1,9 +1,10 @@
 package kubeprocess
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Find returns the id of a process whose command line is a wanted one, or "". On systems without /proc it finds
@@ -11,7 +12,7 @@ import (
 func Find(proc string, wanted func(args []string) bool) string {
 	lines, _ := filepath.Glob(filepath.Join(proc, "[0-9]*", "cmdline"))
 	for _, file := range lines {
-		data, err := os.ReadFile(file)
+		data, err := textfile.Read(file)
 		if err != nil {
 			continue // it has ended
 		}

@@ -1,7 +1,6 @@
 package mountpoint
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -14,7 +13,7 @@ const fstab = "/etc/fstab"
 
 // fstabPoints returns the mount points of this host's fstab. A file that cannot be read has none.
 func fstabPoints() []string {
-	data, _ := os.ReadFile(fstab)
+	data, _ := textfile.Read(fstab)
 	return parseFstab(data)
 }
 

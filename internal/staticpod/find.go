@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // kubelet runs what is in Dir, and nothing that is only in AsideDir.
@@ -113,7 +115,7 @@ func readFile(host fs.FS, name string) ([]byte, error) {
 	if info, err := fs.Stat(host, inside); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	}
-	text, err := fs.ReadFile(host, inside)
+	text, err := textfile.ReadFS(host, inside)
 	if e, ok := errors.AsType[*fs.PathError](err); ok {
 		e.Path = name
 	}

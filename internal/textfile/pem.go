@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +30,7 @@ var names = map[string]string{Certificate: "certificate", PrivateKey: "private k
 
 // PEM returns the blocks of one kind in a file; see [FindPEM].
 func PEM(name, kind string) ([]byte, error) {
-	data, err := os.ReadFile(name)
+	data, err := Read(name)
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, err)
 	}

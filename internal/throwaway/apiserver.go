@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // APIServer is a kube-apiserver that uses a throwaway cluster. It listens on loopback, for clients with a certificate.
@@ -141,11 +143,11 @@ func (c *Cluster) writeAPIServerFiles(a *APIServer, dir string) error {
 
 // adminClient returns a client of the apiserver with all rights.
 func (c *Cluster) adminClient() (*http.Client, error) {
-	pair, err := tls.LoadX509KeyPair(filepath.Join(c.Dir, adminCert), filepath.Join(c.Dir, adminKey))
+	pair, err := textfile.KeyPair(filepath.Join(c.Dir, adminCert), filepath.Join(c.Dir, adminKey))
 	if err != nil {
 		return nil, err
 	}
-	ca, err := os.ReadFile(c.config.CACert)
+	ca, err := textfile.Read(c.config.CACert)
 	if err != nil {
 		return nil, err
 	}

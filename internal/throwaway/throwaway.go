@@ -312,20 +312,29 @@ func (c *Cluster) KeepLogs(dir string) ([]string, error) {
 	}
 	var kept []string
 	for _, l := range logs {
-		data, err := os.ReadFile(l.file)
+		name := filepath.Join(dir, filepath.Base(c.Dir)+"-"+l.process+".log")
+		from, err := os.Open(l.file)
 		if errors.Is(err, os.ErrNotExist) {
 			continue
 		}
-		if err != nil {
-			return kept, err
+		if err == nil {
+			err = errors.Join(writeLog(name, from), from.Close())
 		}
-		name := filepath.Join(dir, filepath.Base(c.Dir)+"-"+l.process+".log")
-		if err := os.WriteFile(name, data, 0o600); err != nil {
+		if err != nil {
 			return kept, err
 		}
 		kept = append(kept, name)
 	}
 	return kept, nil
+}
+
+func writeLog(name string, from io.Reader) error {
+	to, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(err, to.Close())
 }
 
 // lastLine returns the end of a log, where the reason of an exit is.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const (
@@ -142,7 +143,7 @@ func (c copies) list() ([]string, error) {
 }
 
 func (c copies) read(name string) ([]byte, error) {
-	data, err := os.ReadFile(filepath.Join(c.dir, name))
+	data, err := textfile.Read(filepath.Join(c.dir, name))
 	if err != nil {
 		return nil, fmt.Errorf("read copy: %w", err)
 	}

@@ -5,12 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/listen"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -42,7 +42,7 @@ func (f *Follower) certificates() (*tls.Config, error) {
 		if !ok {
 			return nil, errNoCertificate
 		}
-		if pair[i], err = fs.ReadFile(f.FS, strings.TrimPrefix(file.HostPath(name), "/")); err != nil {
+		if pair[i], err = textfile.ReadFS(f.FS, strings.TrimPrefix(file.HostPath(name), "/")); err != nil {
 			return nil, fmt.Errorf("read %s: %w", flag, err)
 		}
 	}

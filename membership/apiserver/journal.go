@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // record describes an unfinished change, so that a later process can continue it. It is
@@ -57,7 +58,7 @@ func (c copies) write(r record) error {
 
 // record reads the record; ok is false if there is none.
 func (c copies) record() (r record, ok bool, err error) {
-	data, err := os.ReadFile(c.journal())
+	data, err := textfile.Read(c.journal())
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, false, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const (
@@ -44,6 +45,9 @@ func OpenKube(kubeconfig string) (*KubeClient, error) {
 }
 
 func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeClient, error) {
+	if err := textfile.CheckSize(kubeconfig); err != nil {
+		return nil, err
+	}
 	content, err := clientcmd.LoadFromFile(kubeconfig)
 	if err == nil {
 		err = clientcmd.ResolveLocalPaths(content)

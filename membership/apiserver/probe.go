@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/anonymous"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -210,7 +211,7 @@ func (p *prober) certificates(name string) ([]*x509.Certificate, error) {
 	if name == "" {
 		return nil, nil
 	}
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate: %w", err)
 	}
@@ -234,7 +235,7 @@ func (p *prober) clientCertificate() (*tls.Certificate, error) {
 	if cert == "" || key == "" {
 		return nil, nil
 	}
-	pair, err := tls.LoadX509KeyPair(cert, key)
+	pair, err := textfile.KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("load the certificate of --kubelet-client-certificate: %w", err)
 	}

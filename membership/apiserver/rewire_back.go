@@ -10,6 +10,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // restore puts the old file back and waits until kube-apiserver is ready with it, even
@@ -30,7 +31,7 @@ func (c *rewrite) restore(ctx context.Context) error {
 
 // putBack restores the old file.
 func (c *rewrite) putBack() error {
-	data, err := os.ReadFile(c.path)
+	data, err := textfile.Read(c.path)
 	if err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func (c *rewrite) putBack() error {
 	default:
 		return errors.Join(fmt.Errorf("%s was changed by somebody else, and is not restored", c.path), c.forget())
 	}
-	if spare, err := os.ReadFile(c.record.Spare); err == nil && sum(spare) == c.record.Old {
+	if spare, err := textfile.Read(c.record.Spare); err == nil && sum(spare) == c.record.Old {
 		if err := os.Rename(c.record.Spare, c.path); err == nil {
 			return atomicfile.SyncDir(filepath.Dir(c.path))
 		}
@@ -98,7 +99,7 @@ func (c *rewrite) resume(ctx context.Context) error {
 		return err
 	}
 	c.record, c.restarting = left, true
-	data, err := os.ReadFile(c.path)
+	data, err := textfile.Read(c.path)
 	if err != nil {
 		return err
 	}

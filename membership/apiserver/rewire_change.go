@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -72,7 +73,7 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 
 // unchanged returns an error if the file has changed since it was approved.
 func (c *rewrite) unchanged() error {
-	data, err := os.ReadFile(c.path)
+	data, err := textfile.Read(c.path)
 	if err != nil {
 		return fmt.Errorf("read the file again: %w", err)
 	}

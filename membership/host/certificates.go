@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -80,7 +81,7 @@ func checkListener(setup *etcdflags.Setup, prefix, urlFlag string) error {
 	if files.Cert == "" || len(urls) == 0 {
 		return nil
 	}
-	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	pair, err := textfile.KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return fmt.Errorf("read %s and its key: %w", files.Cert, err)
 	}

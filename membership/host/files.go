@@ -20,12 +20,13 @@ import (
 	"github.com/etcdha/etcdha/internal/filesearch"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
 // HasContent reports whether a file has content, which may be unreadable.
 func HasContent(name string) bool {
-	text, err := os.ReadFile(name)
+	text, err := textfile.Read(name)
 	return len(bytes.TrimSpace(text)) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist)
 }
 

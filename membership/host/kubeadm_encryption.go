@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -96,7 +97,7 @@ var kmsSocket = regexp.MustCompile(`unix://(/[^\s"',}]+)`)
 // neededMounts returns the paths in the Pod of the volumes with the file, and with the sockets that it names.
 func (e *KubeadmEncryption) neededMounts() []string {
 	needed := []string{path.Clean(e.inPod)}
-	content, _ := os.ReadFile(e.File) // only root can read it, and run kubeadm
+	content, _ := textfile.Read(e.File) // only root can read it, and run kubeadm
 	for _, found := range kmsSocket.FindAllSubmatch(content, -1) {
 		needed = append(needed, string(found[1]))
 	}
@@ -109,7 +110,7 @@ func (e *KubeadmEncryption) neededMounts() []string {
 func isPatched(dir, text string) bool {
 	entries, _ := os.ReadDir(dir) // most hosts have none, and kubeadm reports unreadable ones
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		content, _ := os.ReadFile(path.Join(dir, e.Name()))
+		content, _ := textfile.Read(path.Join(dir, e.Name()))
 		return strings.HasPrefix(e.Name(), "kube-apiserver") && strings.Contains(string(content), text)
 	})
 }

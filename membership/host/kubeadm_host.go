@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // Files of kubelet on a host of kubeadm.
@@ -68,7 +69,7 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 
 // NodeName returns the name of this host in Kubernetes: that in the certificate of kubelet, also in an expired one, or else the host name.
 func NodeName() (string, error) {
-	data, _ := fs.ReadFile(Root, KubeletCertificate[1:])
+	data, _ := textfile.ReadFS(Root, KubeletCertificate[1:])
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
 			return strings.TrimPrefix(cert.Subject.CommonName, "system:node:"), nil
@@ -117,7 +118,7 @@ type kubeconfig struct {
 
 // readKubeconfig returns an empty kubeconfig if the file cannot be read.
 func readKubeconfig(name string) (config kubeconfig) {
-	data, _ := fs.ReadFile(Root, name[1:])
+	data, _ := textfile.ReadFS(Root, name[1:])
 	if yaml.Unmarshal(data, &config) != nil {
 		return kubeconfig{}
 	}

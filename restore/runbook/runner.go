@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/internal/tied"
 	"github.com/etcdha/etcdha/internal/timer"
@@ -138,7 +139,7 @@ func (t *runner) startWhenTold(ctx context.Context, m *throwaway.Server, ended <
 			return nil
 		default:
 		}
-		written, _ := os.ReadFile(file)
+		written, _ := textfile.Read(file)
 		if flag := initialClusterFlag.FindSubmatch(written); flag != nil && !started {
 			if err := t.cluster.Join(m, string(flag[1])); err != nil {
 				return err

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // encryptionConfiguration is the part of EncryptionConfiguration (apiserver.config.k8s.io/v1) that has keys.
@@ -35,7 +35,7 @@ type encryptionConfiguration struct {
 
 // ReadEncryptionConfig reads the file of kube-apiserver's --encryption-provider-config.
 func ReadEncryptionConfig(file string) (*Decrypter, error) {
-	content, err := os.ReadFile(file)
+	content, err := textfile.Read(file)
 	if err != nil {
 		return nil, err
 	}

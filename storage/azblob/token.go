@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/url"
-	"os"
 	"strings"
 
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore"
@@ -68,7 +67,7 @@ func (l login) managedID() azidentity.ManagedIDKind {
 // certificate reads a file with the certificate and its key, as PKCS #12 or PEM.
 func (l login) certificate(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	name := l.credentials[byCertificate]
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}

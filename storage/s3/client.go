@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -19,6 +20,7 @@ import (
 	"github.com/aws/smithy-go/logging"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
@@ -33,6 +35,10 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 		return nil, err
 	}
 	wait := cmp.Or(o.retryWait, bucket.MaxRetryWait)
+	err = textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
+	if err != nil {
+		return nil, err
+	}
 	cfg, err := config.LoadDefaultConfig(ctx,
 		config.WithCredentialsProvider(o.credentials()),
 		config.WithRegion(s.Region),

@@ -52,7 +52,7 @@ func pastedIn(args []string, files bool) string {
 		if err != nil || !info.Mode().IsRegular() || info.Size() > maxPasted {
 			continue
 		}
-		data, err := os.ReadFile(arg)
+		data, err := textfile.Read(arg)
 		if err != nil {
 			continue
 		}

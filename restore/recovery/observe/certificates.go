@@ -5,9 +5,9 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
-	"os"
 
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
@@ -35,7 +35,7 @@ func fingerprints(data []byte) (all []string) {
 
 // readIfAny returns the content of a file, or nil.
 func readIfAny(name string) []byte {
-	data, _ := os.ReadFile(name)
+	data, _ := textfile.Read(name)
 	return data
 }
 

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/filelock"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -56,7 +57,7 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 			return err
 		}
 		var holder Holder
-		data, _ := os.ReadFile(s.lockFile)
+		data, _ := textfile.Read(s.lockFile)
 		_ = json.Unmarshal(data, &holder) // the holder may not have written it yet
 		isLater := self.Since.After(holder.Since)
 		if holder.IsOf(self) || isLater && waited >= laterWaits || waited >= earlierWaits {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // settingsVariable names the file with the [Settings] of a request, in JSON.
@@ -54,7 +56,7 @@ func Receive() (*Received, error) {
 		return nil, nil
 	}
 	r := &Received{dir: filepath.Dir(name)}
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err == nil {
 		err = json.Unmarshal(data, &r.Settings)
 	}

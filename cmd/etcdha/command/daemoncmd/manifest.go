@@ -3,7 +3,6 @@ package daemoncmd
 import (
 	"context"
 	"fmt"
-	"os"
 
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
@@ -15,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // manifestOptions are the flags of the commands that print Kubernetes objects.
@@ -138,7 +138,7 @@ func readWithoutSecrets(path string) (*config.File, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return nil, nil, fail.As(fail.ErrUsage, err)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -161,7 +162,7 @@ func (r *installerRestore) command(ctx context.Context, out io.Writer, args ...s
 // pack writes the archive for k0s into a directory, and returns its path. k0s refuses an archive without a configuration.
 func (r *installerRestore) pack(ctx context.Context, dir string, out io.Writer) (string, error) {
 	const configName = "k0s.yaml"
-	config, err := os.ReadFile(r.by.Server.Config)
+	config, err := textfile.Read(r.by.Server.Config)
 	if errors.Is(err, fs.ErrNotExist) {
 		defaults := r.command(ctx, out, "config", "create")
 		defaults.Stdout = nil

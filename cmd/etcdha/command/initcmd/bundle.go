@@ -59,7 +59,7 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 		if err := refuseRecoveryKey(f, ref.Name); err != nil {
 			return nil, err
 		}
-		if content, err := os.ReadFile(ref.Name); err == nil {
+		if content, err := textfile.Read(ref.Name); err == nil {
 			in.Files[name], in.Modified[name] = content, modified(ref.Name)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
@@ -105,7 +105,7 @@ func publicHalves(names ...string) []string {
 func recipientsOf(c config.Cluster) []string {
 	all := slices.Clone(c.Encryption.Recipients)
 	for _, name := range c.Encryption.RecipientsFiles {
-		content, _ := os.ReadFile(name) // without this file, the host takes no backups
+		content, _ := textfile.Read(name) // without this file, the host takes no backups
 		all = append(all, textfile.Entries(content)...)
 	}
 	return all
@@ -127,7 +127,7 @@ const otherWay = "if that host is right, run there instead, with the name of thi
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	sent := in.Clusters[old.Name].Recipients
-	retired, err := os.ReadFile(filepath.Join(dir, retiredName))
+	retired, err := textfile.Read(filepath.Join(dir, retiredName))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

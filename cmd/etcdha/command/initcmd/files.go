@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
@@ -26,7 +27,7 @@ const (
 
 // create writes the whole file or nothing. It accepts a file that has this content, and replaces no other.
 func (f file) create(mode fs.FileMode) error {
-	switch had, err := os.ReadFile(f.name); {
+	switch had, err := textfile.Read(f.name); {
 	case err == nil && string(had) == f.content:
 		return nil
 	case err == nil:
@@ -69,7 +70,7 @@ func loadKey(name string) (key, error) {
 	if len(recipients) == 0 {
 		return key{}, fail.WithHint(fail.Usagef("%s exists, and is not a key as age-keygen writes it", name), "give another --recovery-key FILE")
 	}
-	content, err := os.ReadFile(name)
+	content, err := textfile.Read(name)
 	return key{file{name, string(content)}, recipients[0]}, err
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -36,7 +37,7 @@ func (s *setup) join(ctx context.Context) error {
 		return fail.WithHint(fail.Usagef("systemd does not run there"), "run the daemon in pods: docs/kubernetes.md")
 	}
 	name, in := os.Getenv(installationVariable), new(bundle)
-	data, err := os.ReadFile(name)
+	data, err := textfile.Read(name)
 	if err := cmp.Or(err, json.Unmarshal(data, in)); err != nil {
 		return fmt.Errorf("read the installation: %w", err)
 	}
@@ -96,7 +97,7 @@ func (s *setup) planJoin(ctx context.Context, in *bundle) (changes []change, _ e
 	for _, name := range append(names, last) {
 		path := filepath.Join(dir, name)
 		c := change{name: path, oldTime: modified(path), newTime: in.Modified[name]}
-		if c.old, err = os.ReadFile(c.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if c.old, err = textfile.Read(c.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		if c.new, err = keepKeys(c.name, c.old, in.Files[name], slices.Contains(identities, c.name)); err != nil {

@@ -3,7 +3,6 @@ package initcmd
 import (
 	"encoding/json"
 	"io"
-	"os"
 	"path"
 	"path/filepath"
 	"strconv"
@@ -26,7 +25,7 @@ func (s *setup) printValues(f *config.File) error {
 	if err != nil {
 		return err
 	}
-	content, err := os.ReadFile(s.config)
+	content, err := textfile.Read(s.config)
 	if err != nil {
 		return err
 	}

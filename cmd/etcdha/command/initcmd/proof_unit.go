@@ -20,6 +20,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/systemdunit"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -111,8 +112,8 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	if err != nil {
 		_ = systemctl(context.WithoutCancel(ctx), unitLimit, "stop", "--no-block", name) // it may not have started
 	}
-	log, _ := os.ReadFile(stderr) // both are missing if the unit has not started
-	result, _ := os.ReadFile(stdout)
+	log, _ := textfile.Read(stderr) // both are missing if the unit has not started
+	result, _ := textfile.Read(stdout)
 	fmt.Fprint(s.Stderr, string(log))
 	o := new(outcome)
 	if err == nil && json.Unmarshal(result, o) != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/mountpoint"
 	"github.com/etcdha/etcdha/internal/systemdunit"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/storage"
@@ -154,7 +155,7 @@ func programOf(unit *systemdunit.Service) string {
 
 // writeDropIn creates the drop-in, or appends the directories in which the service may not write yet.
 func (s *setup) writeDropIn(dirs []string) (changed bool, err error) {
-	old, err := os.ReadFile(dropInFile)
+	old, err := textfile.Read(dropInFile)
 	content, isNew := string(old)+"\n[Service]\n", errors.Is(err, fs.ErrNotExist)
 	if isNew {
 		content = dropIn

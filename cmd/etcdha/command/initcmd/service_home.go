@@ -1,12 +1,12 @@
 package initcmd
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -24,7 +24,7 @@ func (s *setup) showKeptFiles(f *config.File) (changed bool, err error) {
 	if at < 0 {
 		return false, nil
 	}
-	content, err := os.ReadFile(dropInFile)
+	content, err := textfile.Read(dropInFile)
 	if err != nil || strings.Contains(string(content), "\nProtectHome=") {
 		return false, err
 	}

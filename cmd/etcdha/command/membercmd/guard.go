@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -17,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
@@ -137,7 +137,7 @@ func (g *guard) plan(ctx context.Context) error {
 		return err
 	}
 	if path != "" {
-		if g.old, err = os.ReadFile(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in can be new
+		if g.old, err = textfile.Read(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // a drop-in can be new
 			return err
 		}
 		g.path, g.new = path, []byte(guarded)
@@ -258,7 +258,7 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 
 // write replaces the file, unless somebody else has changed it.
 func (g *guard) write(before, after []byte) error {
-	data, err := os.ReadFile(g.path)
+	data, err := textfile.Read(g.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -38,7 +39,7 @@ func readConfig(path string, isOfService bool) (*config.File, error) {
 	f, err := config.Read(path, config.Options{
 		LookupEnv: func(name string) (string, bool) { return cmp.Or(os.Getenv(name), config.Placeholder), true },
 		ReadFile: func(name string) ([]byte, error) {
-			if content, err := os.ReadFile(name); err == nil {
+			if content, err := textfile.Read(name); err == nil {
 				return content, nil
 			}
 			return []byte(config.Placeholder), nil
@@ -71,7 +72,7 @@ var comments = regexp.MustCompile(`(?m)^(#.*)?\n`)
 
 // HasOwnConfig reports whether a configuration exists, and has other settings than that of the package.
 func HasOwnConfig(path string) (bool, error) {
-	content, err := os.ReadFile(path)
+	content, err := textfile.Read(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}

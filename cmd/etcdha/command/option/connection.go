@@ -252,7 +252,7 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 		return nil
 	}
 	if o.passwordFile != "" {
-		data, err := os.ReadFile(o.passwordFile)
+		data, err := textfile.Read(o.passwordFile)
 		if err != nil {
 			return fail.As(fail.ErrUsage, fmt.Errorf("read --password-file: %w", err))
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
@@ -51,9 +52,9 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 	if name == "" {
 		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "docs/membership.md shows such a file")
 	}
-	read := func() ([]byte, error) { return os.ReadFile(name) }
+	read := func() ([]byte, error) { return textfile.Read(name) }
 	if name == "-" {
-		read = func() ([]byte, error) { return io.ReadAll(stdin) }
+		read = func() ([]byte, error) { return textfile.ReadAll("stdin", stdin) }
 	}
 	data, err := read()
 	if err != nil {

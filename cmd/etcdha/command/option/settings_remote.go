@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
@@ -114,13 +114,13 @@ func (s Settings) Login() *remote.Login {
 	if !isUnknown(file.User, file.Password) {
 		login.User, login.Password = file.User, file.Password
 	}
-	cert, certErr := os.ReadFile(file.Cert)
-	key, keyErr := os.ReadFile(file.Key)
+	cert, certErr := textfile.Read(file.Cert)
+	key, keyErr := textfile.Read(file.Key)
 	if file.Cert != own.Cert && cmp.Or(certErr, keyErr) == nil {
 		login.Cert, login.Key = cert, key
 	}
 	if file.CACert != own.CACert {
-		login.CACert, _ = os.ReadFile(file.CACert) // otherwise that of each host counts
+		login.CACert, _ = textfile.Read(file.CACert) // otherwise that of each host counts
 	}
 	hasFiles := len(login.Cert)+len(login.CACert) > 0
 	if login.User == "" && !hasFiles && !login.InsecureSkipVerify {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -144,7 +145,7 @@ func AddCredentials(s remote.Environment, rawURL string) (err error) {
 		name, value, _ := strings.Cut(variable, "=")
 		matches := func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok }
 		if value != "" && slices.Contains(kind.Credentials.Files, name) {
-			if s.Files[name], err = os.ReadFile(value); err != nil {
+			if s.Files[name], err = textfile.Read(value); err != nil {
 				return fail.Usagef("%s: %w", name, err)
 			}
 		} else if slices.ContainsFunc(kind.Credentials.Variables, matches) {

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
@@ -70,7 +70,7 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 
 func readKeys(flag string, files []string) (keys [][]byte, _ error) {
 	for _, file := range files {
-		key, err := os.ReadFile(file)
+		key, err := textfile.Read(file)
 		if err != nil {
 			return nil, fail.Usagef("--%s: %w", flag, err)
 		}
@@ -86,7 +86,7 @@ func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 		return fail.Usagef("a recipient is from a variable that is not set")
 	}
 	for _, file := range o.seal.RecipientFiles.Value() {
-		data, err := os.ReadFile(file)
+		data, err := textfile.Read(file)
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 		b.Recipients = recipients
 	}
 	if o.seal.SignKey != "" {
-		b.SignKey, err = os.ReadFile(o.seal.SignKey)
+		b.SignKey, err = textfile.Read(o.seal.SignKey)
 	}
 	return err
 }
@@ -143,7 +143,7 @@ func portable(rawURL string, secrets map[string]string) (s remote.Store, err err
 	kind, _, _ := kinds.Find(rawURL)
 	for _, secret := range kind.Credentials.Secrets {
 		if file := secrets[secret.Name]; secret.File && file != "" {
-			if s.SecretFiles[secret.Name], err = os.ReadFile(file); err != nil {
+			if s.SecretFiles[secret.Name], err = textfile.Read(file); err != nil {
 				return s, fail.Usagef("%s: %w", secret.Name, err)
 			}
 		}

@@ -3,9 +3,7 @@ package restorecmd
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -13,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdha/etcdha/internal/filesearch"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -24,7 +23,7 @@ func beside(f snapshot.HostFile, id string) snapshot.HostFile {
 }
 
 func isOnHost(f snapshot.HostFile) bool {
-	there, err := os.ReadFile(f.Name)
+	there, err := textfile.Read(f.Name)
 	return err == nil && bytes.Equal(there, f.Data)
 }
 
@@ -102,7 +101,7 @@ func isValidEtcdClient(name string, kept []snapshot.HostFile) bool {
 	if path.Base(stem) != "apiserver-etcd-client" {
 		return false
 	}
-	pair, err := tls.LoadX509KeyPair(stem+".crt", stem+".key")
+	pair, err := textfile.KeyPair(stem+".crt", stem+".key")
 	if err != nil {
 		return false
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -43,7 +44,7 @@ func newPlacer(log *slog.Logger, apply bool) placer {
 
 // place compares a file with that of this host, and writes it if that is missing.
 func (p placer) place(f snapshot.HostFile) (state string, err error) {
-	there, err := os.ReadFile(f.Name)
+	there, err := textfile.Read(f.Name)
 	switch {
 	case err == nil && bytes.Equal(there, f.Data):
 		return fileSame, nil
