@@ -1,5 +1,5 @@
 # Lint rules. `make check` runs them, `make fmt` applies the formatters.
-# docs/layers.md has the rules for imports, and e2e/density the limits for new lines.
+# e2e/layers/layers.md has the rules for imports, and e2e/density the limits for new lines.
 version: "2"
 
 linters:

@@ -356,7 +356,7 @@ workflows: $(ACTIONLINT)
 
 .PHONY: layers
 layers:
-	$(say) layers 'imports against docs/layers.md'
+	$(say) layers 'imports against e2e/layers/layers.md'
 	$(Q)go test -vet=off ./e2e/layers
 
 .PHONY: density

@@ -1,2 +1,2 @@
-// Package layers tests that every import in the repository follows docs/layers.md.
+// Package layers tests that every import in the repository follows e2e/layers/layers.md.
 package layers

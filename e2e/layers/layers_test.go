@@ -24,12 +24,12 @@ func TestImportsFollowTheTable(t *testing.T) {
 		packages[pkg] = append(packages[pkg], files[file]...)
 		for _, imported := range files[file] {
 			if err := layers.check(file, imported); err != nil {
-				t.Errorf("%s must not import %s: %v; see docs/layers.md", file, imported, err)
+				t.Errorf("%s must not import %s: %v; see e2e/layers/layers.md", file, imported, err)
 			}
 		}
 	}
 	for _, problem := range layers.mismatches(slices.Sorted(maps.Keys(packages))) {
-		t.Errorf("docs/layers.md: %s", problem)
+		t.Errorf("e2e/layers/layers.md: %s", problem)
 	}
 	for line := range strings.Lines(goList(t)) {
 		words := strings.Fields(line)
@@ -95,7 +95,7 @@ func TestAllPlatformsAndModulesAreRead(t *testing.T) {
 
 func readTable(t *testing.T) table {
 	t.Helper()
-	page, err := os.ReadFile(root + "/docs/layers.md")
+	page, err := os.ReadFile(root + "/e2e/layers/layers.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 const module = "github.com/etcdha/etcdha"
 
-// A row is a line of the table in docs/layers.md. That page explains the patterns.
+// A row is a line of the table in e2e/layers/layers.md. That page explains the patterns.
 type row struct {
 	packages, imports, modules []string
 	why                        string
