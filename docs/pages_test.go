@@ -69,7 +69,7 @@ func TestLinks(t *testing.T) {
 }
 
 // namedByReleases has the pages and headings to which released messages, alerts and runbooks refer.
-const namedByReleases = `audit.md backup.md command-line.md control-plane-nodes.md costs.md daemon-config.md daemon.md
+const namedByReleases = `audit.md backup.md command-line.md control-plane-nodes.md costs.md daemon-config.md#stores daemon.md
 disasters.md#by-hand disasters.md#certificates-that-ran-out install.md keys.md kubernetes.md loadbalancer.md locks.md
 membership.md#new-addresses metrics.md power-cut.md restore.md storage.md store-format.md`
 

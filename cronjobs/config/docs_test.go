@@ -27,10 +27,13 @@ func documentation(t *testing.T) (sections [][]string, descriptions map[string]s
 		t.Fatal(err)
 	}
 	descriptions = make(map[string]string)
-	var column string
+	var title, column string
 	for line := range strings.Lines(string(data)) {
 		line = strings.TrimSpace(line)
-		if title, ok := strings.CutPrefix(line, "## "); ok {
+		if strings.HasPrefix(line, "##") {
+			title = strings.TrimLeft(line, "# ")
+		}
+		if strings.HasPrefix(line, "| key | ") {
 			sections = append(sections, []string{title})
 		}
 		if header, ok := strings.CutPrefix(line, "| key | meaning | "); ok {
@@ -39,7 +42,7 @@ func documentation(t *testing.T) (sections [][]string, descriptions map[string]s
 		if m := documented.FindStringSubmatch(line); m != nil {
 			last := len(sections) - 1
 			sections[last] = append(sections[last], m[1])
-			text := link.ReplaceAllString(strings.ReplaceAll(m[2], ", see below", ""), "$1")
+			text := link.ReplaceAllString(m[2], "$1")
 			switch {
 			case strings.Contains(m[3], "required"):
 				text += " (" + m[3] + ")"
@@ -49,7 +52,7 @@ func documentation(t *testing.T) (sections [][]string, descriptions map[string]s
 			descriptions[sections[last][0]+"."+m[1]] = text
 		}
 	}
-	return sections[1:], descriptions // the first has rules and no keys
+	return sections, descriptions
 }
 
 // The documentation has all keys, in the same sections and order as the reader.

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -63,7 +64,7 @@ func (f form) test(t *testing.T) {
 	h.must(f.upgrade)
 	h.runs(newer)
 	h.must("cat /etc/etcdha/config.yaml", "^# mine$")
-	h.must(verify, verified)
+	manual.Shows(t, "docs/install.md", "runuser", h.must(verify, verified))
 	h.must("cat "+f.licence, "Apache License")
 	h.checkManual(f.manual)
 	h.checkShells(f.zsh)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
 
@@ -23,7 +24,10 @@ func TestGoInstall(t *testing.T) {
 	h.kubeadm()
 	typed := lines(t, "go install", 4)
 	h.must("cd /run/test/checkout\n" + typed[0])
-	h.must(pasted.Script(typed[1]), `^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
+	printed := h.must(pasted.Script(typed[1]), `^Backup \S+ in file:///var/backups/etcd$`, `(?s)`+verified+`.*`+verified)
+	for _, example := range manual.Examples(t, "docs/install.md") {
+		example.Check(t, printed)
+	}
 	h.must(typed[2]+"complete -p etcdha", `^ +etcdha snapshot save$`, "-F _etcdha etcdha$")
 	h.must("ldd /usr/local/bin/etcdha || true", "not a dynamic executable")
 
