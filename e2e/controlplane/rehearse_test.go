@@ -293,7 +293,8 @@ func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 		code       int
 		want, hint string
 	}{
-		"without the keys":     {nil, 2, "the snapshot has values that kube-apiserver has encrypted, by aescbc:v1:first", "--encryption-provider-config FILE"},
+		"without the keys": {nil, 2, "the snapshot has values that kube-apiserver has encrypted, by aescbc:v1:first",
+			"--encryption-config FILE"},
 		"with other keys":      {[]string{"--encryption-provider-config=" + other}, 1, "list secrets: ", "needs the keys from the time of the backup"},
 		"not a kube-apiserver": {[]string{keys, "--kube-apiserver=/bin/false"}, 1, "it has exited", ""},
 	} {

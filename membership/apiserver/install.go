@@ -50,7 +50,7 @@ func (a *Agent) check() error {
 func (a *Agent) command(name string) []string {
 	line := []string{name, "apiserver", "follow", "--file=" + a.Follow, "--copies=" + a.Copies, "--listen=" + a.Listen}
 	if a.Timeout != 0 {
-		line = append(line, "--timeout="+a.Timeout.String())
+		line = append(line, "--timeout="+a.Timeout.String()) // an older image knows only this name of --wait
 	}
 	if a.Kubeconfig != "" {
 		line = append(line, "--kubeconfig="+a.Kubeconfig)

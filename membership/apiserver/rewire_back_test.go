@@ -19,7 +19,7 @@ func TestNeverReady(t *testing.T) {
 	n.Broken = five[4:]
 	err := n.site().Rewire(t.Context(), n.file(), five)
 	if err == nil || !strings.Contains(err.Error(), "kube-apiserver is not ready after 3m0s: 127.0.0.1:6443 is not ready: etcd failed; the old file was restored, and kube-apiserver is ready with it") ||
-		!strings.Contains(fail.Hint(err), "--timeout") {
+		!strings.Contains(fail.Hint(err), "--wait") {
 		t.Errorf("%v (hint: %s)", err, fail.Hint(err))
 	}
 	n.wantFile(three)

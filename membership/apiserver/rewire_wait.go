@@ -50,7 +50,8 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 			}
 			return fmt.Errorf("wait for kube-apiserver: %w", ctx.Err())
 		case took >= timeout:
-			return fail.WithHint(fmt.Errorf("kube-apiserver is not ready after %s: %s", timeout, why), "its log says why; --timeout allows more time")
+			return fail.WithHint(fmt.Errorf("kube-apiserver is not ready after %s: %s", timeout, why),
+				"its log says why; --wait allows more time")
 		}
 		c.Reporter.Waiting(why)
 		_ = c.Sleep(ctx, pause) // it fails when ctx ends

@@ -29,7 +29,7 @@ func (o *Options) checkEncryption(values *dbfile.Values) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("the snapshot has values that kube-apiserver has encrypted, by %s", strings.Join(slices.Sorted(maps.Keys(values.Encrypted)), ", ")),
-		"--encryption-provider-config FILE, the one that the kube-apiservers of the cluster have")
+		"give --encryption-config FILE, with the file of kube-apiserver's --encryption-provider-config")
 }
 
 func (s *stages) runAPI(ctx context.Context) error {
@@ -158,7 +158,7 @@ func explainList(t objects.Type, err error) error {
 		return err
 	}
 	return fail.WithHint(fmt.Errorf("%w: %w", throwaway.ErrHost, err),
-		"--encryption-provider-config needs the keys from the time of the backup")
+		"--encryption-config needs the keys from the time of the backup")
 }
 
 // paths are those at which the resources of an API group can be listed: one for each version, the preferred one first.

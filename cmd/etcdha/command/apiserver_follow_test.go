@@ -74,12 +74,12 @@ func TestAgentUsage(t *testing.T) {
 		kind error
 		text string
 	}{
-		"follow --period 0":                           {fail.ErrUsage, "--period 0s: a time such as 5m is needed"},
+		"follow --period 0":                           {fail.ErrUsage, "--interval 0s: a time such as 5m is needed"},
 		"follow --file /etc/kubernetes/kubeadm.yaml":  {fail.ErrUsage, "does not say how its apiserver is started"},
 		"follow --file /etc/kubernetes/none.yaml":     {fail.ErrUsage, "open /etc/kubernetes/none.yaml: "},
 		"follow --file /etc/kubernetes/apiserver.env": {fail.ErrUsage, "does not say how its apiserver is started"},
 		"rewire --file /etc/kubernetes/apiserver.env --restart-command true --etcd-servers https://10.0.0.2:2379": {fail.ErrUsage, "does not say how its apiserver is started"},
-		"install --render systemd --timeout 0":                         {fail.ErrUsage, "--timeout"},
+		"install --render systemd --timeout 0":                         {fail.ErrUsage, "--wait"},
 		"follow --file /etc/kubernetes/rendered-later.yaml":            {fail.ErrUnsafe, "template"},
 		"follow --listen 256.0.0.1:1":                                  {nil, "--listen"},
 		"install":                                                      {fail.ErrUsage, "--render is missing: static-pod or systemd"},

@@ -2,11 +2,13 @@ package command
 
 import (
 	"cmp"
+	"maps"
 	"os"
 	"slices"
 	"strings"
 	"unsafe"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -24,6 +26,9 @@ type arguments struct {
 	given map[string][]string // the values of each flag
 	known map[string]bool     // the flags of the command
 	help  *cli.Command        // the command or topic to explain, or nil
+
+	command    *cli.Command // the last one of path
+	lacksValue string       // the last flag, if the line ends before its value
 }
 
 // takeApart finds flags anywhere in a command line, as etcdctl and its users do. "help COMMAND" means the flag --help.
@@ -60,6 +65,8 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 				i++
 				value = args[i]
 				a.flags = append(a.flags, value)
+			default:
+				a.lacksValue = name
 			}
 			a.given[name] = append(a.given[name], value)
 			continue
@@ -75,12 +82,57 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		}
 		a.rest = append(a.rest, arg)
 	}
-	a.known = flags
+	at = new(*at) // a copy, because the parser would prefix a HelpName again
+	a.known, a.command = flags, at
+	at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
 	if help || len(at.Flags) == 0 && len(at.Subcommands) > 0 && len(a.flags)+len(a.rest) == 0 {
-		at.HelpName = cmp.Or(at.HelpName, app.Name+" "+strings.Join(a.path, " "))
 		a.help = at
 	}
 	return a, nil
+}
+
+// checkFlags refuses an unknown flag, and a flag without its value. The parser would take an argument as that value.
+func (a arguments) checkFlags() error {
+	names := slices.Sorted(maps.Keys(a.given))
+	for _, name := range names { // such a flag may have hidden the subcommand, to which the other flags belong
+		if _, ok := a.known[name]; !ok {
+			return cmdline.UnknownFlag(a.command, name)
+		}
+	}
+	own := cmdline.FlagsBelow(&cli.Command{Flags: a.command.Flags})
+	for _, name := range names {
+		if _, ok := own[name]; !ok {
+			return cmdline.UnknownFlag(a.command, name)
+		}
+	}
+	if own[a.lacksValue] {
+		return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(a.lacksValue)), "%s --help", a.command.HelpName)
+	}
+	return nil
+}
+
+// limitArgs refuses more arguments than the ArgsUsage of a command has words, unless that has "...". The error does not repeat
+// the stray argument, which may be a password.
+func limitArgs(action cli.ActionFunc) cli.ActionFunc {
+	return func(c *cli.Context) error {
+		name, usage := c.Command.HelpName, c.Command.ArgsUsage
+		limit := len(strings.Fields(usage))
+		switch {
+		case c.NArg() <= limit, strings.Contains(usage, "..."):
+			return action(c)
+		case limit > 0:
+			err := fail.Usagef("%s takes at most %s, got %d", name, english.Plural(limit, "argument", ""), c.NArg())
+			return fail.WithHint(err, "the arguments are %s; see %s --help", usage, name)
+		case len(c.Command.Subcommands) > 0:
+			return cmdline.Group(c)
+		}
+		hint := name + " --help"
+		isPlace := strings.Contains(c.Args().First(), "/") || option.IsDir(c.Args().First())
+		if isPlace && cmdline.FlagsBelow(c.Command)["store"] {
+			hint = "to name a store, use --store URL"
+		}
+		return fail.WithHint(fail.Usagef("%s takes no argument", name), "%s", hint)
+	}
 }
 
 // separateValue turns a short flag with its value attached, such as -wtable, into -w=table.

@@ -58,12 +58,12 @@ func TestUnknownCommand(t *testing.T) {
 		"snapshot frobnicate --nonsense":       `unknown command "frobnicate"; etcdha snapshot --help lists the commands`,
 		"member -- lsit":                       `unknown command "lsit"; did you mean etcdha member list? etcdha member --help lists the commands`,
 		"daemon chekc --config c.yaml":         `unknown command "chekc"; did you mean etcdha daemon check? etcdha daemon --help lists the commands`,
-		"--nonsense x snapshot list":           `flag provided but not defined: -nonsense; etcdha --help`,
-		"snapshot list --nonsense x":           `flag provided but not defined: -nonsense; etcdha snapshot list --help`,
-		"endpoint --store s status":            `flag provided but not defined: -store; etcdha endpoint --help`,
+		"--nonsense x snapshot list":           `unknown flag --nonsense; etcdha --help lists the commands`,
+		"snapshot list --nonsense x":           `unknown flag --nonsense; etcdha snapshot list --help lists the flags`,
+		"endpoint --store s status":            `unknown flag --store; etcdha endpoint --help lists the commands`,
 		"help snapshoot":                       `unknown command "snapshoot"; did you mean etcdha snapshot? etcdha --help lists the commands`,
 		"get /registry --prefix":               `unknown command "get"; did you mean etcdha snapshot get? etcdha --help lists the commands`,
-		"restore rehearsal no-such-file --etc": `flag provided but not defined: -etc; etcdha restore --help`,
+		"restore rehearsal no-such-file --etc": `unknown flag --etc; did you mean --etcd-prefix? etcdha restore --help lists the flags`,
 	} {
 		err := runApp(t.Context(), newApp("test"), slices.Concat([]string{"etcdha"}, strings.Fields(line)))
 		if !errors.Is(err, fail.ErrUsage) {

@@ -18,6 +18,9 @@
 // value that is wrong by itself is refused by the Action of its flag, before the command runs. No function that does work
 // gets a [cli.Context].
 //
+// The ArgsUsage of a command limits the number of its arguments. One meaning has one flag in all commands. A flag that is
+// renamed keeps its released name as an alias; the help shows only aliases of one letter.
+//
 // Imports run one way: this package, the groups, option, cmdline, console.
 package command
 
@@ -94,7 +97,7 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if _, ok := line.given["version"]; ok || len(line.path) == 0 && len(line.given["v"]) > 0 {
 		return printVersion(app)
 	}
-	if err := refuseKeyInVariables(line.known); err != nil {
+	if err := cmp.Or(line.checkFlags(), refuseKeyInVariables(line.known)); err != nil {
 		return err
 	}
 	if err := unsetEmpty(); err != nil {
@@ -154,7 +157,7 @@ etcdha audit`,
 	}
 	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
-		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(checked(option.AddToHints(c.Action)))
+		c.HideHelpCommand, c.OnUsageError, c.Action = true, usageError, cmdline.Logged(limitArgs(checked(option.AddToHints(c.Action))))
 		if isGroup := len(c.Subcommands) > 0 && len(c.Flags) == 0; !isGroup {
 			c.Flags = append(c.Flags, cmdline.LogFlags()...)
 		}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
@@ -17,9 +16,6 @@ func manCommand() *cli.Command {
 		Usage:     "print the man page, which has the help of every command",
 		UsageText: "etcdha man > /usr/local/share/man/man1/etcdha.1",
 		Action: func(c *cli.Context) error {
-			if err := cmdline.NewCall(c).NoArgs(); err != nil {
-				return err
-			}
 			_, err := io.WriteString(console.DataWriter(c.App.Writer), manPage(newApp(c.App.Version))) // the parser has added its flags to c.App
 			return err
 		},

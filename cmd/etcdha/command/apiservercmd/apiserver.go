@@ -43,9 +43,6 @@ func repeatApiserver(c *cmdline.Call) string { return c.Repeat("file") + option.
 
 // findFile returns the absolute path of --file, or of the file found on this host.
 func findFile(c *cmdline.Call, file string) (string, error) {
-	if err := c.NoArgs(); err != nil {
-		return "", err
-	}
 	if file != "" {
 		return filepath.Abs(file)
 	}
@@ -99,7 +96,14 @@ func (o *siteOptions) flags(own ...cli.Flag) []cli.Flag {
 
 func (o *siteOptions) restartFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: apiserver.DefaultTimeout, Action: cmdline.Positive("timeout"), Usage: "`TIME` in which the apiserver must become ready; after it, the old file is restored"},
+		&cli.DurationFlag{
+			Name:        "wait",
+			Aliases:     []string{"timeout"},
+			Destination: &o.timeout,
+			Value:       apiserver.DefaultTimeout,
+			Action:      cmdline.Positive("wait"),
+			Usage:       "`TIME` in which the apiserver must become ready; after it, the old file is restored",
+		},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
 		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},
 		o.kubeconfig.Flag("used to update kubeadm's configuration in the cluster too"),

@@ -46,7 +46,14 @@ reports that in etcd. Without quorum it changes nothing. SIGTERM stops it.`,
 func (o *followOptions) agentFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "`HOST:PORT` for /healthz, /readyz and /metrics over HTTPS, with the apiserver's certificate, or unix:///PATH; empty for none"},
-		&cli.DurationFlag{Name: "period", Destination: &o.period, Value: apiserver.DefaultPeriod, Action: cmdline.Positive("period"), Usage: "`TIME` between two checks"},
+		&cli.DurationFlag{
+			Name:        "interval",
+			Aliases:     []string{"period"},
+			Destination: &o.period,
+			Value:       apiserver.DefaultPeriod,
+			Action:      cmdline.Positive("interval"),
+			Usage:       "`TIME` between two checks",
+		},
 		&cli.DurationFlag{Name: "settle", Destination: &o.settle, Value: apiserver.DefaultSettle, Action: cmdline.Positive("settle"), Usage: "`TIME` for which the members must require the same list"},
 	}
 }
@@ -202,11 +209,11 @@ func (o *installOptions) agent(c *cmdline.Call) (*apiserver.Agent, error) {
 			return nil, err
 		}
 	}
-	if c.IsSet("timeout") {
+	if c.IsSet("wait") {
 		a.Timeout = site.timeout
 	}
-	if c.IsSet("period") {
-		a.Args = append(a.Args, "--period="+o.follow.period.String())
+	if c.IsSet("interval") {
+		a.Args = append(a.Args, "--period="+o.follow.period.String()) // an older image knows only this name
 	}
 	if c.IsSet("settle") {
 		a.Args = append(a.Args, "--settle="+o.follow.settle.String())

@@ -39,7 +39,7 @@ gets the settings that the members share. No manifest changes, and nothing resta
 			fileFlag(&o.file),
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the change"},
-			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
+			cmdline.YesFlag(&o.yes),
 			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
 		}, o.etcd.FlagsOfAPIServer()...),
 		Action: cmdline.Action(changeTopology, o),

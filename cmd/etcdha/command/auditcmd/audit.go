@@ -53,9 +53,6 @@ it says what it needs. Then it says what stops if a node fails.`,
 }
 
 func runAudit(ctx context.Context, c *cmdline.Call, o *auditOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	skip, err := o.skipped()
 	if err != nil {
 		return err

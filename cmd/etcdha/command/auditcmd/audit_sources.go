@@ -29,7 +29,14 @@ func (o *auditSources) flags() []cli.Flag {
 	o.store.Need = option.Optional
 	return slices.Concat([]cli.Flag{
 		kubeconfigFlag(&o.kubeconfig),
-		&cli.DurationFlag{Name: "timeout", Destination: &o.timeout, Value: 30 * time.Second, Action: cmdline.Positive("timeout"), Usage: "`TIME` limit for all observations"},
+		&cli.DurationFlag{
+			Name:        "wait",
+			Aliases:     []string{"timeout"},
+			Destination: &o.timeout,
+			Value:       30 * time.Second,
+			Action:      cmdline.Positive("wait"),
+			Usage:       "`TIME` limit for all observations",
+		},
 	}, o.store.Flags(), o.etcd.Flags())
 }
 

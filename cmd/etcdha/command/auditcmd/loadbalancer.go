@@ -44,7 +44,13 @@ installs nothing. The comments in the file say what else it needs.`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy, loadbalancer.NGINX), Usage: "`PROGRAM`: haproxy, or nginx, which cannot check whether an apiserver is ready"},
 			&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: fmt.Sprintf(":%d", loadbalancer.Port), Usage: "`[IP]:PORT` for clients; another port than that of the apiservers if they run on the same host"},
-			&cli.StringSliceFlag{Name: "server", Destination: &o.servers, Action: cmdline.NoneEmpty("server"), Usage: "apiserver at `IP[:PORT]`; may be repeated (default: all that the Kubernetes API knows)"},
+			&cli.StringSliceFlag{
+				Name:        "apiserver",
+				Aliases:     []string{"server"},
+				Destination: &o.servers,
+				Action:      cmdline.NoneEmpty("apiserver"),
+				Usage:       "apiserver at `IP[:PORT]`; may be repeated (default: all that the Kubernetes API knows)",
+			},
 			kubeconfigFlag(&o.kubeconfig),
 		},
 		Action:      cmdline.Action(renderLoadbalancer, o),
@@ -57,9 +63,6 @@ func kubeconfigFlag(file *string) cli.Flag {
 }
 
 func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	if o.render == "" {
 		return fail.WithHint(fail.Usagef("--render is missing: haproxy or nginx"), "haproxy checks whether an apiserver is ready, and nginx does not")
 	}
@@ -89,13 +92,13 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 	return err
 }
 
-// findServers returns the apiservers of --server, or those that the Kubernetes API knows.
+// findServers returns the apiservers of --apiserver, or those that the Kubernetes API knows.
 func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) ([]loadbalancer.Server, error) {
 	var servers []loadbalancer.Server
 	for _, typed := range cmdline.SplitLists(o.servers.Value()...) {
 		address, err := loadbalancer.ParseServer(typed)
 		if err != nil {
-			return nil, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("--server: %w", err)), "the API must not depend on DNS")
+			return nil, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("--apiserver: %w", err)), "the API must not depend on DNS")
 		}
 		servers = append(servers, loadbalancer.Server{Address: address})
 	}
@@ -107,23 +110,26 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 		found = serversInEtcd(ctx, c)
 	}
 	if err != nil && len(found) == 0 {
-		return nil, fail.WithHint(fmt.Errorf("find the apiservers: %w", err), "name each apiserver: --server IP:PORT")
+		return nil, fail.WithHint(fmt.Errorf("find the apiservers: %w", err), "name each apiserver: --apiserver IP:PORT")
 	}
 	var names []string
 	for _, s := range found {
 		address, err := loadbalancer.ParseServer(s.Address)
 		if err != nil {
-			c.Log.Warn("the address of an apiserver is not known, and the file is without it", "node", s.Node, "hint", "name each apiserver: --server IP:PORT")
+			c.Log.Warn("the address of an apiserver is not known, and the file is without it", "node", s.Node,
+				"hint", "name each apiserver: --apiserver IP:PORT")
 			continue
 		}
 		servers = append(servers, loadbalancer.Server{Name: s.Node, Address: address})
 		names = append(names, cmp.Or(s.Node, s.Address))
 	}
 	if len(names) == 0 {
-		return nil, fail.WithHint(errors.New("the Kubernetes API knows no address of an apiserver"), "name each apiserver: --server IP:PORT")
+		return nil, fail.WithHint(errors.New("the Kubernetes API knows no address of an apiserver"),
+			"name each apiserver: --apiserver IP:PORT")
 	}
 	// The API does not know an apiserver that is down and has no Node.
-	console.Printf(c.Stderr, "%s found: %s. If one is missing, name each apiserver: --server IP:PORT\n", english.Plural(len(names), "apiserver", ""), strings.Join(names, ", "))
+	console.Printf(c.Stderr, "%s found: %s. If one is missing, name each apiserver: --apiserver IP:PORT\n",
+		english.Plural(len(names), "apiserver", ""), strings.Join(names, ", "))
 	return servers, nil
 }
 

@@ -37,9 +37,6 @@ the common address, as audit sees them. What could not be observed is shown as "
 }
 
 func showTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	options, done, err := o.sources.open(ctx, c)
 	if err != nil {
 		return err

@@ -54,6 +54,11 @@ func DryRunFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "dry-run", Usage: "only say what would be changed"}
 }
 
+// YesFlag returns --yes for a command that asks before it changes something.
+func YesFlag(yes *bool) *cli.BoolFlag {
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Destination: yes, Usage: "answer yes to questions on the terminal"}
+}
+
 // Would reports whether this is a dry run, and then says what the command would do next.
 func (c *Call) Would(format string, args ...any) bool {
 	if c.DryRun {
@@ -138,14 +143,6 @@ func (l *Line) OneArg(what string) (string, error) {
 		return "", fail.WithHint(fail.Usagef("%s takes one argument: %s", l.Name, what), "%s --help", l.Name)
 	}
 	return l.Args[0], nil
-}
-
-// NoArgs refuses any argument.
-func (l *Line) NoArgs() error {
-	if len(l.Args) > 0 {
-		return fail.Usagef("%s takes no argument", l.Name)
-	}
-	return nil
 }
 
 // Given returns the values of a flag on the command line, by the name that was typed.

@@ -28,11 +28,16 @@ const maxSuggestions = 3
 
 // UnknownCommand returns the error for a word that is not one of the commands of a group. It suggests commands of the whole tree.
 func UnknownCommand(app *cli.App, group string, commands []*cli.Command, word string) error {
-	hint := group + " --help lists the commands"
-	if found := suggest(app, group, commands, word); len(found) > 0 {
-		hint = fmt.Sprintf("did you mean %s? %s", strings.Join(found[:min(len(found), maxSuggestions)], ", or "), hint)
-	}
+	hint := didYouMean(suggest(app, group, commands, word)) + group + " --help lists the commands"
 	return fail.WithHint(fail.Usagef("unknown command %q", word), "%s", hint)
+}
+
+// didYouMean returns the question with which a hint begins, or "" without suggestions.
+func didYouMean(found []string) string {
+	if len(found) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("did you mean %s? ", strings.Join(found[:min(len(found), maxSuggestions)], ", or "))
 }
 
 // suggest prefers the right word to a similar one, and the group to the rest of the tree.

@@ -54,9 +54,6 @@ type checkedFile struct {
 }
 
 func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	options, err := o.service.complete(c)
 	if err != nil {
 		return err

@@ -52,7 +52,6 @@ type serviceOptions struct {
 // Command returns etcdha daemon.
 func Command() *cli.Command {
 	o := new(daemonOptions)
-	run := cmdline.Action(runDaemon, o)
 	return &cli.Command{
 		Name:  Name,
 		Usage: "run backups, rehearsals and more on schedules, for many clusters",
@@ -74,12 +73,7 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 			o.service.instanceFlag(), cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true, Usage: "run the jobs of a cluster only while this instance is its leader"},
 		}, o.service.electionFlags()),
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdline.Group(c)
-			}
-			return run(c)
-		},
+		Action:      cmdline.Action(runDaemon, o),
 		Subcommands: []*cli.Command{daemonCheckCommand(), daemonManifestCommand()},
 	}
 }

@@ -78,9 +78,6 @@ type reasonJSON struct {
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	stop := c.Waiting(func() string { return "ask the members and the stores" })
 	fleet, err := o.service.inspect(ctx, c, option.ReadConfig)
 	if stop(); err != nil {

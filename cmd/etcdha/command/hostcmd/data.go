@@ -38,7 +38,7 @@ first see etcdha member what-if --lose NAME.`,
 func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	setup, suffix := etcdflags.OfHost("/"), option.AsideSuffix()
 	dir, walDir, err := host.Directories(setup)
-	if err := cmp.Or(c.NoArgs(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	if c.Would("stop etcd, and set aside its data in %s", dir) {
@@ -90,7 +90,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	if user := program.User(ctx); user != "" && err == nil {
 		o.Owner, err = restore.ParseOwner(user)
 	}
-	if err := cmp.Or(c.NoArgs(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")

@@ -1,7 +1,6 @@
 package hostcmd
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -36,7 +35,7 @@ where kubeadm does not need the annotation.`,
 
 func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) error {
 	name, err := host.NodeName()
-	if err := cmp.Or(c.NoArgs(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	if !kubeadmversion.NeedsSocketAnnotation(host.Root) {

@@ -3,7 +3,6 @@
 package initcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,8 +105,8 @@ type setup struct {
 }
 
 func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error) {
-	if o.config, err = filepath.Abs(o.config); err != nil || len(c.Args) > 0 {
-		return cmp.Or(err, fail.WithHint(c.NoArgs(), "etcdha init --store URL"))
+	if o.config, err = filepath.Abs(o.config); err != nil {
+		return err
 	}
 	s := &setup{o, c, c.Stdout}
 	if o.print != "" {

@@ -59,9 +59,6 @@ space was made before.`,
 }
 
 func listAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	seen, err := o.cluster.Observe(ctx, c)
 	if err != nil {
 		return err
@@ -108,9 +105,6 @@ func (o *alarmOptions) print(w io.Writer, seen *membership.Observation, alarms [
 var alarmNumbers = map[membership.AlarmType]int{membership.NoSpace: 1, membership.Corrupt: 2}
 
 func disarmAlarms(ctx context.Context, c *cmdline.Call, o *alarmOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err

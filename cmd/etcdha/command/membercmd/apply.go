@@ -51,9 +51,6 @@ continues from the present state.`,
 }
 
 func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	target, err := option.ReadTarget(o.target, c.Stdin)
 	if err != nil {
 		return err

@@ -34,9 +34,6 @@ healthy. The leader is moved before its turn. etcd does not defragment learners.
 }
 
 func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	m, err := o.Open(ctx, c)
 	if err != nil {
 		return err
@@ -91,9 +88,6 @@ func EtcdctlDefragCommand() *cli.Command {
 }
 
 func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	config, err := o.connection(ctx, c)
 	if err != nil {
 		return err

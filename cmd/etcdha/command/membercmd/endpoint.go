@@ -99,9 +99,6 @@ type reply[T any] struct {
 
 // askEndpoints queries each endpoint, with a limit on concurrent requests.
 func askEndpoints[T any](ctx context.Context, c *cmdline.Call, o *endpointOptions, atOnce int, ask func(context.Context, *clientv3.Client) (T, error)) ([]reply[T], error) {
-	if err := c.NoArgs(); err != nil {
-		return nil, err
-	}
 	config, err := o.connection(ctx, c)
 	if err != nil {
 		return nil, err

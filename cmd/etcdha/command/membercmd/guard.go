@@ -52,7 +52,7 @@ etcd, and kubeadm's configuration in the cluster. A static pod then restarts. If
 not become healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
-			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
+			cmdline.YesFlag(&o.yes),
 			waitFlag(&o.wait, restartWait, "`TIME` for the etcd to become healthy again; after it, the old file is restored"),
 			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
 		}, o.cluster.Etcd.Flags()...),
@@ -61,9 +61,6 @@ not become healthy, the old file is restored.`,
 }
 
 func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	setup, err := host.SetupFor(o.cluster.Etcd.Endpoints())
 	if err != nil {
 		return err

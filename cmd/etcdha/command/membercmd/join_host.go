@@ -20,9 +20,6 @@ import (
 
 // newJoiner finds out how this host runs etcd, unless flags say it.
 func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
-	if len(c.Args) > 1 {
-		return nil, fail.Usagef("%s takes one argument: NAME", c.Name)
-	}
 	j := &joiner{Call: c, joinOptions: o, urls: cmdline.SplitLists(o.peerURLs), until: cmdline.Now().Add(o.wait)}
 	if len(c.Args) == 1 {
 		j.name = c.Args[0]

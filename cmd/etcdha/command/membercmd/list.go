@@ -44,9 +44,6 @@ Without quorum, it is the list of the members that answer, and stderr has a warn
 }
 
 func listMembers(ctx context.Context, c *cmdline.Call, o *memberListOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err

@@ -48,9 +48,6 @@ otherwise 0, whatever the findings.`,
 }
 
 func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
 		return err

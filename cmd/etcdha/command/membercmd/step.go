@@ -35,7 +35,7 @@ type stepOptions struct {
 func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
-		&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"},
+		cmdline.YesFlag(&o.yes),
 		forceFlag(&o.forceUnsafe, "continue although it is unsafe, for this `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
 	}, o.cluster.Etcd.Flags())
 }

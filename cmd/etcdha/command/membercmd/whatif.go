@@ -44,9 +44,6 @@ healthy voter, as after its promotion.`,
 }
 
 func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	ask := whatIfQuestion{remove: cmdline.SplitLists(o.remove.Value()...), add: cmdline.SplitLists(o.add.Value()...), lose: cmdline.SplitLists(o.lose.Value()...)}
 	if len(ask.remove)+len(ask.add)+len(ask.lose) == 0 {
 		return fail.WithHint(fail.Usagef("member what-if needs --lose, --add or --remove"), "for example etcdha member what-if --lose m2,m3")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -40,8 +41,19 @@ func (f *Format) FlagOf(usage string, forms ...Format) *cli.StringFlag {
 		names = append(names, string(form))
 	}
 	return &cli.StringFlag{
-		Name: "write-out", Aliases: []string{"w"}, Destination: (*string)(f), Value: names[0],
-		Action: cmdline.OneOf("write-out", names...), Usage: usage, EnvVars: cmdline.Env("write-out"),
+		Name: "write-out", Aliases: []string{"w", "o", "output"}, Destination: (*string)(f), Value: names[0],
+		Action: checkForm(names), Usage: usage, EnvVars: cmdline.Env("write-out"),
+	}
+}
+
+// checkForm refuses other forms. In many programs, -o names a file.
+func checkForm(names []string) func(*cli.Context, string) error {
+	return func(c *cli.Context, form string) error {
+		err := cmdline.OneOf("write-out", names...)(c, form)
+		if err != nil && slices.Contains(cmdline.NewCall(c).Flags, "out") {
+			return fail.WithHint(err, "to write a file, use --out FILE")
+		}
+		return err
 	}
 }
 

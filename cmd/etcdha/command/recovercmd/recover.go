@@ -41,6 +41,8 @@ func Command(steps ...*cli.Command) *cli.Command {
 	o := new(recoverOptions)
 	o.store.Need = option.Optional
 	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
+	yes := cmdline.YesFlag(&o.yes)
+	yes.Usage = "ask nothing: --gone and --lose-after have the answers"
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "bring back a control plane whose etcd is lost, on all of its hosts",
@@ -63,7 +65,7 @@ If it is interrupted, run it again. With --at, the whole cluster goes back in ti
 			},
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the change log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
-			&cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "ask nothing: --gone and --lose-after have the answers"},
+			yes,
 		}, o.store.Flags(), o.seal.KeyFlags()),
 		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
 		Action:      cmdline.Action(recoverAll, o),
@@ -72,9 +74,6 @@ If it is interrupted, run it again. With --at, the whole cluster goes back in ti
 
 // check refuses an invalid command line, and parses --at.
 func (o *recoverOptions) check(c *cmdline.Call) (err error) {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	if c.IsSet("rev") && o.revision < 1 {
 		return fail.Usagef("--rev %d: revisions begin at 1", o.revision)
 	}

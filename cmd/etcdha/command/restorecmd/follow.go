@@ -42,9 +42,6 @@ etcdha restore now with the same --data-dir takes this db, also without the stor
 }
 
 func followStore(ctx context.Context, c *cmdline.Call, o *standbyOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	if err := o.store.CheckGiven(); err != nil {
 		return err
 	}

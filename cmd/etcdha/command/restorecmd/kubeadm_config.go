@@ -134,8 +134,6 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 		return nil, fail.Usagef("--node-only reads no data of etcd: omit FILE|ID|DIR and --now")
 	case o.nodeOnly:
 		return host.KubeadmWithoutCluster(ctx)
-	case len(c.Args) > 1:
-		return nil, fail.Usagef("%d arguments: at most one FILE|ID|DIR is taken", len(c.Args))
 	}
 	from := ""
 	if len(c.Args) == 1 {

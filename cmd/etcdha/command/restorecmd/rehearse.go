@@ -51,7 +51,12 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 			option.EtcdFlag(&o.etcd),
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "rehearse the restore with a bumped revision too"},
 			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run on the cluster; it has to serve every object of the snapshot"},
-			&cli.StringFlag{Name: "encryption-provider-config", Destination: &o.encryption, Usage: "`FILE` with the keys for --kube-apiserver, as the real ones have it"},
+			&cli.StringFlag{
+				Name:        "encryption-config",
+				Aliases:     []string{"encryption-provider-config"},
+				Destination: &o.encryption,
+				Usage:       "`FILE` with the keys for --kube-apiserver, as the real ones have it",
+			},
 			&cli.BoolFlag{Name: "drill", Destination: &o.drill, Usage: "then lose a follower, the leader and a majority of that cluster, and recover each time"},
 			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted"},
 			o.format.Flag(), option.SpoolFlag(&o.spoolDir),
@@ -123,7 +128,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 	if o.apiserver == "" {
 		if o.encryption != "" {
-			return fail.Usagef("--encryption-provider-config is for --kube-apiserver")
+			return fail.Usagef("--encryption-config is for --kube-apiserver")
 		}
 		return nil
 	}
@@ -131,7 +136,7 @@ func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 		return err
 	}
 	if _, err := os.Stat(o.encryption); err != nil {
-		return fail.As(fail.ErrUsage, fmt.Errorf("--encryption-provider-config: %w", err))
+		return fail.As(fail.ErrUsage, fmt.Errorf("--encryption-config: %w", err))
 	}
 	r.EncryptionConfig = o.encryption
 	return nil

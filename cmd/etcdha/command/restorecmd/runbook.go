@@ -56,9 +56,6 @@ With --check, the same commands are run on a throwaway cluster with the newest b
 }
 
 func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error {
-	if len(c.Args) > 0 {
-		return fail.Usagef("%s takes no argument: the runbook is for the running cluster", c.Name)
-	}
 	book, err := o.observe(ctx, c)
 	if err != nil {
 		return o.writeStored(ctx, c, err)

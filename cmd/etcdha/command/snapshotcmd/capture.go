@@ -50,9 +50,6 @@ restores the newest moment, and --at and --rev any other.`,
 }
 
 func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) error {
-	if err := c.NoArgs(); err != nil {
-		return err
-	}
 	if _, err := o.store.KeepOne(c); err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (o *copyOptions) keyFlags() []cli.Flag {
 }
 
 func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
-	if o.all == (len(c.Args) == 1) || len(c.Args) > 1 || len(c.Typed["to"]) != 1 {
+	if o.all == (len(c.Args) == 1) || len(c.Typed["to"]) != 1 {
 		return fail.WithHint(fail.Usagef("snapshot copy takes one ID, or --all, and --to URL"), "etcdha snapshot copy latest --to s3://bucket/prefix")
 	}
 	seal, err := o.encryption(c)

@@ -26,7 +26,7 @@ func deleteCommand() *cli.Command {
 		ArgsUsage: "ID",
 		Description: `A backup stays if it is held, locked, the newest one, or the newest proven one. Captured
 moments after it can still be restored only if the change log continues an older backup.`,
-		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), &cli.BoolFlag{Name: "yes", Destination: &o.yes, Usage: "answer yes to questions on the terminal"}}, o.source.Flags()...),
+		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), cmdline.YesFlag(&o.yes)}, o.source.Flags()...),
 		Action: cmdline.Action(deleteBackup, o),
 	}
 }

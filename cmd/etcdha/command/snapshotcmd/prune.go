@@ -76,9 +76,6 @@ a day. Without --keep-moments, captured changes are kept after the newest two ba
 }
 
 func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
-	if len(c.Args) > 0 {
-		return fail.Usagef("snapshot prune takes no arguments: the --keep flags decide what it removes")
-	}
 	o.apply = o.apply && !c.DryRun
 	if err := o.complete(c); err != nil {
 		return err

@@ -161,8 +161,6 @@ func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snap
 // chooseTarget sets where the snapshot goes beside the stores, and how it is sealed.
 func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) error {
 	switch {
-	case len(c.Args) > 1:
-		return fail.Usagef("snapshot save takes one FILE, not %d", len(c.Args))
 	case len(c.Args)+len(o.store.URLs.Value()) == 0:
 		return fail.WithHint(fail.Usagef("nowhere to save to"), "give a FILE, or --store, or both")
 	case len(c.Args) == 0:

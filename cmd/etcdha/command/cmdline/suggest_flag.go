@@ -1,0 +1,73 @@
+package cmdline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+	"github.com/xrash/smetrics"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// flagSynonyms are the words of other programs, and of our other commands, for a flag.
+var flagSynonyms = map[string][]string{
+	"repo": {"store"}, "r": {"store"}, "bucket": {"store"}, "storage": {"store"},
+	"json": {"write-out"}, "yaml": {"write-out"}, "format": {"write-out"},
+	"verbose": {"log-level"}, "v": {"log-level"}, "debug": {"log-level"}, "silent": {"quiet"}, "q": {"quiet"},
+	"c": {"config"}, "f": {"file", "target"}, "n": {"dry-run"}, "y": {"apply"}, "yes": {"apply"},
+	"timeout": {"wait"}, "period": {"interval"}, "revision": {"rev"}, "time": {"at"},
+	"recipient": {"encrypt-to"}, "ca-file": {"cacert"}, "cert-file": {"cert"}, "key-file": {"key"},
+	"encryption-provider-config": {"encryption-config"}, "initial-advertise-peer-urls": {"peer-urls"},
+}
+
+// minFlagPart is the length from which a part of a name suggests the whole name.
+const minFlagPart = 3
+
+// UnknownFlag returns the error for a flag that a command does not have. It suggests similar flags.
+func UnknownFlag(c *cli.Command, name string) error {
+	flags, hint := c.VisibleFlags(), c.HelpName+" --help lists the flags"
+	if isGroup := len(c.Flags) == 0; isGroup {
+		hint = c.HelpName + " --help lists the commands"
+		if _, ok := FlagsBelow(c)[name]; ok {
+			return fail.WithHint(fail.Usagef("%s needs a command", c.HelpName), "%s", hint)
+		}
+		Walk(c.Subcommands, func(below *cli.Command) { flags = append(flags, below.VisibleFlags()...) })
+	}
+	return fail.WithHint(fail.Usagef("unknown flag %s", Dashed(name)), "%s%s", didYouMean(suggestFlags(flags, name)), hint)
+}
+
+// Dashed returns the name of a flag as the user types it.
+func Dashed(name string) string {
+	if len(name) == 1 {
+		return "-" + name
+	}
+	return "--" + name
+}
+
+// suggestFlags returns the flags that match the strictest rule that any flag matches.
+func suggestFlags(flags []cli.Flag, typed string) (found []string) {
+	word := strings.ReplaceAll(strings.ToLower(typed), "_", "-")
+	within := func(wrong int) func(string) bool { // letters; two swapped ones count twice
+		return func(name string) bool {
+			return smetrics.WagnerFischer(word, name, 1, 1, 1) <= min(wrong, (len(word)-1)/2)
+		}
+	}
+	isSynonym := func(name string) bool { return slices.Contains(flagSynonyms[word], name) }
+	hasPart := func(name string) bool { return len(word) >= minFlagPart && strings.Contains("-"+name, "-"+word) }
+	isPart := func(name string) bool { return strings.HasPrefix(word, name+"-") }
+	isShuffled := func(name string) bool { return slices.Equal(sortedLetters(word), sortedLetters(name)) }
+	for _, matches := range []func(string) bool{isSynonym, isShuffled, within(1), hasPart, within(2), isPart} {
+		for _, f := range flags {
+			if name := Dashed(f.Names()[0]); slices.ContainsFunc(f.Names(), matches) && !slices.Contains(found, name) {
+				found = append(found, name)
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found
+}
+
+func sortedLetters(word string) []byte { return slices.Sorted(slices.Values([]byte(word))) }
