@@ -65,6 +65,8 @@ type Run struct {
 	Unlocked bool
 	// Audited takes the result of the job audit for the record of the run. It may be nil.
 	Audited func(*status.Audit)
+	// Saved takes the id of the backup of the job snapshot. It may be nil.
+	Saved func(id string)
 	// Beside reports that another instance may be active, and may defragment members meanwhile.
 	Beside bool
 }

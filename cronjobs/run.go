@@ -26,6 +26,7 @@ type run struct {
 	ends   time.Time                    // the deadline
 	window time.Time                    // when the next slot is due; zero: never
 	audit  atomic.Pointer[status.Audit] // of the last try; one that hangs may still set it
+	backup atomic.Value                 // its id, a string
 }
 
 // run waits for its turn, runs the slot that is due then, and records it. It returns false if
@@ -64,6 +65,7 @@ func (t *term) complete(ctx context.Context, j *job, p plan, leave func()) (stat
 		return r.record, err
 	}
 	r.record.Finished, r.record.Passed, r.record.Summary, r.record.Audit = plain(c.o.Now()), err == nil, summary, r.audit.Load()
+	r.record.Backup, _ = r.backup.Load().(string)
 	if err != nil {
 		r.record.Error, r.record.Hint, r.record.Kind = err.Error(), fail.Hint(err), kind(err)
 	}
@@ -142,7 +144,8 @@ func (r *run) try(ctx context.Context) (summary string, err error) {
 	r.record.Attempts++
 	o.cluster.show(r.job, r.record.Started, r.record.Attempts)
 	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts,
-		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.beside, Audited: r.audit.Store})
+		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.beside, Audited: r.audit.Store,
+		Saved: func(id string) { r.backup.Store(id) }})
 }
 
 // hasTime reports whether another attempt may start after a pause.

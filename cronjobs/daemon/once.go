@@ -16,6 +16,7 @@ type Outcome struct {
 	Summary string
 	Took    time.Duration
 	Err     error
+	Backup  string // id of the backup that the job snapshot has stored, even if another store has failed
 }
 
 // Once runs the job of Single now, for each of its clusters. A failure of one cluster does not affect the others.
@@ -36,7 +37,7 @@ func (s *Service) Once(ctx context.Context, done func(Outcome)) error {
 			if err != nil {
 				failed = append(failed, fmt.Errorf("%s of %s: %w", job, name, err))
 			}
-			done(Outcome{Cluster: name, Summary: r.Summary, Took: r.Finished.Sub(r.Started), Err: err})
+			done(Outcome{Cluster: name, Summary: r.Summary, Took: r.Finished.Sub(r.Started), Err: err, Backup: r.Backup})
 			return nil
 		})
 	}

@@ -43,6 +43,9 @@ func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error)
 			s.failed = append(s.failed, err)
 		}
 	}
+	if len(s.kept) > 0 && run.Saved != nil {
+		run.Saved(s.kept[0].backup.ID)
+	}
 	if err := ctx.Err(); err != nil {
 		return s.summary(), errors.Join(append(s.failed, stuck(s.asked), err)...)
 	}

@@ -263,6 +263,8 @@ type Record struct {
 	Schedule string `json:"schedule,omitempty"`
 	// Audit is the result of the job audit; nil for other jobs, and if it could not be made.
 	Audit *Audit `json:"audit,omitempty"`
+	// Backup is the id of the backup of the job snapshot. Only the process that ran the job knows it.
+	Backup string `json:"-"`
 	// LastSuccess is set in the record of a failed run: the end of the last run that passed. Zero: not known.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
 }

@@ -40,6 +40,9 @@ type daemonOptions struct {
 	grace       time.Duration
 	leaderElect bool
 	service     serviceOptions
+	format      option.Format // for once
+
+	result onceResult
 }
 
 // serviceOptions are the flags of the daemon and of its check.
@@ -70,10 +73,10 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 				Usage:       "with --once verify-foreign: `NAME` of a snapshot that has lost data on purpose",
 			},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
-			o.service.instanceFlag(), cmdline.DryRunFlag(),
+			o.service.instanceFlag(), cmdline.DryRunFlag(), o.format.ResultFlag(),
 			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true, Usage: "run the jobs of a cluster only while this instance is its leader"},
 		}, o.service.electionFlags()),
-		Action:      cmdline.Action(runDaemon, o),
+		Action:      cmdline.Action(runWithResult, o),
 		Subcommands: []*cli.Command{daemonCheckCommand(), daemonManifestCommand()},
 	}
 }
@@ -177,7 +180,7 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return nil
 	}
 	if once {
-		return runOnce(ctx, c, s)
+		return runOnce(ctx, c, s, &o.result)
 	}
 	if c.IsTyped("cluster") {
 		return fail.WithHint(fail.Usagef("--cluster is for --once"), "the daemon runs what the file says for every cluster in it")
@@ -185,12 +188,13 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	return s.Run(ctx, reload)
 }
 
-func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service) error {
+func runOnce(ctx context.Context, c *cmdline.Call, s *daemon.Service, result *onceResult) error {
 	width := 0 // of the longest name
 	for _, cluster := range s.File().Clusters {
 		width = max(width, len(cluster.Name))
 	}
 	return s.Once(ctx, func(r daemon.Outcome) {
+		result.add(c, r)
 		if r.Err != nil {
 			fmt.Fprintf(c.Stdout, "%s  %-*s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), width, r.Cluster, s.Single.Job)
 			return

@@ -12,5 +12,6 @@ func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
 		released.Fields("daemon check", checkedFile{}),
 		released.Fields("status", []verdictJSON{}),
+		released.Fields("daemon --once", onceResult{}),
 	))
 }

@@ -142,6 +142,7 @@ func printLoss(c *cmdline.Call, after *recovery.Moment, isRollback bool) {
 // progress prints what the hosts are doing, and the end of each step.
 type progress struct {
 	call      *cmdline.Call
+	result    *result
 	began     time.Time
 	hadWork   bool
 	mayGiveUp bool // a rollback has not gone further than its backup of the present
@@ -189,6 +190,7 @@ func (p *progress) did(step *recovery.Step, took time.Duration, printed string, 
 	defer p.mu.Unlock()
 	clear(p.shown)
 	p.hadWork = true
+	p.result.Steps = append(p.result.Steps, doneStep{option.NewOutcome(p.call, err), newStepResult(step), took.Seconds()})
 	w := p.call.Stdout
 	mark := console.Paint(w, console.Green, "ok  ")
 	if err != nil {

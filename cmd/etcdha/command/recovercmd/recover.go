@@ -31,7 +31,9 @@ type recoverOptions struct {
 	dryRun, yes          bool
 	seal                 option.Seal
 	store                option.Store
+	format               option.Format
 
+	result   result
 	wanted   recovery.Rollback // by --at
 	unusable error             // why the hosts do not get the stores of the default file
 }
@@ -66,9 +68,10 @@ If it is interrupted, run it again. With --at, the whole cluster goes back in ti
 			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the change log"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
 			yes,
+			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags()),
 		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
-		Action:      cmdline.Action(recoverAll, o),
+		Action:      cmdline.Action(recoverWithResult, o),
 	}
 }
 
@@ -93,7 +96,7 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		return err
 	}
 	defer hosts.Close()
-	p := &progress{call: c, began: cmdline.Now(), shown: make(map[string]shownLine)}
+	p := &progress{call: c, result: &o.result, began: cmdline.Now(), shown: make(map[string]shownLine)}
 	hosts.Progress = p.report
 	if err := hosts.Connect(ctx, cmdline.SplitLists(o.hosts.Value()...)); err != nil {
 		return err
@@ -125,6 +128,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	v, err := r.Run(ctx)
 	if err == nil {
 		endpoint := r.AwaitEndpoint(ctx, v)
+		o.result.setEnd(v, p.hadWork)
 		o.printOutcome(c, v, p, endpoint)
 		printDeadNodes(ctx, v, hosts, p)
 		o.printServices(c, v, hosts.IsHere)
@@ -177,6 +181,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	}
 	preview, err := previewOf(ctx, v, hosts)
 	if err == nil {
+		o.result.setPlan(v, plan)
 		printPlan(c, v, plan, preview)
 	}
 	return plan, err
@@ -233,6 +238,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	}
 	obstacles := v.Obstacles()
 	for _, err := range obstacles {
+		o.result.Obstacles = append(o.result.Obstacles, err.Error())
 		console.Printf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), err.Error())
 	}
 	if len(obstacles) > 0 {

@@ -21,6 +21,9 @@ type restoreCheckOptions struct {
 	spoolDir string
 	moment   option.Moment
 	source   option.Source
+	format   option.Format
+
+	result checkResult
 }
 
 func restoreCheckCommand() *cli.Command {
@@ -32,8 +35,8 @@ func restoreCheckCommand() *cli.Command {
 		ArgsUsage: option.FileOrID,
 		Description: `Run it when the restored cluster serves. It reads the cluster and changes nothing. The exit
 code is 10 if something is missing.`,
-		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
-		Action: cmdline.Action(checkRestored, o),
+		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
+		Action: cmdline.Action(checkWithResult, o),
 	}
 }
 
@@ -64,6 +67,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	}
 	console.Printf(c.Stdout, "Cluster %x, compared with %s\n", is.Members.ClusterID, src.Name)
 	checks := was.Compare(is)
+	o.result.Snapshot, o.result.Checks = src.Name, checks
 	console.PrintChecks(c.Stdout, checks)
 	if was.Kubernetes {
 		printRemaining(ctx, c, src, is, o.source.Etcd)

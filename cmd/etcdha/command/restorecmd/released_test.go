@@ -11,5 +11,7 @@ import (
 func TestReleasedJSON(t *testing.T) {
 	released.Check(t, "testdata/released-json.txt", slices.Concat(
 		released.Fields("restore salvage", salvageOutput{}),
+		released.Fields("restore", restoreResult{}),
+		released.Fields("restore check", checkResult{}),
 	))
 }

@@ -40,7 +40,9 @@ type restoreOptions struct {
 	preview          previewOptions
 	spoolDir         string
 	source           option.Source
+	format           option.Format
 
+	result   restoreResult
 	fallBack func(why error) *source.Source // returns the standby in place of a store that the user has not named; may be nil
 }
 
@@ -68,6 +70,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
 		option.SpoolFlag(&o.spoolDir),
+		o.format.ResultFlag(),
 	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())
 }
 
@@ -83,7 +86,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 		ArgsUsage:   fileIDOrDirs,
 		Flags:       o.flags(),
 		Subcommands: []*cli.Command{rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(), restoreFilesCommand(), kubeadmConfigCommand(), runbookCommand()},
-		Action:      cmdline.Action(restoreMember, o),
+		Action:      cmdline.Action(restoreWithResult, o),
 	}
 }
 
@@ -92,7 +95,7 @@ func EtcdctlRestoreCommand() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{
 		Name: "restore", Hidden: true, Usage: "the same as etcdha restore", ArgsUsage: fileIDOrDirs,
-		Flags: o.flags(), Action: cmdline.Action(restoreMember, o),
+		Flags: o.flags(), Action: cmdline.Action(restoreWithResult, o),
 	}
 }
 
@@ -146,6 +149,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	if err != nil {
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
+	o.result = restoreResult{Snapshot: src.Name, Revision: result.Report.CurrentRevision(), Member: newRestoredMember(o.member, result)}
 	if notRaised && !warned && result.Report.Values.HasKubernetes() {
 		c.Log.Warn(notRaisedText)
 	}
@@ -184,6 +188,7 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	if err := cmp.Or(ctx.Err(), o.server().Check(storage)); err != nil {
 		return err
 	}
+	o.result = restoreResult{Snapshot: src.Name, Revision: revision}
 	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDirOf(o.member))
 	printUnknownVersion(c.Stdout, o.server(), storage)
 	return nil

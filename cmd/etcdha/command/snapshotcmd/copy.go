@@ -27,6 +27,9 @@ type copyOptions struct {
 	to     string
 	seal   option.Seal
 	source option.Source
+	format option.Format
+
+	result copyResult
 }
 
 func copyCommand() *cli.Command {
@@ -46,8 +49,9 @@ recipients need an --identity. --sign-key signs the copy of a signed backup agai
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
 			&cli.StringFlag{Name: "to", Destination: &o.to, Action: cmdline.NotEmpty("to"), Usage: "`URL` or directory of the target store"},
+			o.format.ResultFlag(),
 		}, o.keyFlags(), o.source.Flags()),
-		Action: cmdline.Action(copyToStore, o),
+		Action: cmdline.Action(copyWithResult, o),
 	}
 }
 
@@ -76,6 +80,9 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return err
 	}
 	if c.Would("copy %s, unless the other store has them", english.Plural(len(backups), "backup", "")) { // opening the target can create it
+		for _, b := range backups {
+			o.result.add(c, b.ID, snapshot.Copied{}, nil)
+		}
 		return unreadable
 	}
 	to, err := o.source.Store.Open(ctx, c, o.to, true)
@@ -85,6 +92,16 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
 		return fail.WithHint(fail.Usagef("--to is the store of the backups, which never change"), "encrypt them to another directory or prefix")
 	}
+	o.warn(ctx, c, backups, to, seal)
+	if err := cmp.Or(o.copyTo(ctx, c, backups, to, seal), unreadable); err != nil {
+		return err
+	}
+	console.PrintNext(c.Stdout, "etcdha snapshot list%s", o.source.Store.RepeatFor(c, o.to))
+	return nil
+}
+
+// warn logs what the copies will lack: encryption, and the captured changes.
+func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []storedBackup, to storage.Store, seal snapshot.CopyOptions) {
 	if seal.Recipients == nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.Encryption == nil }) {
 		option.WarnUnencrypted(c.Log, o.to, to)
 	}
@@ -96,11 +113,6 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		c.Log.Warn("the captured changes are not copied, only backups",
 			"hint", "etcdha snapshot get now FILE keeps the newest state; to have all changes in both stores, capture into both")
 	}
-	if err := cmp.Or(copyBackups(ctx, c, backups, to, seal), unreadable); err != nil {
-		return err
-	}
-	console.PrintNext(c.Stdout, "etcdha snapshot list%s", o.source.Store.RepeatFor(c, o.to))
-	return nil
 }
 
 // encryption reads the keys with which backups are encrypted on their way.
@@ -167,14 +179,16 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 	return all, fmt.Errorf("%s could not be read or copied, such as %s: %w", text.Count(len(problems), "backup"), first.ID, first.Err)
 }
 
-// copyBackups copies one backup after the other. It continues after a damaged backup,
+// copyTo copies one backup after the other. It continues after a damaged backup,
 // and stops if a store is unavailable.
-func copyBackups(ctx context.Context, c *cmdline.Call, backups []storedBackup, to storage.Store, seal snapshot.CopyOptions) error {
+func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedBackup, to storage.Store, seal snapshot.CopyOptions) error {
 	w := c.Stdout
+	o.result.To = to.String()
 	var failed []error
-	for _, b := range backups {
+	for _, b := range all {
 		b.catalog.Progress = c.Progress("copy")
 		copied, err := b.catalog.CopyWith(ctx, b.Backup, to, seal)
+		o.result.add(c, b.ID, copied, err)
 		switch {
 		case err != nil && (errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil):
 			return errors.Join(append(failed, err)...)

@@ -22,5 +22,7 @@ func TestReleasedJSON(t *testing.T) {
 		released.Fields("snapshot prune", planJSON{}),
 		released.Fields("snapshot status", statusOutput{}),
 		released.Fields("snapshot verify", console.ChecksOutput{}),
+		released.Fields("snapshot save", saveResult{}),
+		released.Fields("snapshot copy", copyResult{}),
 	))
 }

@@ -30,7 +30,9 @@ type saveOptions struct {
 	seal                 option.Seal
 	store                option.Store
 	etcd                 option.Connection
+	format               option.Format
 
+	result         saveResult
 	printsManifest bool // in place of the text for people
 }
 
@@ -72,9 +74,9 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Usage: "data `DIRECTORY` of the member on this host (default: that of the running etcd)"},
 			option.WithFilesFlag(&o.files),
 			option.SpoolFlag(&o.spoolDir),
-			option.UnusedWriteOutFlag(),
+			o.format.ResultFlag(),
 		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets a backup; may be repeated"), o.etcd.Flags()),
-		Action: cmdline.Action(save, o),
+		Action: cmdline.Action(saveWithResult, o),
 	}
 }
 
@@ -139,6 +141,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	}
 	saved, err := snapshot.Save(ctx, s)
 	if saved != nil {
+		o.result.add(saved, s.File)
 		err = errors.Join(err, o.print(c, s, saved, urls))
 	}
 	return errors.Join(err, lost)

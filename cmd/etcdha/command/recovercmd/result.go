@@ -1,0 +1,73 @@
+package recovercmd
+
+import (
+	"context"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+// result is the JSON output of recover.
+type result struct {
+	option.Outcome
+	Diagnosis string       `json:"diagnosis,omitempty"`
+	Plan      []stepResult `json:"plan"` // the last one that was shown
+	Steps     []doneStep   `json:"steps"`
+	Obstacles []string     `json:"obstacles,omitempty"` // that a dry run finds in a cluster that serves
+	LossAfter *moment      `json:"lossAfter,omitempty"`
+	OldData   []string     `json:"oldData,omitempty"` // as HOST:PATH
+	Undo      string       `json:"undo,omitempty"`    // the backup of the cluster that a rollback has replaced
+}
+
+type stepResult struct {
+	Step  string   `json:"step"`
+	Hosts []string `json:"hosts"`
+}
+
+type doneStep struct {
+	option.Outcome
+	stepResult
+	Seconds float64 `json:"seconds"`
+}
+
+// moment is a [recovery.Moment] with the names of its fields in JSON.
+type moment struct {
+	Revision int64     `json:"revision"`
+	Time     time.Time `json:"time,omitzero"`
+}
+
+func recoverWithResult(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+	o.result.Plan, o.result.Steps = []stepResult{}, []doneStep{}
+	return o.format.PrintResult(c, &o.result, func() error { return recoverAll(ctx, c, o) })
+}
+
+func newStepResult(step *recovery.Step) stepResult {
+	r := stepResult{Step: string(step.Kind)}
+	for _, h := range step.On {
+		r.Hosts = append(r.Hosts, h.Name)
+	}
+	return r
+}
+
+func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
+	r.Diagnosis, r.Plan = v.Diagnosis(), r.Plan[:0]
+	for _, step := range plan.Steps {
+		r.Plan = append(r.Plan, newStepResult(step))
+	}
+	if len(plan.Steps) > 0 && plan.Loss != nil {
+		r.LossAfter = (*moment)(plan.Loss)
+	}
+}
+
+// setEnd records the state of the hosts after the last step.
+func (r *result) setEnd(v *recovery.View, hadWork bool) {
+	r.Diagnosis = v.Diagnosis()
+	if hadWork {
+		r.LossAfter, r.OldData = (*moment)(v.Loss()), v.OldData()
+	}
+	if rollback := v.RolledBack(); rollback != nil && rollback.Saved != nil {
+		r.Undo = rollback.Saved.ID
+	}
+}

@@ -1,0 +1,70 @@
+package snapshotcmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// saveResult is the JSON output of snapshot save.
+type saveResult struct {
+	option.Outcome
+	ID         string          `json:"id,omitempty"`
+	Stores     []string        `json:"stores"` // that have the backup
+	File       string          `json:"file,omitempty"`
+	Revision   int64           `json:"revision,omitempty"`
+	TotalKeys  *int64          `json:"totalKeys,omitempty"`
+	Size       int64           `json:"size,omitempty"` // bytes before compression
+	Suspicious string          `json:"suspicious,omitempty"`
+	Checks     snapshot.Checks `json:"checks,omitempty"`
+}
+
+func saveWithResult(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
+	if slices.Contains(c.Args, "-") && !o.format.ForPeople() { // not an error, because released versions accept this line
+		c.Log.Warn("--write-out has no effect, because the snapshot goes to stdout")
+		o.format = option.Simple
+	}
+	o.result.Stores = []string{}
+	return o.format.PrintResult(c, &o.result, func() error { return save(ctx, c, o) })
+}
+
+func (r *saveResult) add(saved *snapshot.Saved, file string) {
+	r.Revision, r.TotalKeys, r.Size, r.Checks = saved.Report.CurrentRevision(), &saved.Report.TotalKeys, saved.Size, saved.Checks
+	if saved.File {
+		r.File = file
+	}
+	for _, stored := range saved.Stores {
+		if stored.Err != nil {
+			continue
+		}
+		r.ID, r.Suspicious = stored.Backup.ID, cmp.Or(r.Suspicious, stored.Backup.Suspicious)
+		r.Stores = append(r.Stores, stored.Catalog.Store.String())
+	}
+}
+
+// copyResult is the JSON output of snapshot copy.
+type copyResult struct {
+	option.Outcome
+	To      string         `json:"to,omitempty"`
+	Backups []copiedBackup `json:"backups"`
+}
+
+type copiedBackup struct {
+	option.Outcome
+	ID     string `json:"id"`
+	Copied bool   `json:"copied"` // false if the store had it already
+}
+
+func copyWithResult(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
+	o.result.Backups = []copiedBackup{}
+	return o.format.PrintResult(c, &o.result, func() error { return copyToStore(ctx, c, o) })
+}
+
+func (r *copyResult) add(c *cmdline.Call, id string, copied snapshot.Copied, err error) {
+	outcome := option.NewOutcome(c, cmp.Or(err, copied.Damaged))
+	r.Backups = append(r.Backups, copiedBackup{Outcome: outcome, ID: id, Copied: copied.Data && err == nil})
+}
