@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 const (
@@ -26,20 +27,19 @@ func (r *rewiring) byAgents() {
 	cp1.serves(r.members...)
 	cp1.eventually("! ls -A /etc/kubernetes/manifests | grep '^[.]'")
 
-	wanted, target := []*node{r.members[1], r.members[2], w4}, "members:\n"
-	for _, n := range wanted {
-		target += fmt.Sprintf("- {name: %s, peerURLs: ['https://%s:2380']}\n", n.name, n.address)
-	}
-	cp1.write("target.yaml", target)
-	line := "etcdha member apply --target=target.yaml --no-backup --yes --wait=10m"
+	wanted := []*node{r.members[1], r.members[2], w4}
+	example := manual.Examples(r.t, "README.md")[0]
+	line := strings.Replace(example.Command, "192.0.2.14", w4.address, 1)
 	if r.lab.Version().ForgetsPromotions() {
 		cp1.prints(line, 11, "can forget a promotion", "upgrade every member")
 		line += " --force-unsafe='etcd is upgraded later'"
 	}
-	apply := cp1.start(line)
+	replace := cp1.start(line)
 	cp1.eventually("etcdha member list | grep " + w4.address)
 	asUnit(w4, "existing", append(wanted, r.members[0])...)
-	check(r.t, apply.wait().err())
+	replaced := replace.wait()
+	check(r.t, replaced.err())
+	example.Check(r.t, replaced.stderr)
 	cp1.lists(memberNames, "w2", "w3", "w4")
 	cp1.serves(wanted...)
 	r.cp2.serves(wanted...)

@@ -7,9 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
-const recoveryKey = "etcdha-recovery-key.txt"
+const (
+	recoveryKey = "etcdha-recovery-key.txt"
+	tutorial    = "docs/tutorial.md"
+)
 
 // followTutorial runs the lines of docs/tutorial.md.
 func (l *life) followTutorial() {
@@ -27,17 +32,21 @@ func (l *life) followTutorial() {
 	for _, n := range l.members {
 		n.installPackage()
 	}
-	find(l.t, "etcdha member guard", at.types(setUp))
+	printed := at.types(setUp)
+	find(l.t, "etcdha member guard", printed)
+	manual.Shows(l.t, tutorial, "etcdha init --store", printed)
 	l.outside.must("grep 'this is a test of etcdha' events")
 	l.takeKeyAway()
 	for _, n := range l.members {
 		n.types(guard)
 	}
 	at.types(start)
-	at.eventually(status)
+	manual.Shows(l.t, tutorial, "etcdha status", at.eventually(status))
 	at.types(lose)
-	deleted := find(l.t, `(\d+) +deleted`, at.eventually(strings.TrimSpace(search)+" | grep ' deleted'"))
-	at.types(strings.Replace(getBack, "REVISION", deleted, 1))
+	deletion := at.eventually(strings.TrimSpace(search) + " | grep ' deleted'")
+	manual.Shows(l.t, tutorial, "etcdha snapshot log", deletion)
+	getBack = strings.Replace(getBack, "REVISION", find(l.t, `(\d+) +deleted`, deletion), 1)
+	manual.Shows(l.t, tutorial, "etcdha snapshot extract", at.must(getBack))
 	at.must("kubectl get configmap greeting -o yaml | grep 'text: hello'")
 	l.firstDay = at.must("kubectl get configmap greeting -o jsonpath={.metadata.resourceVersion}")
 

@@ -74,15 +74,18 @@ func (c *Cluster) writeConfig(m *Server, state, initialCluster string) error {
 	return os.WriteFile(m.config, data, 0o600)
 }
 
+// defaultValidity is longer than any rehearsal.
+const defaultValidity = 7 * 24 * time.Hour
+
 // writeCertificates creates certificates for the members and for clients, signed by a CA
 // whose key is not stored. The client of etcd is named root: that user has all permissions
 // if authentication is on in the snapshot. A kube-apiserver gives them to a group.
-func writeCertificates(dir string, now time.Time) error {
+func writeCertificates(dir string, now time.Time, validFor time.Duration) error {
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	ca := certificate("etcdha throwaway CA", now)
+	ca := certificate("etcdha throwaway CA", now, validFor)
 	ca.IsCA, ca.BasicConstraintsValid = true, true
 	ca.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, ca, ca, caKey.Public(), caKey)
@@ -104,7 +107,7 @@ func writeCertificates(dir string, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		template := certificate(c.name, now)
+		template := certificate(c.name, now, validFor)
 		template.Subject.Organization = c.groups
 		template.IPAddresses = []net.IP{net.IPv4(127, 0, 0, 1), net.ParseIP(PeerAddress)}
 		template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}
@@ -127,12 +130,12 @@ func writeCertificates(dir string, now time.Time) error {
 	return nil
 }
 
-func certificate(name string, now time.Time) *x509.Certificate {
+func certificate(name string, now time.Time, validFor time.Duration) *x509.Certificate {
 	return &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes([]byte(rand.Text()[:16])),
 		Subject:      pkix.Name{CommonName: name},
 		NotBefore:    now.Add(-time.Hour), // clocks of the children may differ a little
-		NotAfter:     now.Add(7 * 24 * time.Hour),
+		NotAfter:     now.Add(validFor),
 	}
 }
 

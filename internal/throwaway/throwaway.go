@@ -7,6 +7,7 @@
 package throwaway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ type Options struct {
 	Memory  int64    // bytes that the Go runtime of a member tries to keep to; 0: no limit
 	Sync    bool     // members sync their writes, as others do, and are slower
 	Now     func() time.Time
+
+	ValidFor time.Duration // of the certificates; 0: a week
 
 	// PeerProxy, if it is set, returns the URL of the HTTP proxy through which the
 	// member of that name reaches the others. The host of peer URLs is then
@@ -88,7 +91,7 @@ func New(o Options) (*Cluster, error) {
 }
 
 func (c *Cluster) prepare() error {
-	if err := writeCertificates(c.Dir, c.options.Now()); err != nil {
+	if err := writeCertificates(c.Dir, c.options.Now(), cmp.Or(c.options.ValidFor, defaultValidity)); err != nil {
 		return err
 	}
 	ports, err := c.freePorts(2 * c.options.Members)

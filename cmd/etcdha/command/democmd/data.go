@@ -1,111 +1,103 @@
 package democmd
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 
-	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 )
 
 // The demonstration writes what the API server of a small cluster would.
 const (
-	demoPods   = 300
-	demoEvents = 200
-	demoPod    = "/registry/pods/default/web-7"
+	apps        = 100       // each has a Pod, a Secret and an Event
+	eventTTL    = time.Hour // the default of kube-apiserver
+	samplePod   = "/registry/pods/default/web-7"
+	greetingKey = "/registry/configmaps/default/greeting"
 )
 
-type demoWriter struct {
-	client *clientv3.Client
-}
-
-// fill writes objects, leases, deletes and a compaction.
-func (w *demoWriter) fill(ctx context.Context) (summary string, err error) {
-	for i := range demoPods {
-		if err := w.put(ctx, fmt.Sprintf("/registry/pods/default/web-%d", i), "Pod", 1200); err != nil {
-			return "", err
-		}
-	}
-	for i := range demoPods / 10 {
-		if err := w.put(ctx, fmt.Sprintf("/registry/secrets/default/token-%d", i), "Secret", 400); err != nil {
-			return "", err
-		}
-		if err := w.put(ctx, fmt.Sprintf("/registry/leases/kube-node-lease/node-%d", i), "Lease", 150); err != nil {
-			return "", err
-		}
-	}
-	if err := w.putValue(ctx, "/registry/example.com/widgets/default/one", `{"apiVersion":"example.com/v1","kind":"Widget"}`); err != nil {
-		return "", err
-	}
-	lease, err := w.client.Grant(ctx, int64(time.Hour/time.Second))
+// fill writes objects, and compacts a part of their history.
+func (c client) fill(ctx context.Context) error {
+	var lease *clientv3.LeaseGrantResponse
+	err := retry(ctx, func(ctx context.Context) (err error) {
+		lease, err = c.Grant(ctx, int64(eventTTL/time.Second))
+		return err
+	})
 	if err != nil {
-		return "", err
+		return err
 	}
-	for i := range demoEvents {
-		if err := w.put(ctx, fmt.Sprintf("/registry/events/default/web.%04x", i), "Event", 300, clientv3.WithLease(lease.ID)); err != nil {
-			return "", err
-		}
-	}
-	deleted, err := w.client.Delete(ctx, "/registry/pods/default/web-2", clientv3.WithPrefix())
-	if err != nil {
-		return "", err
-	}
-	if _, err := w.client.Compact(ctx, deleted.Header.Revision-demoEvents/2, clientv3.WithCompactPhysical()); err != nil {
-		return "", err
-	}
-	// Changes after the compaction, because HashKV depends on both.
-	for i := range demoPods / 10 {
-		if err := w.put(ctx, fmt.Sprintf("/registry/leases/kube-node-lease/node-%d", i), "Lease", 150); err != nil {
-			return "", err
-		}
-	}
-	return fmt.Sprintf("%d pods, %d events on a lease, Secrets, node leases, one custom resource; %d deleted; history compacted",
-		demoPods, demoEvents, deleted.Deleted), nil
-}
-
-// put writes a value that begins as Kubernetes' protobuf encoding does.
-func (w *demoWriter) put(ctx context.Context, key, kind string, size int, opts ...clientv3.OpOption) error {
-	value := "k8s\x00\n\x0b\n\x02v1\x12\x05" + kind + strings.Repeat(key, size/len(key)+1)[:size]
-	return w.putValue(ctx, key, value, opts...)
-}
-
-// putValue repeats a failed write, as a kubelet would: on a busy host, an election can happen at any time.
-func (w *demoWriter) putValue(ctx context.Context, key, value string, opts ...clientv3.OpOption) error {
-	const tries, pause = 10, 200 * time.Millisecond
-	for try := 1; ; try++ {
-		_, err := w.client.Put(ctx, key, value, opts...)
-		if err == nil || try == tries || timer.Sleep(ctx, pause) != nil {
+	for i := range apps {
+		if err := c.createApp(ctx, fmt.Sprintf("web-%d", i), lease.ID); err != nil {
 			return err
 		}
 	}
+	if _, err := c.Compact(ctx, apps, clientv3.WithCompactPhysical()); err != nil {
+		return err
+	}
+	return c.loseGreeting(ctx)
 }
 
-// keepWriting updates node leases, as kubelets do, until stop is called, which
-// returns how many writes were acknowledged.
-func (w *demoWriter) keepWriting(ctx context.Context) (stop func() (int64, error)) {
-	ctx, cancel := context.WithCancel(ctx)
-	var acknowledged atomic.Int64
-	done := make(chan error, 1)
-	go func() {
-		for i := 0; ; i++ {
-			err := w.put(ctx, fmt.Sprintf("/registry/leases/kube-node-lease/node-%d", i%(demoPods/10)), "Lease", 150)
-			if ctx.Err() != nil {
-				done <- nil
-				return
-			}
-			if err != nil {
-				done <- err
-				return
-			}
-			acknowledged.Add(1)
-		}
-	}()
-	return func() (int64, error) {
-		cancel()
-		return acknowledged.Load(), <-done
+// loseGreeting creates and deletes the ConfigMap that docs/first-steps.md looks for.
+func (c client) loseGreeting(ctx context.Context) error {
+	if err := c.renewLease(ctx); err != nil {
+		return err
 	}
+	if err := c.create(ctx, "ConfigMap", "greeting", &corev1.ConfigMap{Data: map[string]string{"text": "hello"}}); err != nil {
+		return err
+	}
+	if err := c.write(ctx, clientv3.OpDelete(greetingKey)); err != nil {
+		return err
+	}
+	return c.renewLease(ctx)
+}
+
+// renewLease writes the Lease of a node. snapshot log takes the time of a change from the Leases before and after it.
+func (c client) renewLease(ctx context.Context) error {
+	return c.create(ctx, "Lease", "node-1", &coordinationv1.Lease{
+		TypeMeta:   metav1.TypeMeta{APIVersion: coordinationv1.SchemeGroupVersion.String()},
+		ObjectMeta: metav1.ObjectMeta{Namespace: corev1.NamespaceNodeLease},
+		Spec:       coordinationv1.LeaseSpec{RenewTime: &metav1.MicroTime{Time: cmdline.Now()}},
+	})
+}
+
+func (c client) createApp(ctx context.Context, name string, events clientv3.LeaseID) error {
+	pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "web", Image: "nginx"}}}}
+	if err := c.create(ctx, "Pod", name, pod); err != nil {
+		return err
+	}
+	if err := c.create(ctx, "Secret", name, &corev1.Secret{Data: map[string][]byte{"token": []byte("demo")}}); err != nil {
+		return err
+	}
+	event := &corev1.Event{Reason: "Started", InvolvedObject: corev1.ObjectReference{Kind: "Pod", Name: name}}
+	return c.create(ctx, "Event", name, event, clientv3.WithLease(events))
+}
+
+type object interface {
+	runtime.Object
+	metav1.Object
+}
+
+// create stores an object with the key and the encoding that kube-apiserver uses. Its group and its namespace are optional.
+func (c client) create(ctx context.Context, kind, name string, o object, options ...clientv3.OpOption) error {
+	group := cmp.Or(o.GetObjectKind().GroupVersionKind().GroupVersion(), corev1.SchemeGroupVersion)
+	o.GetObjectKind().SetGroupVersionKind(group.WithKind(kind))
+	o.SetNamespace(cmp.Or(o.GetNamespace(), metav1.NamespaceDefault))
+	o.SetName(name)
+	o.SetCreationTimestamp(metav1.NewTime(cmdline.Now()))
+	var value bytes.Buffer
+	if err := protobuf.NewSerializer(nil, nil).Encode(o, &value); err != nil {
+		return fmt.Errorf("encode %s %s: %w", kind, name, err)
+	}
+	key := fmt.Sprintf("/registry/%ss/%s/%s", strings.ToLower(kind), o.GetNamespace(), name)
+	return c.write(ctx, clientv3.OpPut(key, value.String(), options...))
 }

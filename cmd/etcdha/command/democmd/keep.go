@@ -1,0 +1,144 @@
+package democmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/throwaway"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
+)
+
+// followPause is short enough that a new member seems to start at once.
+const followPause = time.Second
+
+// config is for the daemon and the commands of docs/first-steps.md. Its schedules are short enough to watch.
+const config = `server: {listen: "127.0.0.1:%d"}
+stores:
+  local: {url: backups}
+clusters:
+- name: demo
+  endpoints: [%s]
+  tls: {caFile: ca.crt, certFile: client.crt, keyFile: client.key}
+  stores: [local]
+  encryption:
+    recipients: [%s]
+    identityFiles: [backup.key]
+  keep: {last: 10}
+  jobs:
+    snapshot: {schedule: "@every 1m"}
+    rehearse: {schedule: "@every 5m"}
+    prune: {schedule: "@every 5m"}
+    health: {schedule: "@every 10s"}
+`
+
+// variables include the endpoints and the store, because values that the shell has for a real cluster would override the configuration.
+const variables = `
+  export DEMO=%s
+  export ETCDHA_CONFIG="$DEMO/etcdha.yaml" ETCDHA_STORE="$DEMO/backups"
+  export ETCDCTL_CERT="$DEMO/client.crt" ETCDCTL_KEY="$DEMO/client.key"
+  export ETCDCTL_CACERT="$DEMO/ca.crt"
+  export ETCDCTL_ENDPOINTS=%s
+  export PEER_M5=%s PEER_M6=%s
+  export PAGE=https://127.0.0.1:%d
+`
+
+// keepRunning prints how to use the cluster. Until the interrupt, it starts the members that the user adds, and rewires the manifest.
+func (d *demo) keepRunning(ctx context.Context) error {
+	ports, release, err := throwaway.FreePorts(1)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := d.writeConfig(ports[0]); err != nil {
+		return fmt.Errorf("write the configuration: %w", err)
+	}
+	d.Stdout = console.Unheld(d.Stdout) // the user needs the variables in spite of --quiet
+	if err := d.printVariables(ports[0]); err != nil {
+		return err
+	}
+	for timer.Sleep(ctx, followPause) == nil {
+		if len(d.connection().Endpoints) == 0 {
+			return errors.New("all members of the demo have stopped")
+		}
+		if err := errors.Join(d.startAdded(ctx), d.rewire(ctx)); err != nil && ctx.Err() == nil {
+			d.Log.Warn("cannot follow the members", "error", err)
+		}
+	}
+	return nil
+}
+
+// writeConfig writes the configuration, and creates its store and its key.
+func (d *demo) writeConfig(pagePort int) error {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return err
+	}
+	content := fmt.Appendf(nil, config, pagePort, strings.Join(d.connection().Endpoints, ", "), key.Recipient())
+	return errors.Join(
+		os.Mkdir(filepath.Join(d.live.Dir, "backups"), 0o700),
+		os.WriteFile(filepath.Join(d.live.Dir, "backup.key"), []byte(key.String()+"\n"), 0o600),
+		os.WriteFile(filepath.Join(d.live.Dir, "etcdha.yaml"), content, 0o600),
+	)
+}
+
+// printVariables reserves the addresses of two more members, and prints them with the connection.
+func (d *demo) printVariables(pagePort int) error {
+	m5, err5 := d.live.NewMember("m5")
+	m6, err6 := d.live.NewMember("m6")
+	dir, err := filepath.Abs(d.live.Dir)
+	if err := cmp.Or(err5, err6, err); err != nil {
+		return err
+	}
+	fmt.Fprintln(d.Stdout, "The cluster runs until Ctrl-C. Paste these lines into another terminal:")
+	fmt.Fprintf(d.Stdout, variables, text.Quote(dir), strings.Join(d.connection().Endpoints, ","), m5.PeerURL, m6.PeerURL, pagePort)
+	console.PrintNext(d.Stdout, "etcdha snapshot save")
+	return nil
+}
+
+// startAdded starts the etcd of each new member whose peer URL belongs to the demo.
+func (d *demo) startAdded(ctx context.Context) error {
+	connection := d.connection()
+	etcd := membership.Connect(connection, cmdline.Now)
+	defer etcd.Close()
+	o, err := membership.Observe(ctx, etcd, membership.ObserveOptions{Endpoints: connection.Endpoints, Now: cmdline.Now})
+	if err != nil {
+		return err
+	}
+	for _, m := range o.Members {
+		server := d.serverAt(m.PeerURLs)
+		if m.Started() || server == nil || !server.Exited() {
+			continue
+		}
+		if err := os.RemoveAll(server.DataDir); err != nil { // of a removed member with the same URL
+			return err
+		}
+		if err := d.live.Join(server, membership.NewMember(o, m.ID, server.Name).InitialCluster); err != nil {
+			return err
+		}
+		d.ok("started the etcd of %s", server.Name)
+	}
+	return nil
+}
+
+// serverAt returns the server with one of these peer URLs, or nil.
+func (d *demo) serverAt(peerURLs []string) *throwaway.Server {
+	for _, server := range d.live.Members {
+		if slices.Contains(peerURLs, server.PeerURL) {
+			return server
+		}
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package guides
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net/http"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/wait"
+)
+
+func TestFirstSteps(t *testing.T) {
+	t.Parallel()
+	s, temporary := newShell(t, "docs/first-steps.md"), t.TempDir()
+	// The variables of the demo have to override those of a real cluster.
+	s.prepare("export ETCDCTL_ENDPOINTS=unix://missing ETCDHA_STORE=missing TMPDIR=" + temporary)
+	s.toShown = []string{temporary, "/tmp"}
+	demo := s.starts("etcdha demo --keep")
+	s.prepare(strings.Join(regexp.MustCompile(`(?m)^ +export .*$`).FindAllString(demo.Log(), -1), "\n"))
+
+	s.repeats("etcdha status")
+	page := strings.TrimSpace(s.types("echo"))
+	daemon := s.starts("etcdha daemon")
+	deleted := regexp.MustCompile(`(\d+) +deleted`).FindStringSubmatch(s.types("etcdha snapshot log"))
+	if deleted == nil {
+		t.Fatal("the log has no deletion")
+	}
+	s.replace("--before 304", "--before "+deleted[1])
+	s.types("etcdha member add m6")
+	untilManifestHas(s, 5)
+	s.finish()
+	untilManifestHas(s, 3)
+
+	wait.Until(t, "a scheduled backup", daemon.Saying("a job was done", "job=snapshot"))
+	untilPageShows(t, page, regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-\w{4}`).FindAllString(s.prepare("etcdha snapshot list"), -1))
+	daemon.AskToEnd()
+	daemon.UntilEnded()
+	expect.NoError(t, demo.Cmd.Process.Signal(os.Interrupt))
+	demo.UntilEnded()
+	if left := s.prepare(`ls -A "$TMPDIR"`); left != "" {
+		t.Errorf("the demo has left %s", left)
+	}
+}
+
+// untilManifestHas waits until the manifest of the demo has this number of etcd servers.
+func untilManifestHas(s *shell, servers int) {
+	s.t.Helper()
+	wait.Until(s.t, "the manifest follows the members", func(context.Context) error {
+		manifest := s.prepare(`cat "$DEMO/kube-apiserver.yaml"`)
+		return wait.That(strings.Count(manifest, "https://") == servers, "%s", manifest)
+	})
+}
+
+// untilPageShows waits until the page of a daemon names all of these backups.
+func untilPageShows(t *testing.T, url string, backups []string) {
+	t.Helper()
+	if len(backups) < 2 {
+		t.Fatalf("the store has %q, want a manual and a scheduled backup", backups)
+	}
+	browser := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // the certificate is self-signed
+	defer browser.CloseIdleConnections()
+	for _, id := range backups {
+		wait.Until(t, "the page shows "+id, func(ctx context.Context) error {
+			request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+			expect.NoError(t, err)
+			response, err := browser.RoundTrip(request)
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			html, err := io.ReadAll(response.Body)
+			return wait.That(strings.Contains(string(html), id), "%s, %v", response.Status, err)
+		})
+	}
+}
