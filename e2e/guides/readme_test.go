@@ -18,7 +18,7 @@ func TestReadme_long(t *testing.T) {
 	s.prepare(`export GOBIN="$PWD/bin" PATH="$PWD/bin:$PATH"`)
 	s.replace("/var/backups/etcd", filepath.Join(s.dir, "etcd"))
 	s.dir = filepath.Dir(e2etest.Bin)
-	s.types("etcdha demo")
+	s.types("CGO_ENABLED=0 go install")
 	cluster := e2etest.StartCluster(t, "37", 1)
 	cluster.FillPlain(t, 10)
 	s.connect(cluster)
