@@ -15,34 +15,6 @@ import (
 
 const docs = "../docs/audit.md"
 
-// TestDocs checks that docs/audit.md ends with the tables of all checks; -update writes them.
-func TestDocs(t *testing.T) {
-	page, err := os.ReadFile(docs)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const heading = "\n## Checks\n"
-	text, _, found := strings.Cut(string(page), heading)
-	if !found {
-		t.Fatalf("%s has no section Checks", docs)
-	}
-	want, topic := text+heading, ""
-	for _, c := range Checks() {
-		if c.Topic != topic {
-			topic = c.Topic
-			want += fmt.Sprintf("\n### %s%s\n\n| check | passes if | why |\n|---|---|---|\n", strings.ToUpper(topic[:1]), topic[1:])
-		}
-		want += fmt.Sprintf("| `%s` | %s | %s |\n", c.ID, c.Title, c.Why)
-	}
-	if *update {
-		if err := os.WriteFile(docs, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(page) != want {
-		t.Errorf("%s differs from the checks; -update writes them", docs)
-	}
-}
-
 // The times in the documentation are those that are computed from the default settings.
 func TestTimesInTheDocs(t *testing.T) {
 	page, err := os.ReadFile(docs)

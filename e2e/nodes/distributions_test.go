@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 // ctl is etcdctl on a host from [cluster.bootWithoutKubeadm].
@@ -126,6 +128,8 @@ func (d distribution) refusesChanges(hosts []*node) {
 	for _, command := range []string{"member remove w1 --yes", "member guard --yes", "host stop etcd", "host set-aside", "recover --dry-run"} {
 		last.prints("etcdha "+command, 11, "manages etcd on this host", d.ownWay)
 	}
+	// The example of k3s also fits RKE2: the comparison ignores words with a digit.
+	manual.Shows(last.t, "docs/"+d.page, "etcdha host set-aside", last.prints("etcdha host set-aside", 11))
 	last.prints("etcdha host restore s.db", 11, "is running")
 	last.must("systemctl stop " + d.unit)
 	last.prints("etcdha member join --endpoints="+clientURLs(first), 11, d.ownWay)
@@ -165,7 +169,10 @@ func TestOtherTools(t *testing.T) {
 	n := newLab(t).boot("w1")
 	for name, mark := range map[string]string{"Talos": "/system/secrets/etcd", "OpenShift": "/etc/kubernetes/static-pod-resources/etcd-certs"} {
 		n.must("mkdir -p " + mark)
-		n.prints("etcdha member join", 11, name+" manages etcd")
+		refusal := n.prints("etcdha member join", 11, name+" manages etcd")
+		if name == "OpenShift" {
+			manual.Shows(t, "docs/openshift.md", "etcdha member join", refusal)
+		}
 		n.prints("etcdha recover --dry-run", 11, name+" manages etcd")
 		n.must("rmdir " + mark)
 	}

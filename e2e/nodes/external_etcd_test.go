@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 const (
@@ -70,7 +71,7 @@ func (m *move) toExternal() {
 	t, cp1 := m.t, m.planes[0]
 	cp1.must(m.lines("1. Make certificates"))
 	m.external.must("test ! -e /etc/kubernetes/pki/etcd/ca.key")
-	m.external.must(m.lines("2. Add the new members"))
+	manual.Shows(t, "docs/external-etcd.md", "etcdha member join", m.external.prints(m.lines("2. Add the new members"), 0))
 	if r := cp1.run(m.lines("4. Tell kubeadm")); r.code != 11 || !strings.Contains(r.stderr, "still uses the etcd on this host") {
 		t.Errorf("kubeadm was told before the apiservers were changed: %+v", r)
 	}
@@ -99,7 +100,7 @@ func (m *move) toExternal() {
 
 func (m *move) toStacked() {
 	t, cp1 := m.t, m.planes[0]
-	cp1.must(m.lines("1. Tell kubeadm first"))
+	manual.Shows(t, "docs/external-etcd.md", "etcdha apiserver kubeadm", cp1.must(m.lines("1. Tell kubeadm first")))
 	m.on("2. Add a member on each node", m.planes...)
 
 	// The last step is run too early. It says what to run, and waits for the apiservers.

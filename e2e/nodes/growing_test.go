@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/lab"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -48,9 +49,11 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 	c.consistsOf(cp1, cp2)
 
 	remove := blocks(t, nodesPage, "Remove a node")
+	var printed string
 	for i, n := range []*node{cp1, cp2, cp1, cp2, cp1} {
-		n.must(strings.ReplaceAll(remove[i], "cp3", "cp2"))
+		printed += n.must(strings.ReplaceAll(remove[i], "cp3", "cp2"))
 	}
+	manual.Shows(t, "docs/"+nodesPage, "etcdha member remove", printed)
 	c.consistsOf(cp1)
 	cp2.must("test ! -e /var/lib/etcd/member; test ! -e /etc/kubernetes/pki/ca.key")
 

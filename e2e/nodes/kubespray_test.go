@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 )
 
@@ -71,7 +72,7 @@ func TestKubespray(t *testing.T) {
 	runKubesprayRoles(cp2, w1) // in place of steps[1]
 	w1.lacksFilesOfKubespray()
 	cp2.prints(filled(steps[2]), 0)
-	cp2.prints("etcdha member status", 0, "2 voters, 2 healthy")
+	manual.Shows(t, "docs/kubespray.md", "etcdha member status", cp2.prints("etcdha member status", 0, "2 voters, 2 healthy"))
 	cp2.prints("etcdha restore files latest --store /share/store --identity /share/key.txt", 0, "ca-key.pem", "secrets_encryption.yaml")
 
 	config := cp2.eventually("kubectl -n kube-system get configmap kubeadm-config -o yaml")

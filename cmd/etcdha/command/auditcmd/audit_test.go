@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 var update = flag.Bool("update", false, "rewrite the expected output; read the difference before you commit it")
@@ -87,7 +88,7 @@ func TestAuditInTheDocs(t *testing.T) {
 	if err := printAudit(call, new(auditOptions), auditJSON{Report: &report}); err != nil {
 		t.Fatal(err)
 	}
-	showsExample(t, "../../../../docs/audit.md", out.String())
+	manual.Shows(t, "docs/audit.md", "etcdha audit", out.String())
 }
 
 // A pipeline does not pass if its audit has seen nothing, as with an expired token.

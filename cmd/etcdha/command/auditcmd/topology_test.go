@@ -13,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/text"
 )
 
@@ -61,18 +62,5 @@ func TestTopologyInTheDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	showsExample(t, "../../../../docs/audit.md", string(shown))
-}
-
-// showsExample checks that a page of the documentation has an output as its example.
-func showsExample(t *testing.T, page, output string) {
-	t.Helper()
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	example := strings.ReplaceAll("    "+strings.ReplaceAll(output, "\n", "\n    "), "\n    \n", "\n\n")
-	if !strings.Contains(string(text), strings.TrimRight(example, " ")) {
-		t.Errorf("%s has another example than this:\n%s", page, example)
-	}
+	manual.Shows(t, "docs/audit.md", "etcdha topology", string(shown))
 }
