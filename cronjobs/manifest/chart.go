@@ -99,8 +99,16 @@ func (c *chart) manifest() (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := tooLargeToApply(objects[1])
-	return &Manifest{form: form, prepare: append(strings.FieldsFunc(commands, func(r rune) bool { return r == '\n' }), warnings...), objects: objects}, err
+	warnings, err := c.include("etcdha.warnings", c.data)
+	if err != nil {
+		return nil, err
+	}
+	tooLarge, err := tooLargeToApply(objects[1])
+	return &Manifest{form: form, commands: lines(commands), warnings: append(lines(warnings), tooLarge...), objects: objects}, err
+}
+
+func lines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
 }
 
 // objects returns a YAML document for each object: the ServiceAccount, the ConfigMap, and what runs etcdha.

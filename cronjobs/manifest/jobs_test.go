@@ -97,7 +97,7 @@ clusters:
 	}
 }
 
-// The memory limit of a daemon has room for each capture. A cluster that turns the capture off can have CronJobs.
+// The memory limit of a daemon has room for each capture. CronJobs warn unless the cluster turns the capture off.
 func TestCapture(t *testing.T) {
 	const yaml = `stores: {a: {url: "s3://backups/a"}, b: {url: "s3://backups/b"}}
 defaults: {capture: true}
@@ -113,8 +113,9 @@ clusters: [{name: c, endpoints: ["https://192.0.2.21:2379"], stores: [a, b], job
 		if got := at(pods(objects(t, m))[0], "containers", 0, "resources", "limits", "memory"); got != want {
 			t.Errorf("%q: the limit is %v, expected %s", own, got, want)
 		}
-		if _, err := manifest.CronJobs(file, text, manifest.Options{Image: image}); (err != nil) != (captures > 0) {
-			t.Errorf("%q: CronJobs: %v", own, err)
+		_, warnings := podsAndWarnings(t, manifest.CronJobs, string(text), manifest.Options{})
+		if strings.Contains(warnings, "capture:") != (captures > 0) {
+			t.Errorf("%q: the warnings of CronJobs are %q", own, warnings)
 		}
 	}
 }

@@ -7,7 +7,7 @@
 // What always holds: the same input renders the same bytes, and no object contains a
 // secret. A container has no capabilities, except to read the keys of an installer other than
 // kubeadm. It can write only to its spool and to stores that
-// are directories. It is root only if it uses files of the node. It has no rights in
+// are directories. It is root only if it uses files of the node, or shares a volume with a pod that does. It has no rights in
 // Kubernetes, unless the job audit reads the Kubernetes in which it runs.
 package manifest
 
@@ -55,6 +55,13 @@ type Options struct {
 	DBSize int64
 	// ServiceMonitor adds a Service and a ServiceMonitor for the Prometheus operator.
 	ServiceMonitor bool
+	// CredentialsSecret names a Secret whose keys become variables of the containers, such as AWS_ACCESS_KEY_ID.
+	CredentialsSecret string
+	// CredentialsOptional lets the pods start without that Secret.
+	CredentialsOptional bool
+	// Claim names a PersistentVolumeClaim, and NFS an export as SERVER:/PATH. At most one may be set. The pods mount it
+	// at the only store that is a directory.
+	Claim, NFS string
 }
 
 // Daemon renders a daemon. text is the content of the file from which c was read. A configuration
@@ -66,7 +73,7 @@ func Daemon(c *config.File, text []byte, o Options) (*Manifest, error) {
 	return render(c, text, o)
 }
 
-// CronJobs renders a CronJob for each job of each cluster, except defrag and health, which need
+// CronJobs renders a CronJob for each job of each cluster. [Manifest.Prepare] warns of the jobs and settings that need
 // a daemon. A schedule that a CronJob cannot have is a usage error.
 func CronJobs(c *config.File, text []byte, o Options) (*Manifest, error) {
 	o.Kind, o.ServiceMonitor = cronJob, false
@@ -86,9 +93,14 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 				"write ${NAME}, or name a file: secrets/NAME/KEY is key KEY of the Secret NAME")
 		}
 	}
+	volumes, err := o.storeVolumes(c)
+	if err != nil {
+		return nil, err
+	}
 	chart, err := newChart(o.Namespace, map[string]any{
 		"config": string(text), "name": o.Name, "kind": string(o.Kind), "serviceMonitor": o.ServiceMonitor,
 		"dbSizeGiB": footprint.GiB(o.DBSize), "image": map[string]any{"repository": o.Image},
+		"storeVolumes": volumes, "credentials": map[string]any{"secret": o.CredentialsSecret, "optional": o.CredentialsOptional},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("render objects: %w", err)
@@ -111,6 +123,18 @@ func (o Options) check() error {
 		return fail.WithHint(fail.Usagef("the image of etcdha is missing"), "--image IMAGE")
 	case o.DBSize < 0:
 		return fail.Usagef("the db size must not be negative")
+	case o.CredentialsSecret != "":
+		return checkName("Secret", o.CredentialsSecret)
+	}
+	return nil
+}
+
+var objectName = regexp.MustCompile(`^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$`)
+
+// checkName does not repeat an invalid name: the user may have given the secret itself.
+func checkName(kind, name string) error {
+	if !objectName.MatchString(name) {
+		return fail.WithHint(fail.Usagef("invalid name of a %s", kind), "use lower-case letters, digits, hyphens and dots")
 	}
 	return nil
 }

@@ -4,20 +4,22 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"sigs.k8s.io/yaml"
 )
 
 // Manifest has the rendered objects.
 type Manifest struct {
-	form    string // what runs etcdha
-	prepare []string
-	objects []string // YAML documents
+	form     string // what runs etcdha
+	commands []string
+	warnings []string
+	objects  []string // YAML documents
 }
 
 // Prepare returns the commands that create the Secrets from files beside the configuration. Lines that begin
 // with # are warnings.
-func (m *Manifest) Prepare() []string { return m.prepare }
+func (m *Manifest) Prepare() []string { return slices.Concat(m.commands, m.warnings) }
 
 // maxAnnotations is the limit of Kubernetes for all annotations of an object. kubectl apply adds one with the object as JSON.
 const maxAnnotations = 256 << 10
@@ -32,15 +34,18 @@ func tooLargeToApply(configMap string) ([]string, error) {
 	return []string{"# the ConfigMap is too large for kubectl apply, which adds a copy of it as an annotation, and Kubernetes allows 256 KiB of annotations; use kubectl apply --server-side"}, nil
 }
 
-// YAML renders one document for each object. A comment at the top has the commands of [Manifest.Prepare].
+// YAML renders one document for each object. A comment at the top has the lines of [Manifest.Prepare].
 func (m *Manifest) YAML() ([]byte, error) {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "# etcdha as %s. It refers to secrets and contains none.\n", m.form)
-	for i, command := range m.prepare {
+	for i, command := range m.commands {
 		if i == 0 {
 			fmt.Fprint(&out, "# Create the Secrets first, from files beside the configuration:\n")
 		}
 		fmt.Fprintf(&out, "#   %s\n", command)
+	}
+	for _, warning := range m.warnings {
+		fmt.Fprintln(&out, warning)
 	}
 	for _, object := range m.objects {
 		fmt.Fprintf(&out, "---\n%s", object)

@@ -38,8 +38,6 @@ func TestRefused(t *testing.T) {
 		"seconds":             {replaced("@hourly", "30 0 * * * *"), manifest.CronJobs, good, "cluster c: a CronJob cannot have the schedule \"30 0 * * * *\" of snapshot", "five fields"},
 		"every":               {replaced("@hourly", "@every 6h"), manifest.CronJobs, good, `cannot have the schedule "@every 6h"`, "0 */6 * * *"},
 		"a variable":          {replaced("@hourly", "${SCHEDULE}"), manifest.CronJobs, good, "cluster c: the schedule and the time zone of a CronJob cannot be variables", "write them"},
-		"capture":             {replaced("stores: [s3]", "stores: [s3], capture: true"), manifest.CronJobs, good, "cluster c: CronJobs cannot capture changes", "run a daemon"},
-		"capture by default":  {"defaults: {capture: [s3]}\n" + cluster, manifest.CronJobs, good, "cluster c: CronJobs cannot capture changes", "capture: false"},
 		"no jobs":             {replaced("snapshot", "health"), manifest.CronJobs, good, "no cluster has a schedule for a job that a CronJob can run", "snapshot"},
 		"loopback":            {replaced("192.0.2.21", "127.0.0.1"), manifest.Daemon, manifest.Options{Image: image, Kind: manifest.Deployment}, "a Deployment cannot use 127.0.0.1", "DaemonSet"},
 		"a directory":         {replaced("s3://backups/etcd", "/var/backups/etcd"), manifest.Daemon, manifest.Options{Image: image, Kind: manifest.Deployment}, "a Deployment cannot use /var/backups/etcd", "DaemonSet"},

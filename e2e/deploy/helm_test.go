@@ -35,6 +35,14 @@ func TestChartRendersWhatTheCommandsPrint_long(t *testing.T) {
 		"fleet, CronJobs":      {"fleet", []string{"cronjob", "--name=fleet"}, []string{"name=fleet", "kind=CronJob"}},
 		"overridden":           {"overridden", []string{"daemon"}, nil},
 		"overridden, CronJobs": {"overridden", []string{"cronjob"}, []string{"kind=CronJob"}},
+		"a claim": {
+			"stacked", []string{"cronjob", "--pvc=backups", "--credentials-secret=s3"},
+			[]string{"kind=CronJob", "storeVolumes.disk.persistentVolumeClaim.claimName=backups", "credentials.secret=s3"},
+		},
+		"NFS": {
+			"stacked", []string{"daemon", "--nfs=192.0.2.30:/etcd"},
+			[]string{"storeVolumes.disk.nfs.server=192.0.2.30", "storeVolumes.disk.nfs.path=/etcd"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			file := configurations + with.config + ".yaml"
@@ -184,6 +192,10 @@ func TestChartRefuses_long(t *testing.T) {
 		"a webhook's URL":    {[]string{"--set-file=config=" + edited(t, "stacked", "${ON_CALL_URL}", "https://example.com/hunter2")}, "webhooks.url is a secret in plain text"},
 		"a number as name":   {[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: 1e3"), "--set=kind=CronJob"}, "does not read the cluster name 1000 as text; put the name in quotes"},
 		"a login":            {[]string{"--set-file=config=" + edited(t, "overridden", "headers: {", "headers: {Authorization: hunter2, ")}, "webhooks.headers.Authorization is a secret in plain text"},
+		"a store misspelt": {
+			[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=storeVolumes.disc.persistentVolumeClaim.claimName=a"},
+			"storeVolumes.disc: no cluster uses a directory store",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			stdout, stderr, code := e2etest.Run(t, e2etest.Tool("helm"), append([]string{"template", "etcdha", chart, imageSet}, with.args...)...)

@@ -19,7 +19,7 @@ func TestEveryCommandIsWalked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	walked := []string{"init"} // it writes the file
+	walked := []string{"init", "cronjob manifest"} // they make a configuration from their flags
 	for _, line := range regexp.MustCompile(`(?m)^threeways .* etcdha (.*)$`).FindAllStringSubmatch(string(content), -1) {
 		typed, err := takeApart(newApp(""), strings.Fields(line[1]))
 		if err != nil {

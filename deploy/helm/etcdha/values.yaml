@@ -34,6 +34,19 @@ image:
   # Always, IfNotPresent or Never. "": the default of Kubernetes.
   pullPolicy: ""
 
+credentials:
+  # A Secret whose keys become variables of the containers, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. A store uses them
+  # unless the configuration has its keys.
+  secret: ""
+  # true: the pods also start without that Secret.
+  optional: false
+
+# Volumes for stores that are directories, by the name of the store. The pods mount each volume at the url of its store, in place of
+# the directory of the node. The chart creates no claim, so helm uninstall never deletes backups.
+#   main: {persistentVolumeClaim: {claimName: etcd-backups}}
+#   nas: {nfs: {server: 192.0.2.30, path: /exports/etcd}}
+storeVolumes: {}
+
 # The files of the node for which a word in "files" stands, such as kubeadm or k3s, and the settings that name them. Needed for
 # files outside of the usual directories. `etcdha init --print values` prints the list. They are mounted read-only.
 keptFiles: []

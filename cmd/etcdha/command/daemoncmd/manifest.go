@@ -1,8 +1,12 @@
 package daemoncmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize"
 	"github.com/urfave/cli/v2"
@@ -24,6 +28,7 @@ type manifestOptions struct {
 	kind    string
 	format  option.Format
 	objects manifest.Options
+	kubeadm kubeadmOptions
 }
 
 func daemonManifestCommand() *cli.Command {
@@ -57,15 +62,24 @@ func CronJobCommand() *cli.Command {
 func cronjobManifestCommand() *cli.Command {
 	o := new(manifestOptions)
 	return &cli.Command{
-		Name:      "manifest",
-		Usage:     "print a CronJob for each job of each cluster",
-		UsageText: "etcdha cronjob manifest --config etcdha.yaml --image IMAGE | kubectl apply -f -",
-		Description: `Each CronJob runs "etcdha daemon --once JOB --cluster NAME" at the times of its schedule.
-The jobs defrag and health need a daemon, and so do jitter and emergency backups when
-quorum is lost. The command installs nothing and prints no secrets: the pods mount
-the files of the configuration from Secrets or from the node.
-docs/kubernetes.md explains where files have to be, and the reasons for the settings.`,
-		Flags:  o.flags(),
+		Name:  "manifest",
+		Usage: "print a CronJob for each job of each cluster",
+		UsageText: `etcdha cronjob manifest --store s3://backups/etcd --schedule '0 * * * *' \
+  --image IMAGE | kubectl apply -f -
+etcdha cronjob manifest --pvc etcd-backups --schedule @daily --image IMAGE
+etcdha cronjob manifest --config etcdha.yaml --image IMAGE`,
+		Description: `With --schedule, the CronJob backs up the stacked etcd of a kubeadm cluster.
+--encrypt-to and --recipients-file encrypt the backups. The --keep flags add a
+daily CronJob that removes old backups. --time-zone also applies to schedules.
+
+The pods read AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and similar
+variables from the Secret etcdha-store, if it exists.
+
+With --config, each job of the file becomes a CronJob. The command lists the
+settings that need a daemon.
+
+The command installs nothing and prints no secrets. See docs/kubernetes.md.`,
+		Flags:  append(o.flags(), o.kubeadm.flags()...),
 		Action: cmdline.Action(printCronJobs, o),
 	}
 }
@@ -79,31 +93,87 @@ func (o *manifestOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.objects.Namespace, Value: manifest.DefaultNamespace, Usage: "`NAMESPACE` of the objects"},
 		&cli.StringFlag{Name: "name", Destination: &o.objects.Name, Value: manifest.DefaultName, Usage: "`NAME` of the objects"},
 		&cli.StringFlag{Name: "db-size", Destination: &o.dbSize, Value: humanize.IBytes(manifest.DefaultDBSize), Usage: "`SIZE` of the largest db to expect, usually its quota; it determines the memory limit"},
+		&cli.StringFlag{
+			Name:        "credentials-secret",
+			Destination: &o.objects.CredentialsSecret,
+			Action:      cmdline.NotEmpty("credentials-secret"),
+			Usage:       "`NAME` of a Secret with the variables of the store, such as AWS_ACCESS_KEY_ID",
+		},
+		&cli.StringFlag{
+			Name:        "pvc",
+			Destination: &o.objects.Claim,
+			Action:      cmdline.NotEmpty("pvc"),
+			Usage:       "`NAME` of a PersistentVolumeClaim that holds the backups",
+		},
+		&cli.StringFlag{
+			Name:        "nfs",
+			Destination: &o.objects.NFS,
+			Action:      cmdline.NotEmpty("nfs"),
+			Usage:       "NFS export that holds the backups, as `SERVER:/PATH`",
+		},
 		format,
 	}
 }
 
 func printDaemon(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
-	return printObjects(c, o, manifest.Daemon)
+	return printObjects(c, o, o.readFile, manifest.Daemon)
 }
 
 func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error {
-	return printObjects(c, o, manifest.CronJobs)
+	// Variables such as ETCDHA_STORE are for every command, so only a typed flag replaces the file.
+	typed := slices.IndexFunc(o.kubeadm.names, func(flag string) bool { return c.IsTyped(flag) })
+	switch hasFile := o.config != "" || option.HasDefaultConfig(); {
+	case typed < 0 && hasFile:
+		return printObjects(c, o, o.readFile, manifest.CronJobs)
+	case typed < 0:
+		return fail.WithHint(fail.Usagef("no configuration given"), "give --store URL --schedule '0 * * * *' for kubeadm, or --config FILE")
+	case c.IsTyped("config"):
+		return fail.WithHint(fail.Usagef("--%s cannot be used with --config", o.kubeadm.names[typed]),
+			"put the setting into the file, or remove --config")
+	}
+	return printObjects(c, o, o.readFlags, manifest.CronJobs)
 }
 
-// printObjects renders the objects for the configuration. It does not read the values of secrets.
-func printObjects(c *cmdline.Call, o *manifestOptions, render func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error)) error {
+// input is a configuration to render.
+type input struct {
+	file     *config.File
+	text     []byte
+	warnings []string
+}
+
+func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
+	file, text, err := readWithoutSecrets(o.config)
+	return input{file: file, text: text}, err
+}
+
+// readFlags also chooses the default Secret of a bucket. That Secret is optional, because the nodes may have a role in a cloud.
+func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
+	file, text, err := o.kubeadm.config(c, o.objects.Claim != "" || o.objects.NFS != "")
+	if err != nil {
+		return input{}, err
+	}
+	hasBucket := slices.ContainsFunc(file.Stores, func(s config.Store) bool { return !s.IsDirectory() })
+	if hasBucket && o.objects.CredentialsSecret == "" {
+		o.objects.CredentialsSecret, o.objects.CredentialsOptional = cmp.Or(o.objects.Name, manifest.DefaultName)+"-store", true
+	}
+	return input{file, text, o.kubeadm.warnings(file)}, nil
+}
+
+type renderer func(*config.File, []byte, manifest.Options) (*manifest.Manifest, error)
+
+// printObjects renders the objects for a configuration. It does not read the values of secrets.
+func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) (input, error), render renderer) error {
 	var err error
 	o.objects.Kind = manifest.Kind(o.kind)
 	if o.objects.DBSize, err = parseSize("db-size", o.dbSize); err != nil {
 		return err
 	}
-	file, text, err := readWithoutSecrets(o.config)
+	in, err := read(c)
 	if err != nil {
 		return err
 	}
-	daemon.WarnOfSchedules(c.Log, file)
-	m, err := render(file, text, o.objects)
+	daemon.WarnOfSchedules(c.Log, in.file)
+	m, err := render(in.file, in.text, o.objects)
 	if err != nil {
 		return err
 	}
@@ -114,8 +184,12 @@ func printObjects(c *cmdline.Call, o *manifestOptions, render func(*config.File,
 	if err != nil {
 		return err
 	}
-	for _, command := range m.Prepare() {
-		fmt.Fprintln(c.Stderr, command)
+	hasCommands := slices.ContainsFunc(m.Prepare(), func(line string) bool { return !strings.HasPrefix(line, "#") })
+	if dir := filepath.Dir(in.file.Path); hasCommands && dir != "." {
+		fmt.Fprintf(c.Stderr, "# Create the Secrets from the directory %s:\n", dir)
+	}
+	for _, line := range append(m.Prepare(), in.warnings...) {
+		fmt.Fprintln(c.Stderr, line)
 	}
 	_, err = console.DataWriter(c.Stdout).Write(data)
 	return err

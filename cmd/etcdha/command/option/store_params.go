@@ -109,6 +109,17 @@ func (o *Store) URLElsewhere(rawURL string) string {
 	return o.urlIf(rawURL, func(p *StoreParam) bool { return p.value() != "" || o.completed[rawURL] != "" })
 }
 
+// URLForPods returns the URL of a store with the parameters of flags and variables. It ignores the CA file in the variables of
+// other tools, such as AWS_CA_BUNDLE: a pod does not start on a node that lacks the file.
+func (o *Store) URLForPods(rawURL string) string {
+	return addParams(o.WithParams(rawURL), func(kind storage.Kind, name string) string {
+		if name == "ca-file" {
+			return ""
+		}
+		return kind.Credentials.Getenv(name)
+	})
+}
+
 // urlIf returns the URL of a store with all parameters if one of them is needed, and otherwise as it is.
 func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
 	kind, u, ok := kinds.Find(o.WithParams(rawURL))

@@ -22,36 +22,10 @@ import (
 
 // pruneOptions are the flags of snapshot prune.
 type pruneOptions struct {
-	apply        bool
-	policy       retention.Policy
-	within, zone string
-	moments      string
-	lineages     string
-	format       option.Format
-	store        option.Store
-}
-
-// keepFlags are the flags for the policy.
-func (o *pruneOptions) keepFlags() []cli.Flag {
-	number := func(name, usage string, n *int) cli.Flag {
-		return &cli.IntFlag{Name: name, Usage: usage, Destination: n}
-	}
-	return []cli.Flag{
-		&cli.StringFlag{Name: "keep-within", Destination: &o.within, Usage: "keep all of the last `TIME` before the newest backup, such as 36h, 14d or 2w"},
-		&cli.StringFlag{Name: "keep-moments", Destination: &o.moments, Usage: "keep the backups and captured changes that restore every moment of the last `TIME`, such as 7d"},
-		&cli.StringFlag{
-			Name:        "keep-lineages",
-			Destination: &o.lineages,
-			Usage:       "remove the earlier lineages that ended more than `TIME` before the newest proven backup, such as 8w",
-		},
-		&cli.StringFlag{Name: "time-zone", Destination: &o.zone, Value: "UTC", Usage: "`ZONE` in which hours, days and weeks begin, such as Europe/Berlin"},
-		number("keep-last", "keep the newest `N`", &o.policy.Last),
-		number("keep-hourly", "keep the newest of each of the last `N` hours that have one", &o.policy.Hourly),
-		number("keep-daily", "the same for `N` days", &o.policy.Daily),
-		number("keep-weekly", "the same for `N` weeks, from Monday", &o.policy.Weekly),
-		number("keep-monthly", "the same for `N` months", &o.policy.Monthly),
-		number("keep-yearly", "the same for `N` years", &o.policy.Yearly),
-	}
+	apply  bool
+	keep   option.Keep
+	format option.Format
+	store  option.Store
 }
 
 func pruneCommand() *cli.Command {
@@ -70,7 +44,7 @@ a day. Without --keep-moments, captured changes are kept after the newest two ba
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
 			o.format.Flag(),
-		}, o.keepFlags(), o.store.Flags()),
+		}, o.keep.Flags(), o.store.Flags()),
 		Action: cmdline.Action(prune, o),
 	}
 }
@@ -90,7 +64,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	}
 	catalog.Connect = o.store.Settings.Connector()
 	option.ShowHidden(c, catalog)(ctx)
-	plan, err := catalog.PlanPrune(ctx, o.policy, cmdline.Now())
+	plan, err := catalog.PlanPrune(ctx, o.keep.Policy, cmdline.Now())
 	if err != nil {
 		return err
 	}
@@ -100,7 +74,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		}
 	}
 	if o.format.ForPeople() {
-		printPlan(c.Stdout, catalog, plan, o.policy)
+		printPlan(c.Stdout, catalog, plan, o.keep.Policy)
 	}
 	if o.apply {
 		err = applyPlan(ctx, c.Stdout, plan, o.format)
@@ -110,7 +84,7 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	}
 	if !o.apply && (len(plan.Remove())+len(plan.Leftovers) > 0 || plan.Changes != nil) {
 		var keep []string
-		for _, f := range o.keepFlags() {
+		for _, f := range o.keep.Flags() {
 			keep = append(keep, f.Names()[0])
 		}
 		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.Repeat(keep...), o.store.Repeat(c))
@@ -138,15 +112,19 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 	hasRule := c.IsTyped("keep-within", "keep-moments",
 		"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly")
 	if cluster := o.store.Settings.Cluster; cluster != nil && !hasRule {
-		o.policy = cluster.Keep
+		o.keep.Policy = cluster.Keep
 		if !c.IsTyped("time-zone") {
-			o.zone = cluster.Keep.Location.String()
+			o.keep.Zone = cluster.Keep.Location.String()
 		}
 	}
 	for _, rule := range []struct {
 		flag, text string
 		value      *time.Duration
-	}{{"within", o.within, &o.policy.Within}, {"moments", o.moments, &o.policy.Moments}, {"lineages", o.lineages, &o.policy.Lineages}} {
+	}{
+		{"within", o.keep.Within, &o.keep.Policy.Within},
+		{"moments", o.keep.Moments, &o.keep.Policy.Moments},
+		{"lineages", o.keep.Lineages, &o.keep.Policy.Lineages},
+	} {
 		if rule.text == "" {
 			continue
 		}
@@ -154,10 +132,10 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 			return fail.As(fail.ErrUsage, fmt.Errorf("--keep-%s: %w", rule.flag, err))
 		}
 	}
-	if o.policy.Location, err = time.LoadLocation(o.zone); err != nil || o.zone == "" || o.zone == "Local" {
-		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.zone), "use a name such as UTC or Europe/Berlin")
+	if o.keep.Policy.Location, err = time.LoadLocation(o.keep.Zone); err != nil || o.keep.Zone == "" || o.keep.Zone == "Local" {
+		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.keep.Zone), "use a name such as UTC or Europe/Berlin")
 	}
-	if err := o.policy.Check(); err != nil {
+	if err := o.keep.Policy.Check(); err != nil {
 		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)), "for example --keep-last 3 --keep-daily 14 --keep-weekly 8, or those of the daemon with --config FILE")
 	}
 	return nil

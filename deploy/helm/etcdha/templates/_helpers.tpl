@@ -74,7 +74,7 @@ namespace: {{ $root.Release.Namespace | toYaml }}
 
 {{/*
 The commands that create the Secrets, one per line. They read the values from files, so that no value gets into the
-history of a shell. Lines that begin with # are warnings.
+history of a shell.
 */}}
 {{- define "etcdha.prepare" -}}
 {{- $needs := include "etcdha.needs" . | fromJson -}}
@@ -85,10 +85,5 @@ history of a shell. Lines that begin with # are warnings.
 {{- end -}}
 {{- range $secret, $keys := $needs.secrets -}}
 {{ $create }} {{ $secret }}{{ range $keys }} --from-file=secrets/{{ $secret }}/{{ . }}{{ end }}{{ "\n" }}
-{{- end -}}
-{{- if eq $needs.kind "CronJob" -}}
-{{- range $needs.writable -}}
-# {{ . }} is a different directory on each node: with several control-plane nodes, each run sees, verifies and prunes only the backups of its own node; mount a network file system there, or use S3{{ "\n" }}
-{{- end -}}
 {{- end -}}
 {{- end -}}

@@ -17,14 +17,6 @@
 {{- end -}}
 {{- end -}}
 
-{{/* The CA file in the URL of a store, or nothing. urlParse decodes only paths, so the value is parsed as a path. */}}
-{{- define "etcdha.caFile" -}}
-{{- with regexFind "[?&]ca-file=[^&]+" . -}}
-{{- $raw := substr 9 -1 . | replace "+" "%20" | replace "?" "%3F" | replace "#" "%23" -}}
-{{- (urlParse (printf "s3://bucket/%s" $raw)).path | trimPrefix "/" -}}
-{{- end -}}
-{{- end -}}
-
 {{/* The path of a file in the pod. */}}
 {{- define "etcdha.path" -}}
 {{- if isAbs . -}}{{ clean . }}{{- else -}}{{ clean (printf "/etc/etcdha/%s" .) }}{{- end -}}
@@ -113,29 +105,23 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- fail "spoolDir is a variable, so its volume cannot be mounted; write the directory itself, or remove the key" -}}
 {{- end -}}
 
-{{- /* Clusters: stores that are directories, and members on the node. */ -}}
-{{- $writable := list -}}{{- $hostNetwork := false -}}{{- $local := false -}}
+{{- /* Clusters: members on the node, and stores. */ -}}
+{{- $hostNetwork := false -}}{{- $local := false -}}
 {{- range $cluster := $config.clusters -}}
 {{- if .local -}}{{- $local = true -}}{{- end -}}
 {{- range append (.endpoints | default list) (.local | default "") -}}
 {{- if regexMatch (printf "^[a-z]+://\\[?%s\\]?:" (include "etcdha.loopback" .)) . -}}{{- $hostNetwork = true -}}{{- end -}}
 {{- end -}}
-{{- range $store := .stores -}}
-{{- $url := (get $config.stores (toString $store)).url | trimPrefix "file://" -}}
-{{- if not (or (contains "://" $url) (contains $unknown $url)) -}}
-{{- $directory := include "etcdha.path" $url -}}
-{{- include "etcdha.checkDirectory" (list (printf "store %s: %s" $store $directory) $directory $spool
-      "use a separate directory of the node, neither inside nor around a directory of the pod, or use S3") -}}
-{{- $writable = append $writable $directory -}}
 {{- end -}}
-{{- end -}}
-{{- end -}}
-{{- $writable = $writable | uniq | sortAlpha -}}
+{{- $stores := include "etcdha.stores" (list $values $config $spool $unknown) | fromJson -}}
+{{- $writable := $stores.writable -}}
+{{- /* A pod has one resolver. A store outside the cluster must work without cluster DNS, so it takes precedence over a Service. */ -}}
+{{- $clusterDNS := and (not (empty $stores.services)) (empty $stores.outside) -}}
 
 {{- /* Files: keys of Secrets, and files of the node unless another mount has them. In $files, true mounts the file, and false its directory. */ -}}
 {{- $files := dict -}}
 {{- range include "etcdha.files" $config | splitList "\n" -}}{{- $_ := set $files . $single -}}{{- end -}}
-{{- range $config.stores -}}{{- $_ := set $files (include "etcdha.caFile" .url) $single -}}{{- end -}}
+{{- range $config.stores -}}{{- $_ := set $files (include "etcdha.parameter" (list .url "ca-file")) $single -}}{{- end -}}
 {{- $kept := include "etcdha.kept" (list .root $config.clusters $spool) | fromJson -}}
 {{- $secrets := dict -}}{{- $directories := concat $kept.directories $kept.optional -}}{{- $alone := $kept.alone -}}
 {{- range $kept.named -}}{{- $_ := set $files . false -}}{{- end -}}
@@ -168,7 +154,7 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $directories = concat $directories $data $alone -}}
 {{- $readable := list -}}
 {{- range $directories | uniq | sortAlpha -}}
-{{- if not (include "etcdha.inside" (list . (concat $readable $writable))) -}}{{- $readable = append $readable . -}}{{- end -}}
+{{- if not (include "etcdha.inside" (list . (concat $readable $writable (values $stores.volumes)))) -}}{{- $readable = append $readable . -}}{{- end -}}
 {{- end -}}
 
 {{- /* Installers other than kubeadm give keys to users such as etcd and kube-apiserver. */ -}}
@@ -181,7 +167,8 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- if and (hasKey .jobs "audit") (not .audit.kubeconfigFile) -}}{{- $api = true -}}{{- end -}}
 {{- end -}}
 
-{{- $onHost := or $hostNetwork (gt (len (concat $readable $writable)) 0) -}}
+{{- $asRoot := gt (len (concat $readable $writable)) 0 -}}
+{{- $onHost := or $hostNetwork $asRoot -}}
 {{- $kind := $values.kind | default (ternary "DaemonSet" "Deployment" (or $onHost $local)) -}}
 {{- if and (eq $kind "Deployment") $onHost -}}
 {{- fail (printf "a Deployment cannot use %s of the node; use a DaemonSet, or put files at secrets/NAME/KEY beside the configuration: key KEY of the Secret NAME"
@@ -191,5 +178,6 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $server := dict -}}
 {{- if ne $kind "CronJob" -}}{{- $server = include "etcdha.server" (list $config $hostNetwork) | fromJson -}}{{- end -}}
 {{- dict "kind" $kind "spool" $spool "variables" ($variables | uniq | sortAlpha) "secrets" $secrets "readable" $readable "writable" $writable "data" $data "files" $alone
+      "stores" $stores "clusterDNS" $clusterDNS "asRoot" $asRoot
       "optional" $kept.optional "otherOwners" $otherOwners "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
 {{- end -}}

@@ -6,6 +6,7 @@ and optionally "ports" and "probes" of the container, and "token" for a pod that
 {{- $needs := .needs -}}{{- $values := .root.Values -}}
 {{- $name := include "etcdha.name" .root -}}
 {{- $directories := concat $needs.readable $needs.writable -}}
+{{- $volumes := keys $needs.stores.volumes | sortAlpha -}}
 serviceAccountName: {{ toYaml $name }}
 automountServiceAccountToken: {{ .token | default false }}
 enableServiceLinks: false
@@ -24,12 +25,17 @@ terminationGracePeriodSeconds: 90
 {{- if $needs.hostNetwork }}
 # etcdha connects to the etcd member of this node on loopback.
 hostNetwork: true
+{{- if $needs.clusterDNS }}
+# The store is behind a Service, whose name only cluster DNS resolves.
+dnsPolicy: ClusterFirstWithHostNet
+{{- else }}
 # Use the DNS of the node: cluster DNS can fail together with etcd.
 dnsPolicy: Default
 {{- end }}
+{{- end }}
 {{- include "etcdha.placement" . }}
 securityContext:
-  {{- if $directories }}
+  {{- if $needs.asRoot }}
   {{- if $needs.readable }}
   # Only root can read the keys of etcd (mode 0600). Without capabilities, root cannot override the modes of other users' files.
   {{- else }}
@@ -48,6 +54,10 @@ securityContext:
   runAsGroup: 65532
   # This group can read the files of Secrets.
   fsGroup: 65532
+  {{- if $volumes }}
+  # Otherwise kubelet would make every backup writable for the group at each start.
+  fsGroupChangePolicy: OnRootMismatch
+  {{- end }}
   {{- end }}
   seccompProfile:
     type: RuntimeDefault
@@ -75,6 +85,12 @@ containers:
       {{- with $values.extraEnv }}
       {{- toYaml . | nindent 6 }}
       {{- end }}
+    {{- end }}
+    {{- with ($values.credentials).secret }}
+    envFrom:
+      - secretRef:
+          name: {{ toYaml . }}
+          optional: {{ $values.credentials.optional | default false }}
     {{- end }}
     resources:
       {{- with .root.Values.resources }}
@@ -116,10 +132,14 @@ containers:
         readOnly: true
         {{- end }}
       {{- end }}
+      {{- range $i, $store := $volumes }}
+      - name: store-{{ $i }}
+        mountPath: {{ get $needs.stores.volumes $store | quote }}
+      {{- end }}
 volumes:
   - name: config
     projected:
-      defaultMode: {{ $directories | empty | ternary "0440" "0400" }}
+      defaultMode: {{ $needs.asRoot | ternary "0400" "0440" }}
       sources:
         - configMap:
             name: {{ .root.Values.existingConfigMap | default $name | toYaml }}
@@ -137,6 +157,11 @@ volumes:
         {{- end }}
   - name: spool
     emptyDir: {}
+  {{- range $i, $store := $volumes }}
+  # The pod starts only when this volume is mounted, so backups never fill a disk below it.
+  - name: store-{{ $i }}
+    {{- get $values.storeVolumes $store | toYaml | nindent 4 }}
+  {{- end }}
   {{- range $i, $dir := $directories }}
   - name: host-{{ $i }}
     hostPath:

@@ -1,3 +1,4 @@
+{{- include "etcdha.checkVolumes" . -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:

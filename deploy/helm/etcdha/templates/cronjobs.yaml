@@ -9,15 +9,14 @@
 {{- /* Its text is lost: 1e3 has become 1000. */ -}}
 {{- fail (printf "config: Helm does not read the cluster name %v as text; put the name in quotes" $cluster.name) -}}
 {{- end -}}
-{{- if include "etcdha.captures" $cluster | atoi -}}
-{{- fail (printf "cluster %s: CronJobs cannot capture changes; run a daemon, or set capture: false" $cluster.name) -}}
-{{- end -}}
 {{- range $job := (include "etcdha.schedules" $cluster | fromJson).jobs -}}
 {{- $any = true -}}
 {{- include "etcdha.checkSchedule" (list $cluster $job) -}}
 {{- $memory := include "etcdha.jobMemory" (list $root $cluster $job) -}}
 {{- /* The pod runs where all others do, and has only the files and variables of its job. */ -}}
 {{- $own := include "etcdha.needsOf" (dict "root" $root "text" (include "etcdha.forRun" (list $config $cluster $job)) "single" true) | fromJson -}}
+{{- /* Only its owner can read a backup, so all pods that share a volume run as one user. */ -}}
+{{- if $own.stores.volumes -}}{{- $_ := set $own "asRoot" $needs.asRoot -}}{{- end -}}
 {{- $_ := set $own "hostNetwork" $needs.hostNetwork }}
 ---
 apiVersion: batch/v1

@@ -1,0 +1,211 @@
+package daemoncmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// kubeadmOptions are the flags that replace the configuration file for the stacked etcd of kubeadm.
+type kubeadmOptions struct {
+	schedule string
+	store    option.Store
+	seal     option.Seal
+	keep     option.Keep
+	files    cli.StringSlice
+
+	names []string // of all these flags
+}
+
+func (o *kubeadmOptions) flags() []cli.Flag {
+	flags := slices.Concat(
+		[]cli.Flag{&cli.StringFlag{
+			Name:        "schedule",
+			Destination: &o.schedule,
+			Usage:       "cron `SCHEDULE` of the backups, such as '0 * * * *'",
+		}},
+		o.store.PlaceFlags("`URL` or directory of the backups; may be repeated"),
+		option.WithoutSettings(o.seal.KeyFlags()),
+		[]cli.Flag{option.WithFilesFlag(&o.files)},
+		o.keep.Flags(),
+	)
+	// A private key cannot go into a ConfigMap, and CronJobs capture no changes.
+	flags = slices.DeleteFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "sign-key" || f.Names()[0] == "keep-moments" })
+	for _, f := range flags {
+		o.names = append(o.names, f.Names()[0])
+	}
+	return flags
+}
+
+// kubeadmMember is the member on a control-plane node, with the client certificate that kubeadm makes for probes.
+const kubeadmMember = `  endpoints: [https://127.0.0.1:2379]
+  local: https://127.0.0.1:2379
+  tls:
+    caFile: /etc/kubernetes/pki/etcd/ca.crt
+    certFile: /etc/kubernetes/pki/etcd/healthcheck-client.crt
+    keyFile: /etc/kubernetes/pki/etcd/healthcheck-client.key`
+
+// volumePath is where pods mount a volume unless --store names a directory.
+const volumePath = "/var/backups/etcd"
+
+// config returns the configuration that the flags describe, and its text.
+func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, []byte, error) {
+	if hasVolume && !c.IsTyped("store") {
+		o.store.URLs = *cli.NewStringSlice(volumePath)
+	}
+	if err := o.store.CheckGiven(); err != nil {
+		return nil, nil, err
+	}
+	if slices.Contains([]string{"", "off", "false"}, o.schedule) {
+		return nil, nil, fail.WithHint(fail.Usagef("the backups have no schedule"), "for hourly backups, give --schedule '0 * * * *'")
+	}
+	d := new(draft)
+	d.add(origin{}, "stores:")
+	var names []string
+	for i, url := range o.store.URLs.Value() {
+		name := "main"
+		if i > 0 {
+			name = fmt.Sprint("copy-", i)
+		}
+		names = append(names, name)
+		d.add(origin{flag: "--store"}, "  "+name+": {url: "+quote(o.store.URLForPods(url))+"}")
+	}
+	d.add(origin{flag: "--cluster"}, "clusters:\n- name: "+quote(o.store.Cluster))
+	d.add(origin{}, kubeadmMember)
+	d.add(origin{flag: "--store"}, "  stores: ["+strings.Join(names, ", ")+"]")
+	if err := o.addEncryption(d); err != nil {
+		return nil, nil, err
+	}
+	o.addJobs(c, d)
+	return d.read()
+}
+
+// addEncryption copies the recipients of files into the configuration. They are public, so they need no Secret.
+func (o *kubeadmOptions) addEncryption(d *draft) error {
+	const hint = "give a public key: the output of age-keygen -y, or an ssh public key"
+	if files := o.files.Value(); len(files) > 0 {
+		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+quote(files...)+"]")
+	}
+	if o.seal.Encrypts() {
+		d.add(origin{}, "  encryption:\n    recipients:")
+	}
+	for _, recipient := range o.seal.Recipients.Value() {
+		d.add(origin{"--encrypt-to", hint}, "    - "+quote(recipient))
+	}
+	for _, name := range o.seal.RecipientFiles.Value() {
+		recipients, err := readRecipients(name)
+		if err != nil {
+			return fail.WithHint(fail.Usagef("--recipients-file: %w", err), "give a file with one public key on each line")
+		}
+		for _, recipient := range recipients {
+			d.add(origin{"--recipients-file", hint}, "    - "+quote(recipient))
+		}
+	}
+	return nil
+}
+
+func readRecipients(name string) (recipients []string, _ error) {
+	content, err := textfile.Read(name)
+	if err != nil {
+		return nil, err
+	}
+	for line := range strings.Lines(string(textfile.Decode(content))) {
+		if line := strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			recipients = append(recipients, line)
+		}
+	}
+	if len(recipients) == 0 {
+		return nil, fmt.Errorf("%s has no recipients", name)
+	}
+	return recipients, nil
+}
+
+// addJobs adds the job snapshot, and a daily job prune if a flag sets the retention.
+func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
+	zone := "    timeZone: " + quote(o.keep.Zone)
+	d.add(origin{flag: "--time-zone"}, "  jobs:\n"+zone)
+	d.add(origin{flag: "--schedule"}, "    snapshot: {schedule: "+quote(o.schedule)+"}")
+	p := o.keep.Policy
+	rules := map[string]any{
+		"last": p.Last, "hourly": p.Hourly, "daily": p.Daily, "weekly": p.Weekly, "monthly": p.Monthly, "yearly": p.Yearly,
+		"within": quote(o.keep.Within), "lineages": quote(o.keep.Lineages),
+	}
+	typed := slices.DeleteFunc(slices.Clone(o.names), func(flag string) bool { return !strings.HasPrefix(flag, "keep-") || !c.IsTyped(flag) })
+	if len(typed) == 0 {
+		return
+	}
+	d.add(origin{"--" + typed[0], "for example --keep-last 3 --keep-daily 14"}, `    prune: {schedule: "30 5 * * *"}`)
+	d.add(origin{flag: "--time-zone"}, "  keep:\n"+zone)
+	for _, flag := range typed {
+		key := strings.TrimPrefix(flag, "keep-")
+		d.add(origin{flag: "--" + flag}, fmt.Sprintf("    %s: %v", key, rules[key]))
+	}
+}
+
+// warnings returns what the flags leave open, as comments of a shell.
+func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
+	for _, store := range f.Stores {
+		if filepath.IsAbs(store.CAFile()) {
+			lines = append(lines, "# Each control-plane node needs the CA file "+store.CAFile()+".")
+		}
+	}
+	if !o.seal.Encrypts() {
+		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
+	}
+	if f.Clusters[0].Keep.Check() != nil {
+		lines = append(lines, "# Old backups are never removed. Add a rule such as --keep-daily 14.")
+	}
+	return lines
+}
+
+// A draft is a configuration that remembers the flag behind each line. Package config validates it, and an error names the flag.
+type draft struct {
+	text    []byte
+	origins []origin // by line
+}
+
+type origin struct {
+	flag string
+	hint string // replaces a hint about keys of the file
+}
+
+func (d *draft) add(from origin, lines string) {
+	for line := range strings.Lines(lines + "\n") {
+		d.text, d.origins = append(d.text, line...), append(d.origins, from)
+	}
+}
+
+func (d *draft) read() (*config.File, []byte, error) {
+	options := config.WithoutSecrets()
+	options.ReadConfig = func(string) ([]byte, error) { return d.text, nil }
+	file, err := config.Read("config.yaml", options)
+	all, isInvalid := errors.AsType[config.Errors](err)
+	if !isInvalid || all[0].Line == 0 {
+		return file, d.text, err
+	}
+	last := all[len(all)-1] // an invalid rule of keep also causes an error in the job prune above it
+	from := d.origins[last.Line-1]
+	_, problem, _ := strings.Cut(last.What, ": ") // without the key
+	return nil, nil, fail.WithHint(fail.Usagef("%s: %s", from.flag, cmp.Or(problem, last.What)), "%s", cmp.Or(from.hint, last.Fix))
+}
+
+// quote returns texts as values of a configuration, separated by commas. A $ in them does not begin a variable.
+func quote(texts ...string) string {
+	var quoted []string
+	for _, text := range texts {
+		quoted = append(quoted, strconv.Quote(strings.ReplaceAll(text, "$", "$$")))
+	}
+	return strings.Join(quoted, ", ")
+}

@@ -1,0 +1,48 @@
+package manifest
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// nfsExport matches SERVER:/PATH, as mount takes it. An IPv6 address is in brackets.
+var nfsExport = regexp.MustCompile(`^(?:([-.\w]+)|\[([0-9a-fA-F:.]+)\]):(/|/[^/].*)$`)
+
+// storeVolumes returns the chart's value of that name.
+func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
+	if o.Claim == "" && o.NFS == "" {
+		return map[string]any{}, nil
+	}
+	source, err := o.volumeSource()
+	if err != nil {
+		return nil, err
+	}
+	directories := slices.DeleteFunc(slices.Clone(c.Stores), func(s config.Store) bool { return !s.IsDirectory() })
+	switch len(directories) {
+	case 0:
+		return nil, fail.WithHint(fail.Usagef("a volume needs a store that is a directory"),
+			"add a store such as /var/backups/etcd: the pods mount the volume there")
+	case 1:
+		return map[string]any{directories[0].Name: source}, nil
+	}
+	return nil, fail.WithHint(fail.Usagef("%d stores are directories, but a volume holds only one store", len(directories)),
+		"keep one directory, or use the value storeVolumes of the Helm chart")
+}
+
+// volumeSource returns the volume as the specification of a pod has it.
+func (o Options) volumeSource() (map[string]any, error) {
+	if o.NFS == "" {
+		return map[string]any{"persistentVolumeClaim": map[string]any{"claimName": o.Claim}}, checkName("PersistentVolumeClaim", o.Claim)
+	}
+	if o.Claim != "" {
+		return nil, fail.WithHint(fail.Usagef("a store cannot be both a claim and an NFS export"), "give either --pvc or --nfs")
+	}
+	parts := nfsExport.FindStringSubmatch(o.NFS)
+	if parts == nil {
+		return nil, fail.WithHint(fail.Usagef("invalid NFS export %q", o.NFS), "write SERVER:/PATH, such as 192.0.2.30:/exports/etcd")
+	}
+	return map[string]any{"nfs": map[string]any{"server": parts[1] + parts[2], "path": parts[3]}}, nil
+}
