@@ -58,7 +58,7 @@ func (e *ending) config(slowly bool) string {
 	return fmt.Sprintf(endingYAML, url, e.server.AccessKey, e.server.SecretKey, e.EndpointList(), e.TLSKeys())
 }
 
-// endsWithin is the longest time that a daemon takes to end after its grace period. docs/kubernetes.md has
+// endsWithin is the longest time that a daemon takes to end after its grace period. deploy/systemd/etcdha.service has
 // its parts.
 const endsWithin = time.Minute
 

@@ -26,25 +26,29 @@ openssl genpkey -algorithm ed25519 -out secrets/signing/sign.pem
 openssl pkey -in secrets/signing/sign.pem -pubout -out secrets/signing/verify.pem`)
 	o.types(o.types("etcdha cronjob manifest --config etcdha.yaml --image IMAGE 2>&1 >/dev/null"))
 
-	o.sees(o.manual("CronJobs")[0], "etcdha-production-rehearse", "job.batch/first-backup condition met", "in disk, verified")
-	for _, job := range []string{"verify-sample", "verify", "rehearse", "prune"} {
-		o.runsJob(job, job)
-	}
+	o.sees(o.manual("CronJobs")[0], "etcdha-production-rehearse")
 	for _, job := range []string{"snapshot", "verify-sample", "verify", "rehearse", "prune"} {
+		o.runsJob("production-"+job, job)
 		if records := o.records(job); len(records) != 1 || !records[0].Passed {
 			o.t.Fatalf("the job %s has left %+v", job, records)
 		}
 	}
+	o.sees("kubectl -n kube-system logs job/snapshot", "in disk, verified")
 	o.types("etcdha snapshot verify latest-rehearsed" + cronJobStore)
 	o.keepsItsKeys()
 	o.auditsInAPod()
+	o.removesCronJobs()
+}
+
+func (o operator) removesCronJobs() {
+	o.t.Helper()
 	o.types("kubectl -n kube-system delete cronjobs,configmaps,serviceaccounts,clusterroles,clusterrolebindings -l app.kubernetes.io/name=etcdha")
 }
 
 // runsJob makes a Job of a CronJob, and waits until it has succeeded or failed.
-func (o operator) runsJob(job, name string) {
+func (o operator) runsJob(cronJob, name string) {
 	o.t.Helper()
-	o.types(fmt.Sprintf("kubectl -n kube-system create job --from=cronjob/etcdha-production-%s %s", job, name))
+	o.types(fmt.Sprintf("kubectl -n kube-system create job --from=cronjob/etcdha-%s %s", cronJob, name))
 	o.cluster.until("the Job "+name+" has ended", func() error {
 		return o.prints("kubectl -n kube-system wait --timeout=60s --for=jsonpath='{.status.conditions[0].status}'=True job/" + name)
 	})
@@ -84,7 +88,7 @@ func (o operator) auditsInAPod() {
 	runs := 0
 	o.cluster.until("the audits in a pod and on the host agree", func() error {
 		runs++
-		o.runsJob("audit", fmt.Sprint("audit-", runs))
+		o.runsJob("production-audit", fmt.Sprint("audit-", runs))
 		records := o.records("audit")
 		if len(records) != runs || records[runs-1].Audit == nil {
 			o.t.Fatalf("after %d runs, the job audit has left %+v", runs, records)

@@ -21,10 +21,14 @@ func TestPods(t *testing.T) {
 	cp1.loadImage()
 	w1.loadImage()
 	w1.serveS3()
+	c.offersStores(cp1, w1)
 
 	operator{cp1, "daemonset"}.runsDaemonSet()
 	operator{cp1, "deployment"}.runsDeployment()
 	operator{cp1, "cronjobs"}.runsCronJobs()
+	operator{cp1, "one-line"}.runsOneLine()
+	operator{cp1, "service"}.savesThroughAService()
+	operator{cp1, "init"}.runsFileOfInit()
 	operator{cp1, "chart"}.installsChart()
 	c.staysInside(cp1)
 }

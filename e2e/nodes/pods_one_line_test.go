@@ -1,0 +1,110 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
+)
+
+// offersStores creates a claim, and a Service for the S3 server of w1. The lab has no CoreDNS, so busybox resolves its name.
+func (c *cluster) offersStores(cp1, w1 *node) {
+	c.t.Helper()
+	w1.write("/etc/dnsd.conf", "minio.default.svc.cluster.local 203.0.113.10\n")
+	w1.must("systemd-run --unit dns busybox dnsd -i " + w1.address)
+	cp1.must("mkdir -p -m 0700 /var/lib/claim/lost+found")
+	for _, name := range []string{"claim.yaml", "service.yaml"} {
+		text, err := os.ReadFile(filepath.Join("testdata", name))
+		check(c.t, err)
+		cp1.write(name, string(text))
+	}
+	cp1.must("kubectl apply -f claim.yaml -f service.yaml")
+}
+
+// follows types the examples under a heading of kubernetes.md.
+func (o operator) follows(heading string) {
+	o.t.Helper()
+	o.manual(heading) // ends the test if the heading has no examples
+	for _, example := range manual.Examples(o.t, "docs/kubernetes.md") {
+		if example.Heading == heading {
+			o.typesExample(example)
+		}
+	}
+}
+
+func (o operator) typesExample(example manual.Example) {
+	o.t.Helper()
+	printed := o.types("exec 2>&1\n" + example.Command)
+	o.t.Log(printed)
+	example.Check(o.t, printed)
+}
+
+// bucket returns the flag with which the node reads the bucket of the examples.
+func (o operator) bucket() string {
+	return fmt.Sprintf(" --store 's3://backups/etcd?endpoint=http://%s:9000&path-style=true'", o.cluster.node("w1").address)
+}
+
+// runsOneLine takes a backup without a configuration file. Only the Secret names the server.
+func (o operator) runsOneLine() {
+	o.t.Helper()
+	o.write(o.dir+"/s3.env", fmt.Sprintf(`AWS_ACCESS_KEY_ID=%s
+AWS_SECRET_ACCESS_KEY=%[1]s
+AWS_REGION=us-east-1
+AWS_ENDPOINT_URL=http://%s:9000
+AWS_EC2_METADATA_DISABLED=true
+`, s3Key, o.cluster.node("w1").address))
+	o.follows("A CronJob in one line")
+	o.types("etcdha snapshot verify latest" + o.bucket())
+	o.removesCronJobs()
+	o.typesExample(manual.Examples(o.t, "README.md")[0])
+	o.removesCronJobs()
+}
+
+// savesThroughAService adds an encrypted backup to the bucket of runsOneLine, and runs the job prune there.
+func (o operator) savesThroughAService() {
+	o.t.Helper()
+	o.makesAgeKeys(".")
+	o.follows("A store behind a Service")
+	o.types(strings.Replace(o.manual("A store behind a Service")[0], "--image", "--recipients-file recipients.txt --keep-last 1 --image", 1))
+	o.completes("snapshot", "prune")
+	o.types("etcdha snapshot verify latest --identity identity.txt" + o.bucket())
+	o.cluster.node("w1").must("ls /var/lib/s3/backups/etcd/default/*/snapshots/*/db.zst.age")
+	o.removesCronJobs()
+}
+
+// runsFileOfInit runs its jobs on a claim. The pod of verify mounts nothing of the node, and reads what root has written.
+func (o operator) runsFileOfInit() {
+	o.t.Helper()
+	o.types("etcdha init --config etcdha.yaml --store /var/backups/init")
+	const render = "etcdha cronjob manifest --config etcdha.yaml --image IMAGE --pvc etcd-backups"
+	if strings.Contains(o.types(render), "AGE-SECRET-KEY") {
+		o.t.Error("the objects contain a private key")
+	}
+	o.types(o.types(render + " 2>&1 >/dev/null"))
+	o.follows("CronJobs")
+	o.types(render + " | kubectl apply -f -")
+	o.completes("snapshot", "verify")
+	o.sees("etcdha restore files latest --store /var/lib/claim --identity etcdha-recovery-key.txt", "same  /etc/kubernetes/pki/ca.key")
+	o.removesCronJobs()
+
+	o.follows("A volume as the store")
+	// The kernel may lack NFS, so only the apiserver checks such a volume.
+	o.sees("etcdha cronjob manifest --nfs 192.0.2.30:/exports/etcd --schedule @daily --image IMAGE |"+
+		" kubectl apply --dry-run=server --validate=strict -o yaml -f -", "server: 192.0.2.30")
+	o.removesCronJobs()
+}
+
+// completes runs jobs of the cluster default, which have to succeed.
+func (o operator) completes(jobs ...string) {
+	o.t.Helper()
+	for _, job := range jobs {
+		name := o.dir + "-" + job
+		o.runsJob("default-"+job, name)
+		o.t.Log(o.types("kubectl -n kube-system logs job/" + name))
+		o.types("kubectl -n kube-system wait --for=condition=Complete --timeout=60s job/" + name)
+	}
+}
