@@ -11,11 +11,11 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
-// offersStores creates a claim, and a Service for the S3 server of w1. The lab has no CoreDNS, so busybox resolves its name.
+// offersStores creates a claim, and a Service for the S3 server of w1. The lab has no CoreDNS, so dnsmasq resolves its name.
 func (c *cluster) offersStores(cp1, w1 *node) {
 	c.t.Helper()
-	w1.write("/etc/dnsd.conf", "minio.default.svc.cluster.local 203.0.113.10\n")
-	w1.must("systemd-run --unit dns busybox dnsd -i " + w1.address)
+	w1.must("systemd-run --unit dns dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/" +
+		" --host-record=minio.default.svc.cluster.local,203.0.113.10")
 	cp1.must("mkdir -p -m 0700 /var/lib/claim/lost+found")
 	for _, name := range []string{"claim.yaml", "service.yaml"} {
 		text, err := os.ReadFile(filepath.Join("testdata", name))
