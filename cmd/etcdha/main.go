@@ -13,7 +13,6 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -58,10 +57,7 @@ func run() int {
 	case code == exitInterrupted:
 		fmt.Fprintln(os.Stderr, "etcdha: interrupted")
 	default:
-		fmt.Fprintln(os.Stderr, "etcdha:", text.Error(err))
-		if hint := fail.Hint(err); hint != "" {
-			fmt.Fprintln(os.Stderr, "hint:", text.Lines(hint))
-		}
+		cmdline.PrintError(err)
 	}
 	return code
 }

@@ -129,31 +129,7 @@ etcdha audit`,
 		ErrWriter:                 os.Stderr,
 		ExitErrHandler:            func(*cli.Context, error) {}, // main decides
 		Action:                    cmdline.Group,
-		Commands: []*cli.Command{
-			democmd.Command(),
-			initcmd.Command(),
-			daemoncmd.StatusCommand(),
-			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
-			restorecmd.Command(),
-			recovercmd.Command(snapshotcmd.RecoverSaveCommand(), restorecmd.RecoverPreviewCommand()),
-			membercmd.Command(),
-			apiservercmd.Command(),
-			hostcmd.Command(),
-			membercmd.AlarmCommand(),
-			membercmd.EndpointCommand(),
-			membercmd.CompactCommand(),
-			membercmd.EtcdctlDefragCommand(),
-			membercmd.EtcdctlMoveLeaderCommand(),
-			snapshotcmd.StorageCommand(),
-			auditcmd.Command(),
-			auditcmd.TopologyCommand(),
-			auditcmd.LoadBalancerCommand(),
-			daemoncmd.Command(),
-			daemoncmd.CronJobCommand(),
-			completionCommand(),
-			manCommand(),
-			versionCommand(),
-		},
+		Commands:                  commands(),
 	}
 	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {
@@ -164,6 +140,40 @@ etcdha audit`,
 	})
 	app.OnUsageError = usageError
 	return app
+}
+
+// commands returns the top commands, in the order and the groups of the help.
+func commands() []*cli.Command {
+	return slices.Concat(
+		forTask("Get started", democmd.Command(), initcmd.Command(), daemoncmd.StatusCommand()),
+		forTask("Back up",
+			snapshotcmd.Command(restorecmd.EtcdctlRestoreCommand()),
+			daemoncmd.Command(),
+			daemoncmd.CronJobCommand(),
+			snapshotcmd.StorageCommand(),
+		),
+		forTask("Restore",
+			recovercmd.Command(snapshotcmd.RecoverSaveCommand(), restorecmd.RecoverPreviewCommand()),
+			restorecmd.Command(),
+		),
+		forTask("Change the cluster", membercmd.Command(), apiservercmd.Command(), hostcmd.Command()),
+		forTask("Check high availability", auditcmd.Command(), auditcmd.TopologyCommand(), auditcmd.LoadBalancerCommand()),
+		forTask("Maintain etcd",
+			membercmd.AlarmCommand(),
+			membercmd.EndpointCommand(),
+			membercmd.CompactCommand(),
+			membercmd.EtcdctlDefragCommand(),
+			membercmd.EtcdctlMoveLeaderCommand(),
+		),
+		forTask("Other commands", completionCommand(), manCommand(), versionCommand()),
+	)
+}
+
+func forTask(title string, group ...*cli.Command) []*cli.Command {
+	for _, c := range group {
+		c.Category = title
+	}
+	return group
 }
 
 func usageError(c *cli.Context, err error, _ bool) error {

@@ -1,36 +1,51 @@
 package command
 
 import (
+	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 )
 
-// helpWidth is the number of columns of a help page.
-const helpWidth = 100
+const (
+	// maxHelpWidth keeps paragraphs readable on a wide terminal.
+	maxHelpWidth = 100
 
-// helpTemplate prints a command or a topic. Lines to run, which are its UsageText, come first.
-const helpTemplate = `{{wrap (printf "%s - %s" .HelpName .Usage) 4}}
-{{with .UsageText}}
-{{indent 4 .}}
-{{end}}{{with synopsis .}}
-Usage: {{.}}
-{{end}}{{with .Description}}
-{{.}}
-{{end}}{{range sections .}}
-{{.Title}}:{{$width := .Width}}{{range .Rows}}{{$name := printf "  %-*s  " $width .Name}}
-{{$name}}{{wrap .Text (offset $name 0)}}{{end}}
-{{end}}`
+	// maxNameWidth limits the first column of a list. A longer name gets a line of its own.
+	maxNameWidth = 26
+)
 
+// printHelp prints a command or a topic. Lines to run, which are its UsageText, come first.
 func printHelp(w io.Writer, c *cli.Command) {
-	cli.HelpPrinterCustom(w, helpTemplate, c, map[string]any{
-		"wrapAt":   func() int { return helpWidth },
-		"synopsis": synopsis,
-		"sections": helpSections,
-	})
+	w = console.Verbatim(w)
+	width := min(console.Width(w), maxHelpWidth)
+	fmt.Fprintln(w, console.Wrap(c.HelpName+" - ", c.Usage, width))
+	if c.UsageText != "" {
+		fmt.Fprintln(w)
+		console.PrintIndented(w, "    ", c.UsageText)
+	}
+	if form := synopsis(c); form != "" {
+		fmt.Fprintf(w, "\nUsage: %s\n", form)
+	}
+	for paragraph := range strings.SplitSeq(c.Description, "\n\n") {
+		if isPreformatted(paragraph) {
+			fmt.Fprintf(w, "\n%s\n", paragraph)
+		} else if paragraph != "" {
+			fmt.Fprintf(w, "\n%s\n", console.Wrap("", strings.ReplaceAll(paragraph, "\n", " "), width))
+		}
+	}
+	for _, section := range helpSections(c) {
+		section.print(w, width)
+	}
 }
+
+// isPreformatted reports whether a paragraph of a description is a table, or has lines to run.
+func isPreformatted(paragraph string) bool { return strings.Contains(paragraph, "  ") }
 
 // synopsis returns the form of a command line, or "" for a topic.
 func synopsis(c *cli.Command) string {
@@ -50,25 +65,51 @@ func synopsis(c *cli.Command) string {
 type helpSection struct {
 	Title string
 	Rows  []helpRow
+
+	minNameWidth int // aligns the list with others
 }
 
 type helpRow struct{ Name, Text string }
 
-// Width returns the width of the first column.
-func (s helpSection) Width() (width int) {
+func (s helpSection) print(w io.Writer, width int) {
+	column := s.minNameWidth
 	for _, row := range s.Rows {
-		width = max(width, len(row.Name))
+		if len(row.Name) <= maxNameWidth {
+			column = max(column, len(row.Name))
+		}
 	}
-	return width
+	fmt.Fprintf(w, "\n%s:\n", s.Title)
+	for _, row := range s.Rows {
+		if len(row.Name) > column {
+			fmt.Fprintf(w, "  %s\n", row.Name)
+			row.Name = ""
+		}
+		fmt.Fprintln(w, console.Wrap(fmt.Sprintf("  %-*s  ", column, row.Name), row.Text, width))
+	}
+}
+
+// commandSections returns a list for each category of subcommands. The commands of a category are adjacent.
+func commandSections(c *cli.Command) (sections []helpSection) {
+	column := 0
+	for _, sub := range c.VisibleCommands() {
+		title, name := cmp.Or(sub.Category, "Commands"), strings.Join(sub.Names(), ", ")
+		if len(sections) == 0 || sections[len(sections)-1].Title != title {
+			sections = append(sections, helpSection{Title: title})
+		}
+		last := &sections[len(sections)-1]
+		last.Rows = append(last.Rows, helpRow{name, sub.Usage})
+		column = max(column, len(name))
+	}
+	for i := range sections {
+		sections[i].minNameWidth = column
+	}
+	return sections
 }
 
 // helpSections returns the subcommands of a command and its own flags. The others have the name of a topic as their
 // category, and the topic explains them.
 func helpSections(c *cli.Command) []helpSection {
-	commands, own, shared := helpSection{Title: "Commands"}, helpSection{Title: "Flags"}, helpSection{Title: "Flags of many commands"}
-	for _, sub := range c.VisibleCommands() {
-		commands.Rows = append(commands.Rows, helpRow{strings.Join(sub.Names(), ", "), sub.Usage})
-	}
+	own, shared := helpSection{Title: "Flags"}, helpSection{Title: "Flags of many commands"}
 	var topics []string
 	for _, f := range c.VisibleFlags() {
 		topic := f.(cli.CategorizableFlag).GetCategory()
@@ -82,19 +123,22 @@ func helpSections(c *cli.Command) []helpSection {
 			shared.Rows = append(shared.Rows, helpRow{topic.HelpName, topic.Usage})
 		}
 	}
-	return slices.DeleteFunc([]helpSection{commands, own, shared}, func(s helpSection) bool { return len(s.Rows) == 0 })
+	return slices.DeleteFunc(append(commandSections(c), own, shared), func(s helpSection) bool { return len(s.Rows) == 0 })
 }
 
 // flagRow returns what the library says of a flag, without defaults that go without saying. The page of a topic
 // says how its variables are called.
 func flagRow(f cli.Flag, topic string) helpRow {
-	names, usage, _ := strings.Cut(f.String(), "\t")
-	names, _, _ = strings.Cut(names, " [ ") // a flag that may be repeated is there twice
-
-	if first, alias, ok := strings.Cut(names, ", -"); ok { // and a value with each name
-		first, _, _ = strings.Cut(first, " ")
-		names = first + ", -" + alias
+	forms, usage, _ := strings.Cut(f.String(), "\t")
+	first, _, _ := strings.Cut(forms, " [ ") // a flag that may be repeated is there twice
+	first, _, _ = strings.Cut(first, ", -")
+	names, placeholder, _ := strings.Cut(first, " ")
+	for _, alias := range f.Names()[1:] {
+		if len(alias) == 1 { // longer aliases are old spellings
+			names += ", -" + alias
+		}
 	}
+	names = strings.TrimSpace(names + " " + placeholder)
 	if topic != "" {
 		usage, _, _ = strings.Cut(usage, " [$")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -60,29 +61,34 @@ func TestHelpHasEveryFlag(t *testing.T) {
 	topics := make(map[string]string)
 	for _, topic := range helpTopics() {
 		topics[topic.Name] = run(t, "help "+topic.Name)
-		checkWidth(t, topics[topic.Name])
+		checkWidth(t, topics[topic.Name], topic)
 	}
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		line := strings.Join(path, " ")
 		page := run(t, line+" --help")
-		checkWidth(t, page)
+		checkWidth(t, page, c)
 		for name, topic := range topics {
 			if strings.Contains(page, "etcdha help "+name) {
 				page += topic
 			}
 		}
 		for _, f := range c.VisibleFlags() {
-			if !strings.Contains(strings.ReplaceAll(page, ",", " "), "--"+f.Names()[0]+" ") {
+			if !strings.Contains(strings.NewReplacer(",", " ", "\n", " ").Replace(page), "--"+f.Names()[0]+" ") {
 				t.Errorf("etcdha %s --help does not lead to --%s", line, f.Names()[0])
 			}
 		}
 	})
 }
 
-func checkWidth(t *testing.T, page string) {
+// checkWidth allows only lines to run to be wider than the screen.
+func checkWidth(t *testing.T, page string, c *cli.Command) {
 	t.Helper()
 	for line := range strings.SplitSeq(page, "\n") {
-		if text.Width(line) > helpWidth {
+		limit := console.ScreenWidth
+		if strings.Contains(c.UsageText, strings.TrimSpace(line)) {
+			limit = maxHelpWidth
+		}
+		if text.Width(line) > limit {
 			t.Errorf("a line is too long: %s", line)
 		}
 	}

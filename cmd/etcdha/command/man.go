@@ -77,7 +77,7 @@ func manHelp(w io.Writer, c *cli.Command) {
 		fmt.Fprintf(w, ".PP\nUsage: %s\n", roff(form))
 	}
 	for paragraph := range strings.SplitSeq(c.Description, "\n\n") {
-		if strings.Contains(paragraph, "  ") { // a table, or lines to run
+		if isPreformatted(paragraph) {
 			manLines(w, paragraph)
 		} else if paragraph != "" {
 			fmt.Fprintf(w, ".PP\n%s\n", roff(paragraph))

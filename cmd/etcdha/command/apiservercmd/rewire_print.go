@@ -95,7 +95,7 @@ func printDiff(w io.Writer, f *etcdservers.File, servers []string, after []byte)
 		if removed {
 			color, list = console.Red, f.Servers
 		}
-		fmt.Fprintln(w, console.Paint(w, color, line[:1]+cutAround(line[1:], list)))
+		fmt.Fprintln(console.Verbatim(w), console.Paint(w, color, line[:1]+cutAround(line[1:], list)))
 	})
 }
 

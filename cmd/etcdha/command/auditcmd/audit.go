@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/urfave/cli/v2"
 
@@ -133,7 +132,7 @@ etcdha audit explain backup-rehearsed`,
 func explain(_ context.Context, c *cmdline.Call, _ struct{}) error {
 	checks := audit.Checks()
 	if len(c.Args) == 0 {
-		tab := tabwriter.NewWriter(c.Stdout, 0, 0, 2, ' ', 0)
+		tab := console.NewColumns(c.Stdout)
 		for _, check := range checks {
 			console.PrintRow(tab, check.ID, check.Title)
 		}

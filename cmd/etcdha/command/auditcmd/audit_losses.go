@@ -29,7 +29,7 @@ func printFailures(w io.Writer, losses []audit.Loss) {
 	}
 	for _, cost := range costs {
 		sentence := text.Line(fmt.Sprintf("If %s fails: %s", english.WordSeries(of[cost], "or"), cost))
-		lines := strings.Join(wrap(sentence, console.ScreenWidth-len(continued)), "\n"+continued)
+		lines := strings.TrimPrefix(console.Wrap(continued, sentence, console.Width(w)), continued)
 		fmt.Fprintln(w, strings.ReplaceAll(lines, down, console.Paint(w, console.Red, down)))
 	}
 }
@@ -82,18 +82,4 @@ func fateOf(c audit.Cost) string {
 		fate += " (" + strings.Join(details, ", ") + ")"
 	}
 	return fate
-}
-
-// wrap breaks a text between words into lines of at most so many columns.
-func wrap(s string, columns int) []string {
-	var lines []string
-	line := ""
-	for _, word := range strings.Fields(s) {
-		if line != "" && text.Width(line+" "+word) > columns {
-			lines = append(lines, line)
-			line = ""
-		}
-		line = strings.TrimSpace(line + " " + word)
-	}
-	return append(lines, line)
 }

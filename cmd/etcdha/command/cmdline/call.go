@@ -160,7 +160,7 @@ const configuredKey, commandsKey = "configured", "commands"
 func newConsole(c *cli.Context) console.Console {
 	return console.Console{
 		Stdin: c.App.Reader, Stdout: c.App.Writer, Stderr: c.App.ErrWriter, Log: NewLog(c), Now: Now,
-		Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c),
+		Bars: console.IsTerminal(os.Stderr) && !c.Bool("quiet") && !logsJSON(c), PlainLog: logsPlain(c),
 	}
 }
 

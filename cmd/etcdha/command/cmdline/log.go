@@ -2,13 +2,16 @@ package cmdline
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 )
 
 // The log on stderr, and --quiet. Every command has these flags.
@@ -36,7 +39,8 @@ etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
 manifests. A command that fails also prints its text.
 
-The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set the other two flags.`,
+On a terminal, messages are plain sentences, unless --log-format or --log-level is given.
+The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,
 		Flags: LogFlags(),
 	}
 }
@@ -62,7 +66,23 @@ func NewLog(c *cli.Context) *slog.Logger {
 			return a
 		}
 	}
-	return slog.New(slog.NewTextHandler(console.Unheld(c.App.ErrWriter), o))
+	return console.NewLog(console.Unheld(c.App.ErrWriter), logsPlain(c), o)
+}
+
+// services run until they are stopped. Their log is their output.
+var services = []string{"etcdha daemon", "etcdha snapshot capture", "etcdha restore follow", "etcdha apiserver follow"}
+
+// logsPlain reports whether a person waits at a terminal for a result, and has not asked for a log.
+func logsPlain(c *cli.Context) bool {
+	isService := slices.Contains(services, c.Command.HelpName) && !c.IsSet(OnceFlag)
+	wantsLog := c.IsSet("log-level") || c.IsSet("log-format")
+	return console.IsTerminal(c.App.ErrWriter) && !isService && !wantsLog
+}
+
+// PrintError prints the error with which a command has ended, and its hint.
+func PrintError(err error) {
+	w := console.NewScreen(os.Stderr)
+	fmt.Fprintf(w, "etcdha: %s\n%s", text.Error(err), console.Hint(w, fail.Hint(err)))
 }
 
 // note is [Call.Note].

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/term"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -83,7 +82,7 @@ func openTerminal() (*os.File, error) {
 
 // answer shows a prompt and reads the answer, until ctx ends.
 func answer[T any](ctx context.Context, tty *os.File, prompt string, read func() (T, error)) (T, error) {
-	fmt.Fprint(io.Writer(tty), text.Lines(prompt))
+	fmt.Fprint(NewScreen(tty), prompt)
 	value, err := timer.Start(func() (T, error) {
 		// Closed here, because a read ends only with a line or with the process.
 		defer tty.Close()

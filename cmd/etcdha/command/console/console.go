@@ -1,5 +1,5 @@
 // Package console prints text for people, and asks them. All text goes through a screen, which escapes the characters
-// that control a terminal; data for programs goes to [DataWriter].
+// that control a terminal, and wraps prose to its width. Tables go to [Verbatim], and data for programs to [DataWriter].
 package console
 
 import (
@@ -24,6 +24,7 @@ type Console struct {
 	Log            *slog.Logger
 	Now            func() time.Time
 	Bars           bool // progress is shown by a bar, and not in the log
+	PlainLog       bool // the log has sentences for people; see [NewLog]
 }
 
 // progressTick is the interval of progress messages in the log.
@@ -74,7 +75,8 @@ func (c *Console) Waiting(state func() string) (stop func()) {
 			return
 		}
 		for seconds := 1; timer.Sleep(ctx, time.Second) == nil; seconds++ {
-			fmt.Fprintf(io.Writer(os.Stderr), "%s%s [%ds]\r", clearLine, text.Fit(text.Line(state()), 70), seconds)
+			shown := text.Fit(state(), Width(os.Stderr)-len(" [10000s] "))
+			fmt.Fprintf(io.Writer(os.Stderr), "%s%s [%ds]\r", clearLine, shown, seconds)
 		}
 		fmt.Fprint(io.Writer(os.Stderr), clearLine)
 	})

@@ -16,7 +16,7 @@ func PrintDiff(w io.Writer, name string, before, after []byte) {
 		if removed {
 			color = Red
 		}
-		fmt.Fprintln(w, Paint(w, color, line))
+		fmt.Fprintln(Verbatim(w), Paint(w, color, line))
 	})
 }
 

@@ -44,7 +44,7 @@ func (g Grid) Print(w io.Writer, widths []int) {
 			}
 			line.WriteString(shown + strings.Repeat(" ", gap))
 		}
-		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
+		fmt.Fprintln(Verbatim(w), strings.TrimRight(line.String(), " "))
 	}
 }
 

@@ -23,7 +23,9 @@ func Elapsed(w io.Writer, took time.Duration) string {
 }
 
 // NewColumns returns a table without lines. [PrintRow] adds a row, and Flush prints all.
-func NewColumns(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
+func NewColumns(w io.Writer) *tabwriter.Writer {
+	return tabwriter.NewWriter(Verbatim(w), 0, 0, 2, ' ', 0)
+}
 
 // PrintRow prints a row of a table, each cell in one line.
 func PrintRow(tab *tabwriter.Writer, cells ...any) {
@@ -37,7 +39,7 @@ func PrintRow(tab *tabwriter.Writer, cells ...any) {
 // PrintGrid prints a table with lines, as etcdctl and etcdutl do.
 func PrintGrid(w io.Writer, header []string, rows [][]string) {
 	config := tablewriter.NewConfigBuilder().WithRowAlignment(tw.AlignRight)
-	t := tablewriter.NewTable(w, tablewriter.WithConfig(config.Build()))
+	t := tablewriter.NewTable(Verbatim(w), tablewriter.WithConfig(config.Build()))
 	t.Header(header)
 	for _, row := range rows {
 		_ = t.Append(row) // a row of strings cannot fail
@@ -70,7 +72,7 @@ func PrintIndented(w io.Writer, indent, lines string) {
 
 // PrintNext ends the output of a command with the next command to run.
 func PrintNext(w io.Writer, format string, args ...any) {
-	Printf(w, "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
+	Printf(Verbatim(w), "\n%s  %s\n", Paint(w, Faint, "next"), fmt.Sprintf(format, args...))
 }
 
 // PrintThen is [PrintNext] if something has to be done before the command. first may be "".

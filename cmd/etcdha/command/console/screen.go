@@ -13,10 +13,13 @@ import (
 
 // screen writes text for people to stdout or stderr. It escapes control characters, so that
 // no name, key or message can control the terminal. Each write must have whole characters.
+// On a terminal, it wraps the lines of each write.
 type screen struct {
 	io.Writer
 	colour string    // starts a colour; random, so that no other text contains it
 	held   *HeldText // keeps the text back; nil without --quiet
+
+	verbatim bool // lines are never wrapped
 }
 
 // NewScreen returns a writer that escapes control characters before it writes to w.
@@ -24,6 +27,9 @@ func NewScreen(w io.Writer) io.Writer { return &screen{Writer: w, colour: rand.T
 
 func (s *screen) Write(p []byte) (int, error) {
 	shown := strings.ReplaceAll(text.Lines(string(p)), s.colour, "\x1b[")
+	if !s.verbatim && IsTerminal(s) {
+		shown = wrapLines(shown, Width(s))
+	}
 	if s.held != nil {
 		s.held.add(s.Writer, []byte(shown))
 	} else if _, err := io.WriteString(s.Writer, shown); err != nil {
@@ -43,7 +49,15 @@ func Unwrapped(w io.Writer) io.Writer {
 // Unheld returns a screen that shows its text at once, in spite of --quiet.
 func Unheld(w io.Writer) io.Writer {
 	if s, ok := w.(*screen); ok {
-		return &screen{Writer: s.Writer, colour: s.colour}
+		return &screen{Writer: s.Writer, colour: s.colour, verbatim: s.verbatim}
+	}
+	return w
+}
+
+// Verbatim returns a screen that never wraps its lines, for tables, diffs, scripts and the contents of files.
+func Verbatim(w io.Writer) io.Writer {
+	if s, ok := w.(*screen); ok {
+		return &screen{Writer: s.Writer, colour: s.colour, held: s.held, verbatim: true}
 	}
 	return w
 }
@@ -51,7 +65,7 @@ func Unheld(w io.Writer) io.Writer {
 // DataWriter returns stdout for data. It escapes control characters only on a terminal.
 func DataWriter(stdout io.Writer) io.Writer {
 	if IsTerminal(stdout) {
-		return Unheld(stdout)
+		return Verbatim(Unheld(stdout))
 	}
 	return Unwrapped(stdout)
 }
@@ -60,6 +74,16 @@ func DataWriter(stdout io.Writer) io.Writer {
 func IsTerminal(w io.Writer) bool {
 	f, ok := Unwrapped(w).(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// Width returns the number of columns of a terminal, or [ScreenWidth] if w does not report any.
+func Width(w io.Writer) int {
+	if f, ok := Unwrapped(w).(*os.File); ok {
+		if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+			return width
+		}
+	}
+	return ScreenWidth
 }
 
 // Colours, which are used only on a terminal.

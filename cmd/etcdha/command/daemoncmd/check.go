@@ -92,7 +92,7 @@ func printChecked(w io.Writer, f *config.File, things []daemon.Checked) {
 		for _, next := range t.Next {
 			fmt.Fprintf(w, "  %s  %-15s %s\n", console.Paint(w, console.Faint, "next"), next.Job, next.Time.Format("2006-01-02 15:04:05Z07:00"))
 		}
-		printWeek(w, t.Next)
+		printWeek(console.Verbatim(w), t.Next)
 	}
 }
 

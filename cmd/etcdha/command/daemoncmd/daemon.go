@@ -101,7 +101,8 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 	if err != nil {
 		return nil, err
 	}
-	options.Elect, options.Single, options.Jobs.Log = false, single, slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	options.Elect, options.Single = false, single
+	options.Jobs.Log = console.NewLog(c.Stderr, c.PlainLog, &slog.HandlerOptions{Level: slog.LevelWarn})
 	options.Load = func() (*config.File, error) {
 		f, err := config.Read(file, config.Options{Run: single})
 		if err != nil {

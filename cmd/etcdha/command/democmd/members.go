@@ -149,7 +149,7 @@ func (d *demo) rewire(ctx context.Context) error {
 		return err
 	}
 	d.ok("changed --etcd-servers in %s:", filepath.Base(after.Path))
-	fmt.Fprintln(d.Stdout, console.Paint(d.Stdout, console.Red, "      - "+strings.Join(before.Servers, ",")))
-	fmt.Fprintln(d.Stdout, console.Paint(d.Stdout, console.Green, "      + "+strings.Join(after.Servers, ",")))
+	fmt.Fprintln(console.Verbatim(d.Stdout), console.Paint(d.Stdout, console.Red, "      - "+strings.Join(before.Servers, ",")))
+	fmt.Fprintln(console.Verbatim(d.Stdout), console.Paint(d.Stdout, console.Green, "      + "+strings.Join(after.Servers, ",")))
 	return nil
 }

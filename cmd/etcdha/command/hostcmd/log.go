@@ -46,7 +46,7 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 		return fail.WithHint(fmt.Errorf("found no log of %s", all[0].Name), "run it on a host of %s, as root", all[0].Name)
 	}
 	for _, line := range lines {
-		console.Printf(c.Stdout, "%s\n", line)
+		console.Printf(console.Verbatim(c.Stdout), "%s\n", line)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 	if c.Would("set aside %s, and let %s restore %s", i.Recovery.Data, i.Name, file) {
 		return nil
 	}
-	if err := r.run(ctx, option.AsideSuffix(), c.Stderr); err != nil {
+	if err := r.run(ctx, option.AsideSuffix(), console.Verbatim(c.Stderr)); err != nil {
 		return err
 	}
 	console.Printf(c.Stdout, "%s has restored %s\n", i.Name, file)

@@ -98,7 +98,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 		s.printNotKept(set)
 	}
 	if s.DryRun {
-		_, err := fmt.Fprintf(s.out, "\n%s\n", content)
+		_, err := fmt.Fprintf(console.Verbatim(s.out), "\n%s\n", content)
 		return err
 	}
 	files := []file{recovery.file, node.file}

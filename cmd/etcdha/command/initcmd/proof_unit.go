@@ -114,7 +114,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	}
 	log, _ := textfile.Read(stderr) // both are missing if the unit has not started
 	result, _ := textfile.Read(stdout)
-	fmt.Fprint(s.Stderr, string(log))
+	fmt.Fprint(console.Verbatim(s.Stderr), string(log))
 	o := new(outcome)
 	if err == nil && json.Unmarshal(result, o) != nil {
 		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)

@@ -31,7 +31,7 @@ func (o *endpointOptions) print(w io.Writer, data any, header []string, rows [][
 	}
 	for _, endpoint := range fields {
 		for _, f := range endpoint {
-			fmt.Fprintf(w, "%q : %s\n", f.name, text.Line(fmt.Sprint(f.value)))
+			fmt.Fprintf(console.Verbatim(w), "%q : %s\n", f.name, text.Line(fmt.Sprint(f.value)))
 		}
 		fmt.Fprintln(w)
 	}

@@ -93,7 +93,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 		if !first.Same(&other) {
 			fmt.Fprintf(c.Stderr, "another list, of %s:\n", holders(seen, other))
 			for _, row := range memberRows(other.Members) {
-				console.Printf(c.Stderr, "  %s\n", strings.Join(row, ", "))
+				console.Printf(console.Verbatim(c.Stderr), "  %s\n", strings.Join(row, ", "))
 			}
 			err = errors.New("the members have different member lists")
 		}

@@ -18,9 +18,9 @@ import (
 func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned) {
 	fmt.Fprintf(w, "%s\n\n", paintSummary(w, o))
 	lines := planLines(o, plan)
-	fmt.Fprintln(w, console.Paint(w, console.Faint, lines[0]))
+	fmt.Fprintln(console.Verbatim(w), console.Paint(w, console.Faint, lines[0]))
 	for i, p := range plan {
-		fmt.Fprintln(w, lines[i+1])
+		fmt.Fprintln(console.Verbatim(w), lines[i+1])
 		if err := p.Refused(); err != nil && i > 0 && ch.forceUnsafe == "" {
 			console.Printf(w, "     %s  %v\n", console.Paint(w, console.Red, "REFUSED"), err)
 		}

@@ -85,7 +85,7 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 		if colour := rowColour(o, i-1); colour != "" {
 			line = console.Paint(w, colour, line)
 		}
-		fmt.Fprintln(w, line)
+		fmt.Fprintln(console.Verbatim(w), line)
 	}
 }
 

@@ -59,7 +59,7 @@ func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) 
 		fmt.Fprintln(w, "---") // a document of its own
 	}
 	r.started[s.ID] = true
-	fmt.Fprintf(w, "\n%s", text)
+	fmt.Fprintf(console.Verbatim(w), "\n%s", text)
 }
 
 // install writes how to start the new member to the file of --out, if its etcd does not run. kubelet may start it at once, so old data
@@ -148,7 +148,7 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 		return
 	}
 	console.Printf(r.Stderr, "%s is a member already: stdout has how it is started\n", m.Label())
-	fmt.Fprint(r.Stdout, text)
+	fmt.Fprint(console.Verbatim(r.Stdout), text)
 }
 
 // printOldHost prints what to do if an old member ran on the host. It does so for every host, because after
@@ -156,7 +156,7 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 func (r *stepReporter) printOldHost(n membership.StartedMember) {
 	w := r.Stderr
 	if len(n.Flags) > 0 {
-		console.Printf(w, "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
+		console.Printf(console.Verbatim(w), "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
 	}
 	fmt.Fprint(w, `   Before its first start, if an old member ran on its host: take the old unit or manifest
    away, since an etcd with old flags and an empty directory bootstraps a new cluster.

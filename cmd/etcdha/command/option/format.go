@@ -133,6 +133,6 @@ func (f Format) PrintRows(w io.Writer, header []string, rows [][]string) {
 		return
 	}
 	for _, row := range rows {
-		fmt.Fprintln(w, strings.Join(row, ", "))
+		fmt.Fprintln(console.Verbatim(w), strings.Join(row, ", "))
 	}
 }

@@ -88,7 +88,7 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 	}
 	for _, script := range scripts {
 		console.Printf(c.Stdout, "\nOn %s: %s\n", strings.Join(hosts[script], ", "), string(step.Kind))
-		fmt.Fprint(c.Stdout, script)
+		fmt.Fprint(console.Verbatim(c.Stdout), script)
 	}
 }
 

@@ -82,7 +82,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFile, id string) error {
 	for _, f := range files {
 		if f.Name == o.print {
-			_, err := c.Stdout.Write(f.Data)
+			_, err := console.Verbatim(c.Stdout).Write(f.Data)
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/datadir"
@@ -97,7 +98,7 @@ func printKubeadmConfig(ctx context.Context, c *cmdline.Call, o *kubeadmConfigOp
 	if !o.nodeOnly {
 		warnOfGaps(c, cluster, node)
 	}
-	_, err = io.WriteString(c.Stdout, config)
+	_, err = io.WriteString(console.Verbatim(c.Stdout), config)
 	return err
 }
 

@@ -93,16 +93,16 @@ func printDifference(c *cmdline.Call, d kubernetes.Difference) {
 	if d.Namespace != "" {
 		name += " -n " + d.Namespace
 	}
-	console.Printf(c.Stdout, "%s  %s\n", d.Kind, name)
+	console.Printf(console.Verbatim(c.Stdout), "%s  %s\n", d.Kind, name)
 	if d.Unread != "" {
 		console.Printf(c.Stdout, "    %s\n", d.Unread)
 	}
 	for _, field := range d.Fields {
 		if field.Before == nil && field.After == nil {
-			console.Printf(c.Stdout, "    %s\n", field.Field)
+			console.Printf(console.Verbatim(c.Stdout), "    %s\n", field.Field)
 			continue
 		}
-		console.Printf(c.Stdout, "    %s: %s -> %s\n", field.Field, valueOf(field.Before), valueOf(field.After))
+		console.Printf(console.Verbatim(c.Stdout), "    %s: %s -> %s\n", field.Field, valueOf(field.Before), valueOf(field.After))
 	}
 }
 

@@ -1,0 +1,87 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// NewLog returns a log that writes key=value lines to a screen. If plain is set, it writes sentences for people instead.
+func NewLog(w io.Writer, plain bool, o *slog.HandlerOptions) *slog.Logger {
+	if plain {
+		return slog.New(plainHandler{w: w, level: o.Level})
+	}
+	return slog.New(slog.NewTextHandler(Verbatim(w), o))
+}
+
+// plainHandler prints a record as "warning: message (key: value): cause", followed by its hint. It omits the names of groups.
+type plainHandler struct {
+	w     io.Writer
+	level slog.Leveler
+	attrs []slog.Attr
+}
+
+func (h plainHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= h.level.Level()
+}
+
+func (h plainHandler) WithGroup(string) slog.Handler { return h }
+
+func (h plainHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	h.attrs = slices.Concat(h.attrs, attrs)
+	return h
+}
+
+func (h plainHandler) Handle(_ context.Context, r slog.Record) error {
+	line, hint := sentence(r.Message, slices.AppendSeq(slices.Clone(h.attrs), r.Attrs))
+	switch {
+	case r.Level >= slog.LevelError:
+		line = Paint(h.w, Red, "error:") + " " + line
+	case r.Level >= slog.LevelWarn:
+		line = Paint(h.w, Yellow, "warning:") + " " + line
+	default:
+		line = Paint(h.w, Faint, line)
+	}
+	_, err := fmt.Fprintf(h.w, "%s\n%s", line, Hint(h.w, hint)) // one write, so that records do not mix
+	return err
+}
+
+// sentence returns a message with its attributes as one line, and the hint among them.
+func sentence(message string, attrs []slog.Attr) (line, hint string) {
+	var details, causes, hints []string
+	for _, a := range attrs {
+		value := a.Value.Resolve()
+		if value.Any() == nil || value.String() == "" {
+			continue
+		}
+		switch a.Key {
+		case "hint", "command":
+			hints = append(hints, value.String())
+		case "error", "reason":
+			causes = append(causes, ": "+value.String())
+		default:
+			details = append(details, a.Key+": "+value.String())
+		}
+	}
+	if len(details) > 0 {
+		message += " (" + strings.Join(details, ", ") + ")"
+	}
+	return text.Line(message + strings.Join(causes, "")), strings.Join(hints, "\n")
+}
+
+// Hint returns the lines that show a hint on w, or "" for an empty hint. On a terminal, all lines are aligned.
+func Hint(w io.Writer, hint string) string {
+	const head = "hint: "
+	if hint == "" {
+		return ""
+	}
+	if IsTerminal(w) {
+		hint = strings.ReplaceAll(hint, "\n", "\n"+strings.Repeat(" ", len(head)))
+	}
+	return head + hint + "\n"
+}

@@ -1,0 +1,71 @@
+package console
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// minTextWidth is the number of columns that an indent leaves for the text.
+const minTextWidth = 30
+
+const colourPattern = `\x1b\[\d+m`
+
+var (
+	colourCode = regexp.MustCompile(colourPattern)
+
+	// label matches what precedes the text of a line: an indent, short columns such as "ok    digest  ", and a marker.
+	label = regexp.MustCompile(`^ *(\S+( \S+)? {2,})*((etcdha:|error:|warning:|hint:|->|-|\d+\.) )?`)
+)
+
+// wrapLines wraps each line of s. The rest of a line is aligned with the text after its label.
+func wrapLines(s string, width int) string {
+	lines := strings.Split(s, "\n")
+	continuesCommand := false
+	for i, line := range lines {
+		isContinued := strings.HasSuffix(line, ` \`) || strings.HasSuffix(line, " &&")
+		if !isContinued && !continuesCommand {
+			head, rest := cutLabel(line)
+			lines[i] = Wrap(head, rest, width)
+		}
+		continuesCommand = isContinued
+	}
+	return strings.Join(lines, "\n")
+}
+
+// cutLabel splits a line, which may have colours, after its label.
+func cutLabel(line string) (head, rest string) {
+	end := len(label.FindString(withoutColours(line)))
+	for _, code := range colourCode.FindAllStringIndex(line, -1) {
+		if code[0] < end {
+			end += code[1] - code[0]
+		}
+	}
+	return line[:end], line[end:]
+}
+
+// Wrap returns head and one line of prose, broken at spaces to fit a width. Further lines are indented by the width of head.
+// A word or a command is never broken, even if it is too long.
+func Wrap(head, prose string, width int) string {
+	var out strings.Builder
+	out.WriteString(head)
+	column := shownWidth(head)
+	indent := min(column, max(width-minTextWidth, 0))
+	for prose != "" {
+		rest := strings.TrimLeft(prose, " ")
+		gap, unit := prose[:len(prose)-len(rest)], rest[:unbreakable(rest)]
+		column += len(gap) + shownWidth(unit)
+		canBreak := gap != "" && unit != ""
+		if canBreak && column > width {
+			gap, column = "\n"+strings.Repeat(" ", indent), indent+shownWidth(unit)
+		}
+		out.WriteString(gap + unit)
+		prose = rest[len(unit):]
+	}
+	return out.String()
+}
+
+func withoutColours(s string) string { return colourCode.ReplaceAllString(s, "") }
+
+func shownWidth(s string) int { return text.Width(withoutColours(s)) }
