@@ -144,7 +144,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 func (v view) silentMembers() string {
 	var names []string
 	for _, m := range v.Members {
-		if !m.Healthy && m.Version == "" {
+		if !m.Answers() {
 			names = append(names, cmp.Or(m.Name, m.ID))
 		}
 	}

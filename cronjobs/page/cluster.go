@@ -18,7 +18,7 @@ type cluster struct {
 	Summary      summary
 	Holding      []string // stores that have the newest moment
 	Observed     moment
-	Voters       []status.Member
+	Voters       []member
 	Zones        []zone
 	Notices      []status.Finding
 	Backups      backups
@@ -42,6 +42,8 @@ type member struct {
 	Size       string
 	Behind     string // how far it is behind the leader, "" if not known
 	Full       status.Level
+	State      string
+	Level      status.Level // selects the shape and the colour of State
 }
 
 type rehearsal struct {
@@ -80,7 +82,13 @@ type trouble struct {
 
 func clusterPage(f *status.Fleet, c *status.Cluster, span string) *content {
 	v, now := newContent(f), f.Now
-	p := &cluster{Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now}, Voters: voters(c), Zones: zones(c), Rehearsal: lastRehearsal(c, now), Audit: lastAudit(c, now)}
+	p := &cluster{
+		Cluster: c, Summary: summarize(c, now), Observed: moment{c.Observed, now},
+		Zones: zones(c), Rehearsal: lastRehearsal(c, now), Audit: lastAudit(c, now),
+	}
+	for _, m := range voters(c) {
+		p.Voters = append(p.Voters, showMember(m, c.Quorum))
+	}
 	p.Backups, p.CaptureRows, p.Holding = showBackups(c, now, span), captureRows(c, now), holding(restorable(c, now), now)
 	for _, f := range c.Findings {
 		if c.Notice(f) {
@@ -131,7 +139,7 @@ func holding(c *status.Cluster, now time.Time) (stores []string) {
 func zones(c *status.Cluster) []zone {
 	by := map[string][]member{}
 	for _, m := range byName(c.Members) {
-		s := showMember(m)
+		s := showMember(m, c.Quorum)
 		if c.Quorum && m.Healthy {
 			s.Behind = behind(m)
 		}
@@ -166,8 +174,22 @@ func behind(m status.Member) string {
 	return humanize.Comma(int64(m.Lag)) + " entries behind the leader"
 }
 
-func showMember(m status.Member) member {
+// state distinguishes a member that still runs, and whose data a recovery can use, from a silent member.
+func state(m status.Member, hasQuorum bool) (string, status.Level) {
+	switch {
+	case m.Healthy:
+		return "healthy", status.Safe
+	case !m.Answers():
+		return "no answer", status.Danger
+	case !hasQuorum:
+		return "running, no quorum", status.Warning
+	}
+	return "running, not healthy", status.Warning
+}
+
+func showMember(m status.Member, hasQuorum bool) member {
 	s := member{Member: m, Full: m.Fullness()}
+	s.State, s.Level = state(m, hasQuorum)
 	switch {
 	case m.DBSize == 0:
 		s.Size = "size not known"

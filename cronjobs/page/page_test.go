@@ -27,8 +27,12 @@ func TestVerdictComesFirst(t *testing.T) {
 			if verdict != first(first(d.Node, element("main")), element("section")) {
 				t.Error("something comes before the verdict")
 			}
-			if got := text(first(verdict, class("headline"))); got != v.Level.String()+" "+v.Headline {
-				t.Errorf("it is headed %q, want %s %q", got, v.Level, v.Headline)
+			headline := v.Headline
+			if len(v.Reasons) > 0 {
+				headline = v.Reasons[0].Brief
+			}
+			if got := text(first(verdict, class("headline"))); got != v.Level.String()+" "+headline {
+				t.Errorf("it is headed %q, want %s %q", got, v.Level, headline)
 			}
 			if title := text(first(d.Node, element("title"))); !strings.HasPrefix(title, "production: "+v.Level.String()) {
 				t.Errorf("the title is %q", title)
@@ -87,7 +91,7 @@ func TestFacts(t *testing.T) {
 
 func TestMembersAreAPictureByZone(t *testing.T) {
 	c := statustest.In("many members", "production")
-	c.Members[4].Healthy, c.Members[4].Err = false, "connection refused"
+	c.Members[4].Healthy, c.Members[4].Err = false, "cut off"
 	members := get(t, statustest.Fleet(c), "/").region("Members")
 	var zones []string
 	for h := range all(members, element("h3")) {
@@ -98,7 +102,7 @@ func TestMembersAreAPictureByZone(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"m1": "m1 leader this host healthy etcd 3.6.16 1.2 GiB of 8.0 GiB (15 %), 768 MiB in use leads",
-		"m5": "m5 not healthy etcd 3.6.16 cannot be checked connection refused 1.2 GiB of 8.0 GiB (15 %), 772 MiB in use",
+		"m5": "m5 running, not healthy etcd 3.6.16 cut off 1.2 GiB of 8.0 GiB (15 %), 772 MiB in use",
 		"m8": "m8 learner healthy etcd 3.6.16 1.2 GiB of 8.0 GiB (15 %), 775 MiB in use 2,311,004 entries behind the leader",
 	} {
 		m := first(members, func(e *html.Node) bool { return class("member")(e) && strings.HasPrefix(text(e), name+" ") })
@@ -116,7 +120,8 @@ func TestMembersWithoutZonesOrNames(t *testing.T) {
 	c.Members = append(statustest.Members(5)[3:4], status.Member{ID: "91bc3c398fb3c146", Err: "never started"})
 	c.Members[0].Zone = ""
 	members := get(t, statustest.Fleet(c), "/").region("Members")
-	if first(members, element("h3")) != nil || !strings.Contains(text(members), "91bc3c398fb3c146 not healthy cannot be checked never started size not known") {
+	const want = "91bc3c398fb3c146 no answer error never started size not known"
+	if first(members, element("h3")) != nil || !strings.Contains(text(members), want) {
 		t.Errorf("they are %q", text(members))
 	}
 }

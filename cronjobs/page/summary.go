@@ -27,6 +27,14 @@ type summary struct {
 	Encrypted bool   // the newest backup is
 }
 
+// Headline returns one short sentence. The list of problems has the details.
+func (s summary) Headline() string {
+	if len(s.Verdict.Reasons) > 0 {
+		return s.Verdict.Reasons[0].Brief
+	}
+	return s.Verdict.Headline
+}
+
 // More returns the number of reasons besides the headline.
 func (s summary) More() int { return len(s.Verdict.Reasons) - 1 }
 

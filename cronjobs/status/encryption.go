@@ -35,5 +35,6 @@ func (j *judgement) encryption() {
 	if b := j.decidesEncryption(); b != nil && b.Encryption.LacksKeys {
 		j.addCaused(Danger, installer.KeepKeys, b.Encryption.Detail,
 			"backup %s has Secrets or other objects that a new host could not decrypt", b.ID)
+		j.setBrief("a new host could not decrypt all objects")
 	}
 }

@@ -38,6 +38,7 @@ type Reason struct {
 	Hint  string // how to solve it; may be ""
 
 	Summary string // Text without the error that has caused it
+	Brief   string // one short sentence, without figures and consequences
 	Kind    string // stays the same while the figures in Text change
 }
 
@@ -116,7 +117,9 @@ func (j *judgement) add(l Level, hint, format string, args ...any) {
 // addCaused adds a reason with the text of an error, which may be "".
 func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
-	j.reasons = append(j.reasons, Reason{Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Kind: format})
+	j.reasons = append(j.reasons, Reason{
+		Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Brief: firstClause(summary), Kind: format,
+	})
 }
 
 // setKind sets the kind of the last reason.
@@ -175,6 +178,7 @@ func (j *judgement) members() {
 	for _, a := range j.Alarms {
 		if !j.found("alarm-") {
 			j.add(Danger, askMembers, "there is an alarm: %s", a)
+			j.setBrief("etcd has raised an alarm")
 		}
 	}
 	for _, f := range j.Findings {
@@ -183,9 +187,11 @@ func (j *judgement) members() {
 		case f.Code == "db-near-quota" && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
 			j.add(Danger, f.Remedy, "%s", f.Text)
+			j.setBrief(f.brief())
 			j.setKind(f.Code)
 		case f.Severity == "warning":
 			j.add(Warning, f.Remedy, "%s", f.Text)
+			j.setBrief(f.brief())
 		}
 	}
 	for _, m := range j.Members {
@@ -203,6 +209,7 @@ func (j *judgement) quorum() {
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
 		j.add(Warning, installer.AskElsewhere, "there is quorum, but too few members are seen to be healthy")
+		j.setBrief(tooFewSeen)
 	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found("quorum-"):
 		j.add(Warning, askMembers, "one more failure will stop the cluster")
 	}

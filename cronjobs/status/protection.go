@@ -13,6 +13,7 @@ func (j *judgement) protection() {
 		case t.Backups > 0 || t.Changes > 0:
 			j.add(Danger, tamperingHint, "in the store %s, %s", s.Name, t.What)
 			j.setKind(ReasonTampered)
+			j.setBrief("the store " + s.Name + " was tampered with")
 		case t.Err != "" && s.Err == "":
 			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be seen", s.Name)
 		}

@@ -44,10 +44,12 @@ func (j *judgement) restore() {
 		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
 		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would give backup %s, which is of another cluster", r.Backup.ID)
+		j.setBrief("a restore would use a backup of another cluster")
 		return
 	case r.Unopened:
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
 			"the keys of this host do not open the newest backup, %s in the store %s", r.Backup.ID, r.Store)
+		j.setBrief("the keys of this host do not open the newest backup")
 	}
 	j.recoveryKey()
 }
@@ -67,6 +69,7 @@ func (j *judgement) recoveryKey() {
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
 			"the recovery key does not open the newest backup, %s in the store %s", b.ID, j.Restore.Store)
+		j.setBrief("the recovery key does not open the newest backup")
 	}
 }
 

@@ -92,6 +92,9 @@ type Member struct {
 	DBSize, DBInUse, Quota int64 // bytes; Quota is 0 if not known
 }
 
+// Answers reports whether the member is known to run: it is healthy, or has at least reported its status.
+func (m Member) Answers() bool { return m.Healthy || m.Version != "" }
+
 // Finding is a problem of the members, or a notice about them.
 type Finding struct {
 	Severity string // critical, warning, notice; a deliberate setup, such as a cluster of one voter, is a notice

@@ -106,8 +106,10 @@ var Situations = []Situation{
 	}},
 	{"quorum lost", status.Danger, "saved an emergency backup from m1", func(c *status.Cluster) {
 		c.Quorum, c.Margin, c.Members[0].Leader = false, -1, false
+		c.Members[0].Healthy, c.Members[0].Err = false, "has no leader"
 		for i := 1; i < 3; i++ {
-			c.Members[i].Healthy, c.Members[i].Err = false, "context deadline exceeded"
+			m := &c.Members[i]
+			*m = status.Member{ID: m.ID, Name: m.Name, Zone: m.Zone, Err: "context deadline exceeded"}
 		}
 		saved := c.Stores[0].Backups[len(c.Stores[0].Backups)-1]
 		saved.ID, saved.Emergency, saved.Started, saved.Rung = "20260731T141245Z-m1-emergency", true, Now.Add(-11*time.Minute), status.Listed
