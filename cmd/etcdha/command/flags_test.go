@@ -98,3 +98,17 @@ func TestOneNameForEachFlag(t *testing.T) {
 		}
 	})
 }
+
+func TestHelpHidesOldSpellings(t *testing.T) {
+	for page, flags := range map[string]struct{ shown, old string }{
+		"apiserver follow": {"--interval", "--period"},
+		"apiserver rewire": {"--wait", "--timeout"},
+		"loadbalancer":     {"--apiserver", "--server"},
+		"restore rehearse": {"--encryption-config", "--encryption-provider-config"},
+		"s3":               {"--s3-rate-limit", "--rate-limit"},
+	} {
+		if help := run(t, "help "+page); !strings.Contains(help, flags.shown) || strings.Contains(help, flags.old) {
+			t.Errorf("want %s without %s:\n%s", flags.shown, flags.old, help)
+		}
+	}
+}
