@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
@@ -41,6 +42,7 @@ exec "$@"
 //	dns FILE                    answer DNS queries with the records in FILE
 //	endless ADDRESS [ENDPOINT]  serve a page without end, or pass requests on to an etcd and serve a snapshot without end
 //	eventually CMD...           run a command until it succeeds
+//	example PAGE PREFIX CMD...  pass a command of the manual to CMD, and compare the output with the page
 //	kubeapi CERT KEY CONFIGMAP  serve /readyz and the file of kubeadm's ConfigMap at 127.0.0.1:6443
 //	kubelet FILE                run the etcd in the manifest of a static pod, and wait until its probes pass
 //	ownetc                      replace /etc by a copy that the script may change
@@ -52,7 +54,7 @@ func TestHostScripts(t *testing.T) {
 		params.Files = []string{*hostScript}
 		maps.Copy(params.Cmds, map[string]func(*testscript.TestScript, bool, []string){
 			"dns": cmdDNS, "endless": cmdEndless, "eventually": cmdEventually, "kubelet": cmdKubelet, "ownetc": cmdOwnEtc,
-			"kubeapi": cmdKubeAPI, "setenv": cmdSetenv, "threeways": cmdThreeWays,
+			"kubeapi": cmdKubeAPI, "setenv": cmdSetenv, "threeways": cmdThreeWays, "example": cmdExample(t),
 		})
 		testscript.Run(t, params)
 		return
@@ -129,6 +131,24 @@ func cmdEventually(ts *testscript.TestScript, neg bool, args []string) {
 	err := wait.For(context.Background(), wait.Patience, func(context.Context) error { return ts.Exec(args[0], args[1:]...) })
 	if err != nil {
 		ts.Fatalf("%s: %v\n%s%s", strings.Join(args, " "), err, ts.ReadFile("stdout"), ts.ReadFile("stderr"))
+	}
+}
+
+// cmdExample returns the command example. The page shows paths without the script's directory.
+func cmdExample(t *testing.T) func(*testscript.TestScript, bool, []string) {
+	return func(ts *testscript.TestScript, neg bool, args []string) {
+		if neg || len(args) < 3 {
+			ts.Fatalf("usage: example PAGE PREFIX CMD...")
+		}
+		page, prefix, runner := args[0], args[1], args[2:]
+		for _, example := range manual.Examples(t, "docs/"+page) {
+			if strings.HasPrefix(example.Command, prefix) {
+				ts.Check(ts.Exec(runner[0], append(runner[1:], example.Command+" 2>&1")...))
+				example.Check(t, strings.ReplaceAll(ts.ReadFile("stdout"), ts.Getenv("WORK"), ""))
+				return
+			}
+		}
+		ts.Fatalf("%s has no example of %q", page, prefix)
 	}
 }
 

@@ -153,7 +153,7 @@ func quorumLost(o *Observation) []Finding {
 		"Writes that only the others have received are not visible", voters, strings.Join(words, ", "))
 	f.Remedy = "1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(installer.Recover) + "\n" +
-		"docs/disasters.md has the steps without ssh"
+		"docs/restore.md has the steps without ssh"
 	return []Finding{f}
 }
 

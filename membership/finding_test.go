@@ -83,7 +83,7 @@ func TestFindings(t *testing.T) {
 			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. These can be recovered from, newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
 				"Writes that only the others have received are not visible -> 1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
-				"docs/disasters.md has the steps without ssh",
+				"docs/restore.md has the steps without ssh",
 			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd", "warning member-down m4: *", "warning member-down m5: *",
 		}},
 		{"quorum is lost, and a db is full", "m1 nospace db=2GiB inuse=1.9GiB\nm2 stopped\nm3 stopped", []string{

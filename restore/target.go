@@ -77,10 +77,10 @@ func (t *target) check(revision int64) error {
 	for _, e := range entries {
 		switch {
 		case e.Name() == "lost+found", e.Name() == datadir.Standby, strings.HasPrefix(e.Name(), stagePrefix):
-		case strings.HasPrefix(e.Name(), "member."): // moved aside; see holdsMember
+		case strings.HasPrefix(e.Name(), "member."): // set aside earlier
 		case t.suffix != "" && (e.Name() != "member" || !datadir.InUse(datadir.In(t.dataDir).DB)):
 		case e.Name() == "member":
-			return t.holdsMember(revision)
+			return fail.As(datadir.ErrHasMember, t.holdsMember(revision))
 		default:
 			return fail.WithHint(fail.Unsafef("data directory %s is not empty: it holds %s", t.dataDir, e.Name()),
 				"restore into a new or empty directory")
@@ -111,7 +111,7 @@ func (t *target) holdsMember(revision int64) error {
 	db := datadir.In(t.dataDir).DB
 	if datadir.InUse(db) {
 		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", t.dataDir),
-			"stop that etcd, then move its member directory aside: mv %s %s", filepath.Join(t.dataDir, "member"), t.aside())
+			"stop that etcd, then add --set-aside, which renames its data")
 	}
 	has := ""
 	if there := revisionOf(db); there > 0 {
@@ -121,18 +121,7 @@ func (t *target) holdsMember(revision int64) error {
 		}
 	}
 	return fail.WithHint(fail.Unsafef("data directory %s already has a member%s", t.dataDir, has),
-		"try to start its etcd first, which loses nothing; to restore here instead, move it aside: mv %s %s", filepath.Join(t.dataDir, "member"), t.aside())
-}
-
-// aside returns a free name for an old member. mv would put it into a directory that exists.
-func (t *target) aside() string {
-	name := filepath.Join(t.dataDir, "member.old")
-	for i := 2; ; i++ {
-		if _, err := os.Lstat(name); err != nil {
-			return name
-		}
-		name = filepath.Join(t.dataDir, fmt.Sprintf("member.old%d", i))
-	}
+		"try to start its etcd first, which loses nothing; to restore here instead, add --set-aside, which renames its data")
 }
 
 // revisionOf returns the revision of a db, or 0 if it cannot be read. The log of the member may have later ones.

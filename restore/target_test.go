@@ -46,9 +46,9 @@ func TestNothingIsOverwritten(t *testing.T) {
 		text, hint string
 	}{
 		{"a member", []string{"data/member/snap/db", "data/member/wal/0.wal"}, "",
-			"data directory DIR already has a member", "try to start its etcd first, which loses nothing; to restore here instead, move it aside: mv DIR/member DIR/member.old"},
+			"data directory DIR already has a member", "try to start its etcd first, which loses nothing"},
 		{"a member without content", []string{"data/member/"}, "",
-			"data directory DIR already has a member", "move it aside"},
+			"data directory DIR already has a member", "add --set-aside"},
 		{"other files", []string{"data/lost+found/", "data/notes"}, "",
 			"data directory DIR is not empty: it holds notes", "restore into a new or empty directory"},
 		{"a hidden file", []string{"data/.keep"}, "",

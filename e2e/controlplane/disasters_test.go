@@ -4,48 +4,32 @@ package controlplane
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-// script returns the blocks of commands below a heading of docs/disasters.md.
-func script(t *testing.T, heading string) []string {
+// script returns the blocks of commands below a heading of a page in docs.
+func script(t *testing.T, page, heading string) []string {
 	t.Helper()
-	return fenced(t, "docs/disasters.md", heading, "sh")
-}
-
-// fenced returns the blocks in a language below a heading of a page.
-func fenced(t *testing.T, name, heading, language string) (blocks []string) {
-	t.Helper()
-	page, err := os.ReadFile("../../" + name)
+	blocks, err := manual.Blocks("docs/"+page, heading, "sh")
 	check(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for i, part := range strings.Split(section, "```") {
-		if block, ok := strings.CutPrefix(part, language+"\n"); ok && i%2 == 1 {
-			blocks = append(blocks, strings.TrimSpace(block))
-		}
-	}
-	if len(blocks) == 0 {
-		t.Fatalf("%s has no block of %s below %q", name, language, heading)
-	}
 	return blocks
 }
 
-// recover runs a script of docs/disasters.md as an operator does: block by block, with the words in capitals replaced. The
+// recover runs a script of docs/objects.md as an operator does: block by block, with the words in capitals replaced. The
 // operator finds the change that was bad in the output of snapshot log. It returns the revision of that change, and all output.
 func (c *cluster) recover(heading, bad string, words ...string) (revision, all string) {
 	c.t.Helper()
 	row := regexp.MustCompile(`(?m)^(?:[0-9-]{10} )?([0-9:]{8}).* ([0-9]+) +` + bad)
 	took := time.Duration(0)
-	for _, line := range script(c.t, heading) {
-		line = strings.NewReplacer(words...).Replace(line)
+	for _, line := range script(c.t, "objects.md", heading) {
+		line = strings.NewReplacer(words...).Replace(strings.TrimSpace(line))
 		out := ""
 		start := time.Now()
 		wait.Until(c.t, line, func(context.Context) error {

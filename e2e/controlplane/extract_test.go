@@ -27,7 +27,7 @@ var (
 )
 
 // A batch job changes and deletes objects of every type, and then a namespace is deleted. Both are undone with the scripts of
-// docs/disasters.md, although the garbage collector remembers the owners. Values at rest are plain, or encrypted in each way
+// docs/objects.md, although the garbage collector remembers the owners. Values at rest are plain, or encrypted in each way
 // that needs no plugin.
 func TestLostObjectsComeBack(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -145,14 +144,9 @@ func (s *site) leaseIsRenewed(t *testing.T) (at string) {
 // putsBack runs the line of docs/restore.md that puts back what a restore has left out.
 func (h *host) putsBack() {
 	h.t.Helper()
-	page, err := os.ReadFile("../../docs/restore.md")
-	check(h.t, err)
-	line := regexp.MustCompile(`(?m)^    (cd .*etcdctl put .*)$`).FindSubmatch(page)
-	if line == nil {
-		h.t.Fatal("docs/restore.md has no line with etcdctl put")
-	}
+	line := script(h.t, "restore.md", "Leave objects out")[0]
 	h.must("env", "PATH="+tool("etcd37")+":"+os.Getenv("PATH"), "ETCDCTL_ENDPOINTS="+h.clientURL(), "ETCDCTL_CACERT="+pki+"/etcd/ca.crt",
-		"ETCDCTL_CERT="+pki+"/etcd/healthcheck-client.crt", "ETCDCTL_KEY="+pki+"/etcd/healthcheck-client.key", "sh", "-c", string(line[1]))
+		"ETCDCTL_CERT="+pki+"/etcd/healthcheck-client.crt", "ETCDCTL_KEY="+pki+"/etcd/healthcheck-client.key", "sh", "-c", line)
 }
 
 // creates creates a ConfigMap, and returns its revision.

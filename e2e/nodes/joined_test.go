@@ -68,7 +68,7 @@ func (n *node) portrait(same ...string) []string {
 // joinedPortrait joins a new host to a restored node by the manual, and returns its portrait. That has to show the settings of the cluster.
 func (c *cluster) joinedPortrait(n, via *node) []string {
 	c.t.Helper()
-	line := strings.TrimSpace(via.must(blocks(c.t, "disasters.md", "Add nodes after a restore")[0]))
+	line := strings.TrimSpace(via.must(blocks(c.t, "restore.md", "Add nodes after a restore")[0]))
 	n.must(line + " --apiserver-bind-port=7443 --patches=" + patchesDir + " --ignore-preflight-errors=SystemVerification")
 	lines := n.portrait()
 	for _, want := range []string{

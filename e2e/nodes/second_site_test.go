@@ -22,7 +22,7 @@ import (
 )
 
 // A site is lost under writes, with all its disks. A host that has followed its store serves the same objects, by the lines of docs/second-site.md,
-// and another node joins it. When these are lost too, a new host takes over by the lines of docs/disasters.md, and then one by those of the
+// and another node joins it. When these are lost too, a new host takes over by the lines of docs/restore.md, and then one by those of the
 // runbook. A spare host restores the same data when the store is gone.
 func TestSecondSite(t *testing.T) {
 	t.Parallel()
@@ -56,7 +56,7 @@ func TestSecondSite(t *testing.T) {
 
 	second.destroy()
 	cp3.destroy()
-	for i, lines := range []string{blocks(t, "disasters.md", "All control-plane nodes are lost")[0], linesForNewHost(t, runbook)} {
+	for i, lines := range []string{blocks(t, "restore.md", "New nodes")[0], linesForNewHost(t, runbook)} {
 		n := s.boot(fmt.Sprint("cp", 6+i))
 		const settings = "export ETCDHA_STORE=URL ETCDHA_IDENTITY=/share/key.txt AWS_ACCESS_KEY_ID=READER AWS_SECRET_ACCESS_KEY=PASSWORD\n"
 		printed := n.must(s.filled(n, settings+lines))

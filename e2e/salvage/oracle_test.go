@@ -28,7 +28,7 @@ import (
 var (
 	cases   = flag.Int("cases", 240, "number of damaged clusters in TestVerdicts_long")
 	seed    = flag.Uint64("seed", 1, "of the load and the damage")
-	compare = flag.Bool("compare", false, "also try the stock tools, for the table in docs/power-cut.md")
+	compare = flag.Bool("compare", false, "also try the stock tools, and report how often their result is exact")
 )
 
 // No verdict claims more than its result has, and etcd starts from every result.

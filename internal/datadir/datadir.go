@@ -29,6 +29,9 @@ const Default = "/var/lib/etcd"
 // Standby is the directory in a data directory in which etcdha restore follow keeps its db.
 const Standby = "standby"
 
+// ErrHasMember means that a data directory was expected to be free, and contains a member.
+var ErrHasMember = errors.New("data directory has a member")
+
 // Files are the files of a member.
 type Files struct {
 	DB  string // file

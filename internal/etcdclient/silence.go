@@ -115,7 +115,7 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
 	const start = "start etcd on the hosts of the other members; with a majority of them, nothing is lost\n" +
 		"if they run, their hosts may have other addresses now: docs/membership.md#new-addresses\n" +
-		"if a majority will never start: docs/disasters.md"
+		"if a majority will never start: docs/recover.md"
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
 		if p, ok := parsePeriod(askErr.Error()); ok {

@@ -59,7 +59,7 @@ func (v *View) lostError(s *source) error {
 
 // takeWhatIsLeft is the hint for data that give no exact state.
 func takeWhatIsLeft(h *Host) string {
-	return fmt.Sprintf("take what is left on %s, as in docs/power-cut.md: etcdha restore salvage %s --accept-missing --out salvaged.db",
+	return fmt.Sprintf("take what is left on %s, as in docs/restore.md#salvage: etcdha restore salvage %s --accept-missing --out salvaged.db",
 		h.Name, text.Quote(h.Etcd.DataDir))
 }
 

@@ -81,7 +81,8 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 		args, size = append(args, dir), size+h.Etcd.Data.Size
 		for name, file := range h.Etcd.Data.Files {
 			if err := remote.Copy(ctx, c.Conn, path.Join(dir, "member", name), f.connection(h).Conn, file); err != nil {
-				return fail.WithHint(fmt.Errorf("copy the data of %s: %w", h.Name, err), "mend that, or salvage by hand: docs/power-cut.md")
+				return fail.WithHint(fmt.Errorf("copy the data of %s: %w", h.Name, err),
+					"fix the error, or salvage by hand: docs/restore.md#salvage")
 			}
 		}
 	}

@@ -26,7 +26,7 @@ import (
 func setAsideCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "set-aside",
-		Usage:     "stop etcd, and rename its data, so that it can join anew",
+		Usage:     "stop etcd, and rename its data before a restore or a join",
 		UsageText: "etcdha host set-aside",
 		Description: `The data stay in the data directory, as member.TIME. The command does not ask the cluster:
 first see etcdha member what-if --lose NAME.`,
@@ -59,7 +59,7 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	}
 	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
 	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, "+dir+" has no member"))
-	console.PrintNext(c.Stderr, "etcdha member join")
+	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a cluster that serves:", "etcdha member join")
 	return nil
 }
 

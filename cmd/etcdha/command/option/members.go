@@ -170,7 +170,7 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 
 // orderOfRecovery is the order in which nothing is lost that could be kept.
 const orderOfRecovery = `If no member runs, ` + installer.Recover + `
-By hand, the order is (docs/disasters.md):
+By hand, the order is (docs/restore.md):
 1. start every etcd whose data directory is there; with a majority of them, nothing is lost
 2. then replace a member that does not start: etcdha member replace --help
 3. only if a majority will never start: etcdha restore salvage DIR... with all data directories that are left

@@ -147,6 +147,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 	}
 	result, err := restore.Restore(ctx, in, o.member)
 	if err != nil {
+		err = withHostSetAside(err, dataDirOf(o.member))
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
 	o.result = restoreResult{Snapshot: src.Name, Revision: result.Report.CurrentRevision(), Member: newRestoredMember(o.member, result)}

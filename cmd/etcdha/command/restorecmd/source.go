@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -61,6 +61,19 @@ func withoutKey(err error) error {
 			"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
 }
 
+// withHostSetAside advises host set-aside if the member of this host's etcd is in the way. For any other directory, that command
+// would stop the wrong etcd.
+func withHostSetAside(err error, dataDir string) error {
+	if !errors.Is(err, datadir.ErrHasMember) {
+		return err
+	}
+	if own := etcdflags.OfHost("/"); own.IsManaged() || !isSameDir(dataDir, own.DataDir()) {
+		return err
+	}
+	return fail.ReplaceHint(err, "if etcd can serve with these data, keep them: a restore can lose recent writes\n"+
+		"to restore anyway, first stop etcd and rename its data: etcdha host set-aside")
+}
+
 // checkDirs refuses data directories from which this restore cannot be made.
 func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	for _, dir := range c.Args {
@@ -70,10 +83,8 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue
 		}
-		member := filepath.Join(dir, "member")
 		return fail.WithHint(fail.Unsafef("data directory %s would be restored into itself", dir),
-			"try to start its etcd first, which loses nothing; to restore here instead, move it aside: mv %s %s.old, and give %s.old in place of %s",
-			text.Quote(member), text.Quote(member), text.Quote(member), text.Quote(dir))
+			"try to start its etcd first, which loses nothing; to restore here instead, add --set-aside, which renames its data")
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
 		return fail.WithHint(fail.Usagef("the members of a new cluster need the same snapshot, and %s makes one for this host only", c.Name),
