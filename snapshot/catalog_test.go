@@ -162,7 +162,7 @@ func TestProblemsAreListed(t *testing.T) {
 		{"of a newer etcdha", sumAdded(`{"format":2,"backup":"in another form"`), snapshot.ErrNewerFormat, "manifest: unknown format 2"},
 		{"without a format", sumAdded(`{"x":1`), snapshot.ErrNewerFormat, "manifest: unknown format 0"},
 		{"moved here from another id", change(func(m *snapshot.Manifest) { m.ID = "20260101T000000Z-r8-beef" }),
-			fail.ErrVerification, `manifest of "20260101T000000Z-r8-beef" lies under id "20260102T000000Z-r8-beef"`},
+			fail.ErrVerification, `manifest of "20260101T000000Z-r8-beef" is stored under id "20260102T000000Z-r8-beef"`},
 		{"moved here from another life", change(func(m *snapshot.Manifest) { m.Cluster.Lineage = "c1-bbbbbbbb" }),
 			fail.ErrVerification, "manifest of prod/c1-bbbbbbbb lies under prod/" + life},
 		{"moved here from another cluster", change(func(m *snapshot.Manifest) { m.Cluster.Name = "test" }),
@@ -174,9 +174,9 @@ func TestProblemsAreListed(t *testing.T) {
 		{"with another compression", change(func(m *snapshot.Manifest) { m.Compression = "gzip" }),
 			fail.ErrVerification, `compression "gzip"`},
 		{"without the sum of the db", change(func(m *snapshot.Manifest) { m.DB.SHA256 = "" }),
-			fail.ErrVerification, "no complete sums"},
+			fail.ErrVerification, "incomplete checksums"},
 		{"without the size of the object", change(func(m *snapshot.Manifest) { m.Stored.Size = 0 }),
-			fail.ErrVerification, "no complete sums"},
+			fail.ErrVerification, "incomplete checksums"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -196,7 +196,7 @@ func TestProblemsAreListed(t *testing.T) {
 			if !errors.Is(err, test.kind) || !strings.Contains(err.Error(), test.text) {
 				t.Errorf("problem %v", err)
 			}
-			if errors.Is(err, snapshot.ErrNewerFormat) && fail.Hint(err) != "a newer etcdha wrote it: use that one" {
+			if errors.Is(err, snapshot.ErrNewerFormat) && fail.Hint(err) != "a newer etcdha wrote it: upgrade etcdha" {
 				t.Errorf("hint %q", fail.Hint(err))
 			}
 			if _, err := catalog.Resolve(t.Context(), "20260102", nil); !errors.Is(err, test.kind) || !strings.HasPrefix(err.Error(), "backup 20260102T000000Z-r8-beef: ") {

@@ -103,7 +103,7 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 
 // leftThere adds the hint for an object that is in the way.
 func (c *Catalog) leftThere(err error) error {
-	return fail.WithHint(err, "a failed copy, or a save to both stores that failed in this one, has left this object: it is never listed, "+
+	return fail.WithHint(err, "a failed copy or save has left this object. It is never listed, "+
 		"and etcdha snapshot prune --apply --store %s removes it after a day, or when its Object Lock has ended; "+
 		"until then, copy to another directory or prefix", text.Quote(c.Store.String()))
 }
@@ -222,7 +222,7 @@ func (c *Catalog) putSame(ctx context.Context, key string, data []byte) error {
 func (c *Catalog) holdsSame(ctx context.Context, key string, data []byte) error {
 	there, err := c.readSmall(ctx, key)
 	if err == nil && !bytes.Equal(there, data) {
-		err = fail.Verificationf("%s came back with other content", key)
+		err = fail.Verificationf("%s was read back with different content", key)
 	}
 	return err
 }

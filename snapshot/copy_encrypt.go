@@ -97,7 +97,7 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 		keys = []ed25519.PublicKey{key.Public().(ed25519.PublicKey)}
 	}
 	if err := checkSignature(keys, manifest, signature); err != nil {
-		return nil, fail.WithHint(err, "give the public key of who has signed it as --verify-key")
+		return nil, fail.WithHint(err, "give the signer's public key as --verify-key")
 	}
 	return key, nil
 }

@@ -27,12 +27,13 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	}
 	if len(right) == 0 {
 		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is on, and no majority of the voters is known to hold the same data"),
-			"see what each holds: etcdha member status --hash\nsave what one of them has: etcdha snapshot save FILE --emergency --endpoints=URL")
+			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
+				"--endpoints=URL")
 	}
 	return slices.DeleteFunc(members, func(m *Member) bool {
 		wrong := !slices.Contains(right, m.ID)
 		if wrong {
-			c.log.Warn("member not used", "member", m.String(), "reason", "is not known to have the data of the majority, and a CORRUPT alarm is on")
+			c.log.Warn("member not used", "member", m.String(), "reason", "may differ from the majority, and a CORRUPT alarm is on")
 		}
 		return wrong
 	}), nil

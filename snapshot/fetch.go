@@ -175,7 +175,7 @@ func checkStored(b *Backup, is seal.Sum) error {
 		return nil
 	}
 	if is.Size > b.Stored.Size { // one more was read, to see that
-		return fail.Verificationf("backup %s: stored bytes are more than the %d of the manifest", b.ID, b.Stored.Size)
+		return fail.Verificationf("backup %s: stored bytes are larger than the manifest says (%d bytes)", b.ID, b.Stored.Size)
 	}
 	return fail.Verificationf("backup %s: stored bytes are %d with SHA-256 %.16s…, the manifest says %d with %.16s…",
 		b.ID, is.Size, is.SHA256, b.Stored.Size, b.Stored.SHA256)

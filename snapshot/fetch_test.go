@@ -128,7 +128,7 @@ func TestPlainFileOfADirectory(t *testing.T) {
 		{"a changed page", flipped(good, len(good)/2), "its digest trailer says "},
 		{"a changed trailer", flipped(good, len(good)-1), "its digest trailer says "},
 		{"another db with its own trailer", dbtest.Replace(t, good, "k8s\x00 pod", "k8s\x00 pot"), "the manifest says "},
-		{"a byte more", append(bytes.Clone(good), 0), "longer than it said"},
+		{"a byte more", append(bytes.Clone(good), 0), "announced size"},
 		{"a byte less", good[:len(good)-1], "stored bytes are "},
 	} {
 		must(os.WriteFile(object, test.data, 0o600))
@@ -198,7 +198,8 @@ func TestDecompressionIsLimited(t *testing.T) {
 	k.store.objects[k.data] = enc.EncodeAll(make([]byte, 64<<20), nil)
 	var written counter
 	err := k.catalog.Fetch(t.Context(), k.backup, &written)
-	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), fmt.Sprintf("stored bytes are more than the %d of the manifest", k.backup.Stored.Size)) {
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(),
+		fmt.Sprintf("stored bytes are larger than the manifest says (%d bytes)", k.backup.Stored.Size)) {
 		t.Errorf("error %v", err)
 	}
 	if limit := k.backup.DB.Size + dbfile.DigestSize + 1; int64(written) > limit {

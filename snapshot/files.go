@@ -196,7 +196,8 @@ func (o *SaveOptions) checkFilesOptions() error {
 func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	sealed, err := c.readSmall(ctx, path.Join(b.prefix, b.Files.Name))
 	if errors.Is(err, storage.ErrNotExist) {
-		return nil, fail.WithHint(fail.Verificationf("backup %s: its files are missing", b.ID), "a copy by an older version of etcdha has only the snapshot")
+		return nil, fail.WithHint(fail.Verificationf("backup %s: its files are missing", b.ID),
+			"older versions of etcdha copied only the snapshot")
 	}
 	if err != nil {
 		return nil, err
@@ -204,7 +205,7 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	meter := seal.NewMeter()
 	_, _ = meter.Write(sealed) // a hash never fails
 	if meter.Sum() != b.Files.Sum {
-		return nil, fail.Verificationf("backup %s: its files have another SHA-256 than in the manifest", b.ID)
+		return nil, fail.Verificationf("backup %s: its files do not match the SHA-256 in the manifest", b.ID)
 	}
 	return sealed, nil
 }
@@ -232,7 +233,7 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	}
 	f := &Files{archive: archive}
 	if f.sum() != b.Files.Archive {
-		return nil, fail.Verificationf("backup %s: the archive of its files has another SHA-256 than in the manifest", b.ID)
+		return nil, fail.Verificationf("backup %s: the archive of its files does not match the SHA-256 in the manifest", b.ID)
 	}
 	return f, nil
 }

@@ -23,7 +23,7 @@ const maxInstallation = 512 << 10
 // SealInstallation returns the value for [SaveOptions.Installation]. files has contents by their relative paths.
 func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Recipients) ([]byte, error) {
 	if to == nil {
-		return nil, fail.Usagef("an installation needs a recipient")
+		return nil, fail.Usagef("saving the configuration needs a recipient for encryption")
 	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -54,7 +54,7 @@ func (m *Manifest) OpenInstallation(identities *seal.Identities) (map[string][]b
 	defer opened.Close()
 	archive, err := io.ReadAll(io.LimitReader(opened, maxInstallation))
 	if err != nil {
-		return nil, fmt.Errorf("open the installation in backup %s: %w", m.ID, err)
+		return nil, fmt.Errorf("open the saved configuration in backup %s: %w", m.ID, err)
 	}
 	all, err := (&Files{archive: archive}).All()
 	files := make(map[string][]byte)

@@ -87,7 +87,7 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 	}
 	err = fail.Usagef("no backup of cluster %s in %s has revision %d", c.Cluster, c.Store, revision)
 	if len(nearest) == 0 {
-		return nil, fail.WithHint(err, "see what is there, and whether the name of the cluster is right: etcdha snapshot list")
+		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	hint := "the nearest ones: " + strings.Join(nearest, ", ")
 	if before != nil && after == nil {
@@ -97,7 +97,8 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 }
 
 // stillLive is for a moment after the newest backup.
-const stillLive = "a running cluster of Kubernetes still has its last 5 minutes: stop nothing, add a backup with etcdha snapshot save and the same --store and --cluster, and repeat this command"
+const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave it running, add a backup with etcdha snapshot save " +
+	"and the same --store and --cluster, and repeat this command"
 
 // ResolveTime finds the first backup that was taken after a time. If any backup has that moment in its history, this one
 // has. live is that of [Catalog.Resolve].
@@ -114,7 +115,7 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 	}
 	err = fail.Usagef("no backup of cluster %s in %s was taken after %s", c.Cluster, c.Store, at.UTC().Format(time.RFC3339))
 	if len(backups) == 0 {
-		return nil, fail.WithHint(err, "see what is there, and whether the name of the cluster is right: etcdha snapshot list")
+		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
 	return nil, fail.WithHint(err, "%s. Only if it is too late for that: the newest backup is %s", stillLive, newest.ID)

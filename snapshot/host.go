@@ -57,7 +57,7 @@ var (
 )
 
 // errForeign means that a data directory is not that of a connected member.
-var errForeign = errors.New("not a member that was given")
+var errForeign = errors.New("the member is not among the given endpoints")
 
 // ChooseOnHost is [Cluster.Choose], and prefers a member whose db file can be copied on
 // this host: [Save] then copies the file. If the file cannot be read, ChooseOnHost logs

@@ -149,7 +149,7 @@ func (c *hostCopy) compare(copied io.ReaderAt, v *Verification) error {
 			return err
 		}
 		if v.Report.InUse(id) && !bytes.Equal(page, sent) {
-			return fmt.Errorf("page %d of the db file is not that of the member", id)
+			return fmt.Errorf("page %d of the db file differs from the member's snapshot", id)
 		}
 		id++
 	}

@@ -78,8 +78,8 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 		}), "it is an old copy"},
 		{"the file is that of a twin with other values", replaceDB(func(_ *hostMember, db []byte) []byte {
 			return bytes.ReplaceAll(db, []byte("k8sk8s"), []byte("K8SK8S"))
-		}), "of the db file is not that of the member"},
-		{"a page is not that of the member", replaceDB(withAnotherPage), "of the db file is not that of the member"},
+		}), "of the db file differs from the member's snapshot"},
+		{"a page differs from the member's snapshot", replaceDB(withAnotherPage), "of the db file differs from the member's snapshot"},
 		{"the file is empty", replaceDB(func(*hostMember, []byte) []byte { return nil }), "no valid meta page"},
 		{"the member restarts", once(restarts), "the member ends"},
 		{"the new connection leads to another member", func(h *hostMember) { h.elsewhere.Store(true) }, "does not always lead to the same member"},
@@ -153,7 +153,8 @@ func TestWithoutALeaderTheHashProvesTheCopy(t *testing.T) {
 			s := newSaving(t, h.fakeMember, "file")
 			s.options.Emergency = true
 			s.options.Member = must1(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromHost), true))
-			if _, err := s.save(); (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "not proven to be that of the member") {
+			_, err := s.save()
+			if (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "not proven to belong to the member") {
 				t.Errorf("error %v", err)
 			}
 		})

@@ -116,7 +116,7 @@ func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Repo
 			m = c.Member(source)
 		}
 		if m == nil {
-			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("member %x, which it came from, does not answer", source)}}
+			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("the source member %x does not answer", source)}}
 		}
 		members = []*Member{m}
 	}

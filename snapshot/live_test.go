@@ -214,7 +214,7 @@ func TestTheMemberThatASnapshotCameFromIsAsked(t *testing.T) {
 		{"known and connected", leaderID, "same on m2"},
 		{"known, to be found", 3, "same on m3"},
 		{"not known", 0, "same on m2"},
-		{"gone", 9, "member 9, which it came from, does not answer"},
+		{"gone", 9, "the source member 9 does not answer"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -66,7 +66,7 @@ func (m *Member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	defer cancel()
 	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err == nil && s.GetHeader().GetMemberId() == 0 {
-		return nil, fail.WithHint(fmt.Errorf("%s: does not say which member of etcd it is", m.Endpoint), "give the client URL of a member")
+		return nil, fail.WithHint(fmt.Errorf("%s: the server does not report a member id", m.Endpoint), "give the client URL of a member")
 	}
 	return s, m.config.Diagnose(ctx, m.Endpoint, err)
 }
@@ -188,7 +188,7 @@ func (c *Cluster) checkOneCluster() error {
 	first := c.Members[0]
 	for _, m := range c.Members[1:] {
 		if id := m.Status.Header.ClusterId; id != c.ID {
-			return fail.WithHint(fail.Usagef("endpoints of different clusters: %s is of %x, %s of %x",
+			return fail.WithHint(fail.Usagef("endpoints of different clusters: %s belongs to %x, %s to %x",
 				first.Endpoint, c.ID, m.Endpoint, id), "give the endpoints of one cluster")
 		}
 	}

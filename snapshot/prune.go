@@ -95,10 +95,10 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	problems := slices.DeleteFunc(slices.Clone(p.Problems), func(p Problem) bool { return own.IsOther(p.Lineage) })
 	switch {
 	case own.IsNewcomer:
-		return fail.WithHint(fmt.Errorf("the backups of %s come from other addresses than those of this cluster", c.Cluster),
+		return fail.WithHint(fmt.Errorf("the backups of %s were not taken from this cluster's addresses", c.Cluster),
 			"take a backup first: etcdha snapshot save")
 	case p.isShared && own.Newest == nil:
-		return fail.WithHint(fmt.Errorf("several clusters use the name %s, and it is not known which one is meant", c.Cluster), lineageHint)
+		return fail.WithHint(fmt.Errorf("several clusters use the name %s, so the name is ambiguous", c.Cluster), lineageHint)
 	}
 	p.Lineage, err = newestLineage(ours, problems, now)
 	p.forked = own.forked(p.Lineage)

@@ -37,7 +37,7 @@ func encodeRecord(v any) ([]byte, error) {
 func decodeRecord(data []byte, v any) error {
 	body, ok := recordBody(data)
 	if !ok {
-		return fail.Verificationf("damaged: it does not have its own SHA-256")
+		return fail.Verificationf("damaged: it does not match its SHA-256")
 	}
 	body = append(bytes.Clone(body), '}')
 	var head struct {
@@ -47,7 +47,7 @@ func decodeRecord(data []byte, v any) error {
 		return fail.Verificationf("not readable: %v", err)
 	}
 	if head.Format != Format {
-		return fail.WithHint(fmt.Errorf("%w %d", ErrNewerFormat, head.Format), "a newer etcdha wrote it: use that one")
+		return fail.WithHint(fmt.Errorf("%w %d", ErrNewerFormat, head.Format), "a newer etcdha wrote it: upgrade etcdha")
 	}
 	if err := json.Unmarshal(body, v); err != nil {
 		return fail.Verificationf("not readable: %v", err)

@@ -72,7 +72,7 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 	}
 	if err == nil && found.Backup == nil {
 		err = fail.WithHint(fail.Usagef("no backup %q of cluster %s in %s", s.Ref, c.Cluster, c.Store),
-			"see what is there, and whether the name of the cluster is right: etcdha snapshot list")
+			"check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	return found, err
 }
@@ -129,8 +129,8 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 // whyNone explains why ref means no backup although the store has some. It returns nil if there is nothing to explain.
 func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
-		return fail.WithHint(fail.Usagef("the backups that %q could mean are suspicious: %s %s", ref, b.ID, b.Suspicious),
-			"give its id to use it all the same; if it is right: etcdha snapshot accept %s", b.ID)
+		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious: %s %s", ref, b.ID, b.Suspicious),
+			"give its id to use it anyway; if it is right: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
 		return fail.WithHint(fail.Usagef("no backup %q in %s/%s, the current lineage", ref, c.Cluster, lineage),

@@ -221,7 +221,8 @@ func (s *save) verify(ctx context.Context) error {
 		return err
 	}
 	if had, has := s.Member.Status.Header.Revision, s.verified.Report.CurrentRevision(); has < had {
-		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, and %s had %d before: another member has sent it", has, s.Member, had),
+		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but %s was already at %d: another member has sent "+
+			"it", has, s.Member, had),
 			"behind a proxy each request reaches another member: give the client URLs of the members themselves")
 	}
 	s.compareLive(ctx)

@@ -56,7 +56,7 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 			return s.spool.explain(err)
 		}
 		if leaderless && s.live.verdict != Match {
-			return fmt.Errorf("the db file is not proven to be that of the member: %s", s.live.detail)
+			return fmt.Errorf("the db file is not proven to belong to the member: %s", s.live.detail)
 		}
 		s.verified.Checks[0].Detail = "SHA-256 was computed from the copy of the db file" // the member has sent no trailer
 		return c.compare(s.spool, s.verified)

@@ -101,7 +101,8 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 		s.Log.Warn("a new lineage begins: the newest backup cannot be read and may belong to another lineage",
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
 	case p.before != nil:
-		s.Log.Warn("a new lineage begins: the store has backups of this name from before a restore, or of another cluster, which needs a name of its own",
+		s.Log.Warn("a new lineage begins: the store has backups of this name from before a restore, or from another cluster. Give each "+
+			"cluster its own name",
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
 	}
 	return p, err

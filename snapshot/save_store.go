@@ -244,7 +244,7 @@ func (s *save) uploadState() string {
 
 // errPutEarly means that a Put returned without an error before it had read the whole
 // snapshot.
-var errPutEarly = errors.New("the store took the snapshot for complete before its end")
+var errPutEarly = errors.New("the store finished the upload before the end of the snapshot")
 
 // sealedReader remembers whether it was read to its end.
 type sealedReader struct {

@@ -68,7 +68,8 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 		damaged = append(damaged, err)
 	}
 	if err := errors.Join(damaged...); err != nil {
-		check.Verdict, check.Detail = Mismatch, err.Error()+": remove it by hand once you know why; the next checks are about the backup itself"
+		check.Verdict, check.Detail = Mismatch,
+			err.Error()+": find the cause, then remove it by hand. The next checks cover the backup itself"
 	}
 	return Checks{check}, nil
 }

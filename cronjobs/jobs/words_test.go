@@ -76,5 +76,5 @@ func TestErrorsNameNoFlags(t *testing.T) {
 
 	w.config.Stores[0].URL = t.TempDir()
 	_, err = w.do(jobname.Rehearse, w.slot())
-	says(t, "no backup", err, "see what is there")
+	says(t, "no backup", err, "check the cluster name")
 }

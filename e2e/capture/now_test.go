@@ -109,7 +109,7 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	c.PutStored("/a", "the capture has read its new backup")
 	damageNewest("manifest.json")
 	c.Save()
-	wait.Until(t, "the capture follows", c.Process.Saying("go on in another lineage"))
+	wait.Until(t, "the capture follows", c.Process.Saying("are in another lineage"))
 	c.PutStored("/a", "in the new lineage")
 	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "the captured changes are not copied")
 }

@@ -104,7 +104,7 @@ func (f *File) commit(place func(from, to string) error) error {
 	}
 	f.ended = true
 	if err := SyncDir(filepath.Dir(f.path)); err != nil {
-		return fmt.Errorf("the file is complete, but a crash could undo that: %w", err)
+		return fmt.Errorf("the file is complete, but may not survive a crash: %w", err)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func Sweep(dir string) error {
 func Sync(f *os.File) error {
 	err := f.Sync()
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		return fail.WithHint(err, "this file system does not support fsync, so that a crash could lose data: use another one")
+		return fail.WithHint(err, "this file system does not support fsync, so a crash could lose data: use another file system")
 	}
 	return err
 }

@@ -92,7 +92,8 @@ func ownerIn(name string) (Owner, error) {
 	}
 	var metadata etcdserverpb.Metadata
 	if err := proto.Unmarshal(ids.Data, &metadata); err != nil || ids.GetType() != wal.MetadataType {
-		return Owner{}, fmt.Errorf("read WAL %s: %w", name, errors.Join(errors.New("no ids at its beginning"), err))
+		return Owner{}, fmt.Errorf("read WAL %s: %w", name,
+			errors.Join(errors.New("it does not begin with the ids of member and cluster"), err))
 	}
 	return Owner{Member: metadata.GetNodeID(), Cluster: metadata.GetClusterID()}, nil
 }

@@ -51,7 +51,9 @@ func TestWhyAConnectionFails(t *testing.T) {
 		{"all is well without TLS", plain, etcdclient.Config{}, "", ""},
 		{"verification off", strict, etcdclient.Config{Cert: cert, Key: key, InsecureSkipVerify: true}, "", ""},
 		{"nothing listens", "https://" + refusing(t), trusting, "connection refused", "is etcd running"},
-		{"nobody answers", "https://" + silent(t), etcdclient.Config{CACert: ours.File, CommandTimeout: 100 * time.Millisecond}, "no answer in time: it accepts connections, as an etcd does that waits for a majority of the members", "start etcd on the hosts of the other members"},
+		{"nobody answers", "https://" + silent(t), etcdclient.Config{CACert: ours.File, CommandTimeout: 100 * time.Millisecond}, "no " +
+			"answer in time: it accepts connections, so it may be an etcd that waits for a majority of the members",
+			"start etcd on the hosts of the other members"},
 		{"another CA", strict, etcdclient.Config{CACert: other.File, Cert: cert, Key: key}, "the server's certificate is signed by a CA that is not trusted here", "give the CA of etcd's server certificates"},
 		{"no CA", strict, etcdclient.Config{Cert: cert, Key: key}, "the server's certificate is signed by a CA that is not trusted here", "give the CA of etcd's server certificates"},
 		{"no client certificate", strict, trusting, "the server asks for a client certificate", "give a client certificate and its key"},
@@ -68,7 +70,8 @@ func TestWhyAConnectionFails(t *testing.T) {
 		{"the same, and no server answers", "https://" + silent(t), etcdclient.Config{CACert: ours.File, Cert: oldCert, Key: oldKey, CommandTimeout: 100 * time.Millisecond}, "the client certificate " + oldCert + " expired on " + date(yesterday), "kubeadm certs renew all"},
 		{"a client certificate of tomorrow", strict, etcdclient.Config{CACert: ours.File, Cert: earlyCert, Key: earlyKey}, "the client certificate " + earlyCert + " is not valid before " + date(tomorrow), "compare the clocks"},
 		{"no client certificate, but a password", strict, etcdclient.Config{CACert: ours.File, User: "root", Password: "x"}, "the server asks for a client certificate", "give a client certificate and its key"},
-		{"a server whose clock is ahead", "https://" + inTheFuture(t, serverCert, serverKey, ours), good, "the server refuses the client certificate " + cert + " as expired, which is valid here from ", "compare the clocks of both hosts"},
+		{"a server whose clock is ahead", "https://" + inTheFuture(t, serverCert, serverKey, ours), good, "the server refuses the " +
+			"client certificate " + cert + " as expired, but it is valid from ", "compare the clocks of both hosts"},
 		{"an old server certificate", certified("old", expired), trusting, "the server's certificate expired on " + date(yesterday), "kubeadm certs renew all"},
 		{"a server certificate of tomorrow", certified("early", notYetValid), trusting, "the server's certificate is not valid before " + date(tomorrow), "compare the clocks"},
 		{"no TLS to a server with it", http(strict), etcdclient.Config{}, "the connection was closed", "use https:// in the endpoint"},

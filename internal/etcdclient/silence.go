@@ -119,15 +119,16 @@ func (c Config) searching(ctx context.Context, endpoint string, security *tls.Co
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
 		if p, ok := parsePeriod(askErr.Error()); ok {
-			return because(endpoint, errors.Join(ErrSearching, err), "its etcd runs without the others, because its certificate for them "+p.text, p.hint)
+			return because(endpoint, errors.Join(ErrSearching, err),
+				"its etcd cannot reach the other members, because its peer certificate "+p.text, p.hint)
 		}
-		return because(endpoint, err, noAnswer+": it accepts connections, as an etcd does that "+ErrSearching.Error(), start)
+		return because(endpoint, err, noAnswer+": it accepts connections, so it may be an etcd that "+ErrSearching.Error(), start)
 	}
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {
 		return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+", which all accept connections",
-			"try again in a minute; then the log of etcd says why they do not find each other")
+			"try again in a minute; if the members still do not connect, read the log of etcd")
 	}
 	return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
 }

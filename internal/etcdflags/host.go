@@ -70,7 +70,7 @@ func mainOf(host fs.FS) *Setup {
 		return others[0]
 	}
 	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("this host has several units of etcd, such as %s, and the main one is not known", others[0].Path),
-		"remove the units that are not used; member join and member guard also choose by --endpoints")}
+		"remove the units that are not used; for member join and member guard, you can select one with --endpoints")}
 }
 
 // All returns each etcd that the host has a manifest or a unit for.

@@ -15,6 +15,7 @@ func Warn(log *slog.Logger, store string) {
 		return
 	}
 	if fi, err := os.Stat(u.Path); err == nil && fi.Mode().Perm()&0o002 != 0 {
-		log.Warn("every user of this host can remove or replace the backups in this store; chmod o-w DIRECTORY closes that", "store", store)
+		log.Warn("every user of this host can remove or replace the backups in this store; to prevent this, run chmod o-w DIRECTORY",
+			"store", store)
 	}
 }

@@ -50,7 +50,7 @@ func (u *users) refusal(file string, info fs.FileInfo) string {
 	case u.reading != nil && (isShared(u.reading) || u.ownerOf(u.reading) != u.ownerOf(info)):
 		return "named in " + u.reading.Name() + ", which another user can write"
 	case !u.hasOnlyLinksOf(u.ownerOf(info), file):
-		return "behind a link of another user"
+		return "behind a symlink that another user owns"
 	}
 	return ""
 }

@@ -41,7 +41,7 @@ func rancherRecovery(name, root, unit, config, joinPort string) *Recovery {
 
 		Start: []string{"systemctl start --no-block " + unit}, Stop: []string{"systemctl stop " + unit},
 		StartRestored: start,
-		RestoreNote:   "In the unit and the configuration of " + name + ", addresses have to be those of this host, and a token the old one.",
+		RestoreNote:   "In the unit and the configuration of " + name + ", use this host's addresses and the old token.",
 		Rejoin:        []string{SetAside(server + "/db"), start},
 		RejoinNote: "**First make sure that " + config + " has the token, and `server: https://HOST:" + joinPort +
 			"` with a host that serves.** Without that key, " + name + " bootstraps an empty cluster." + copyFiles,
@@ -59,7 +59,7 @@ func k0sRecovery(root string) *Recovery {
 
 		Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"},
 		StartRestored: start,
-		RestoreNote:   "If k0s has a configuration, its addresses have to be those of this host, and externalAddress the old one.",
+		RestoreNote:   "If k0s has a configuration, use this host's addresses and the old externalAddress in it.",
 		Rejoin:        []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start}, // with a CA, earlier versions do not join
 		RejoinNote: "**First run `k0s token create --role=controller` on a host that serves, and put its output into the --token-file " +
 			"of the unit here.** The first controller lacks that flag: add it, and run `systemctl daemon-reload`. " +

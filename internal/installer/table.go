@@ -89,7 +89,7 @@ func openShift(_, _ string) *Installer {
 
 		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
 		Members:   "the etcd operator of OpenShift changes members when you replace a control-plane machine",
-		Configure: "with OpenShift, its operators set the flags: oc edit etcd/cluster",
+		Configure: "OpenShift's operators set the flags: oc edit etcd/cluster",
 		Renew:     "the operators of OpenShift renew it: oc get clusteroperators",
 	}
 }

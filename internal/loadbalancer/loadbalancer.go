@@ -90,7 +90,7 @@ func (f Front) Render(program string) ([]byte, error) {
 		f.Listen = netip.AddrPortFrom(anyAddress(f.Servers), f.Listen.Port())
 	}
 	if slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Address == f.Listen }) {
-		return nil, fail.Usagef("%s is the address of an apiserver: the load balancer needs another one", f.Listen)
+		return nil, fail.Usagef("%s is the address of an apiserver: the load balancer needs its own address", f.Listen)
 	}
 	f.Servers = named(f.Servers)
 	var file bytes.Buffer

@@ -18,7 +18,7 @@ type Assignment struct {
 
 // afterComment is the doubt about a line after a comment that ends in a backslash. The comment
 // continues on that line before systemd 254, and no longer since.
-const afterComment = "the comment before it ends in a backslash, and some versions of systemd continue it"
+const afterComment = "the comment before it ends in a backslash, so some versions of systemd treat this line as a comment too"
 
 // newlines are the bytes that end a line, each alone.
 const newlines = "\n\r"

@@ -44,7 +44,7 @@ func (s *session) findBase(ctx context.Context) (*snapshot.Backup, error) {
 		}
 		return base, err
 	}
-	return nil, &backupNeeded{reason: "the store has no backup that the cluster continues", loss: s.log != nil}
+	return nil, &backupNeeded{reason: "the store has no backup from the cluster's current history", loss: s.log != nil}
 }
 
 // whose compares the store with the member, after that has applied all that was committed.
@@ -129,7 +129,7 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 }
 
 // errOtherLineage ends a session whose log no longer belongs to the newest backups.
-var errOtherLineage = errors.New("the backups of the cluster go on in another lineage")
+var errOtherLineage = errors.New("the cluster's newer backups are in another lineage")
 
 // maintain merges the log, and ends the session if the backups no longer lead to its end. Failures of the store are only
 // logged: the next segment may still get through.

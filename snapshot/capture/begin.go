@@ -107,7 +107,8 @@ func (s *session) shortenBacklog(base int64) error {
 		s.start = start{after: base}
 	}
 	if isLong() && !s.justSaved {
-		return &backupNeeded{reason: fmt.Sprintf("to send the %d revisions after %d would slow the member down", s.head-s.start.after, s.start.after)}
+		return &backupNeeded{reason: fmt.Sprintf("sending the %d revisions after %d would slow the member down", s.head-s.start.after,
+			s.start.after)}
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *c
 	case err != nil:
 		return err
 	case !signed || !c.sharesRecipients(base):
-		return &backupNeeded{reason: "the newest backup has other keys"}
+		return &backupNeeded{reason: "the newest backup uses other keys"}
 	case index.End.Last <= base.Period().Last:
 		return nil
 	}

@@ -71,7 +71,7 @@ func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options
 		return err
 	}
 	if size > maxBody {
-		return fmt.Errorf("revisions %d to %d have %d bytes, and a segment at most %d", s.First, s.Last, size, maxBody)
+		return fmt.Errorf("revisions %d to %d have %d bytes, and the limit of a segment is %d", s.First, s.Last, size, maxBody)
 	}
 	sealing, err := seal.NewReader(ctx, plain, size, o)
 	if err != nil {
@@ -136,8 +136,8 @@ func (l *Log) CheckDeletion(ctx context.Context) error {
 	}
 	switch err := storage.DeleteAll(ctx, l.Store, []string{key}); {
 	case errors.Is(err, storage.ErrLocked):
-		return fail.WithHint(fail.Usagef("%s locks its objects without keeping versions, so that segments could not be merged", l.Store),
-			"lock by lock-mode in place of a policy of the whole container, or capture to a second store")
+		return fail.WithHint(fail.Usagef("%s locks its objects without keeping versions, so segments cannot be merged", l.Store),
+			"use lock-mode instead of a policy on the whole container, or capture to a second store")
 	case err != nil:
 		return fmt.Errorf("a capture needs the right to delete below %s: %w", l.prefix(), err)
 	}

@@ -196,7 +196,8 @@ func TestSegmentsOfAnotherLogAreRefused(t *testing.T) {
 		change func(other *written)
 		want   string
 	}{
-		"another chain":   {func(other *written) { other.sealing.Compression = seal.Zstd }, "does not have the hash of the one before it"},
+		"another chain": {func(other *written) { other.sealing.Compression = seal.Zstd },
+			"does not match the hash of the previous segment"},
 		"another lineage": {func(other *written) { other.Lineage = "1-3" }, `is of lineage "1-3"`},
 		"no signature":    {func(other *written) { other.signKey = nil }, "signed by none"},
 	} {

@@ -95,12 +95,12 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	h := &Header{hash: fmt.Sprintf("%x", sha256.Sum256(line)), lines: slices.Concat(line, proof)}
 	hash, _, _ := bytes.Cut(proof[:len(proof)-1], []byte(" "))
 	if string(hash) != h.hash {
-		return nil, fail.Verificationf("a header does not have its own SHA-256")
+		return nil, fail.Verificationf("a header does not match its SHA-256")
 	}
 	err = json.Unmarshal(line, h)
 	switch {
 	case h.Format > format:
-		return nil, fail.WithHint(fmt.Errorf("unknown format %d", h.Format), "a newer etcdha wrote it: use that one")
+		return nil, fail.WithHint(fmt.Errorf("unknown format %d", h.Format), "a newer etcdha wrote it: upgrade etcdha")
 	case err != nil:
 		return nil, fail.Verificationf("a header is not readable: %v", err)
 	case h.Lineage != l.Lineage:

@@ -53,7 +53,8 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 		{"too many elements", func(m places) int { put16(m.leaf.b[10:], 256); return m.leaf.id }, "256 elements do not fit"},
 		{"no children", func(m places) int { put16(m.branch.b[10:], 0); return m.branch.id }, "branch page without children"},
 		{"no elements", func(m places) int { put16(m.leaf.b[10:], 0); return m.leaf.id }, "empty leaf page below a branch page"},
-		{"overflow behind the end", func(m places) int { put32(m.leaf.b[12:], 1000); return m.leaf.id }, "1000 overflow pages reach behind the end of the file"},
+		{"overflow behind the end", func(m places) int { put32(m.leaf.b[12:], 1000); return m.leaf.id },
+			"1000 overflow pages extend past the end of the file"},
 
 		{"position", func(m places) int { m.leaf.element(2)[4]++; return m.leaf.id }, "element 2 starts at byte"},
 		{"position in a branch", func(m places) int { m.branch.element(1)[0]--; return m.branch.id }, "element 1 starts at byte"},
@@ -68,8 +69,9 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 		}, "ends at byte"},
 		{"flags", func(m places) int { m.leaf.element(1)[0] = 2; return m.leaf.id }, "element 1 has unknown flags 0x2"},
 
-		{"keys out of order", func(m places) int { copy(m.leaf.key(1), m.leaf.key(0)); return m.leaf.id }, "key 1 is not above the one before it"},
-		{"branch keys out of order", func(m places) int { copy(m.branch.key(1), m.branch.key(2)); return m.branch.id }, "key 2 is not above the one before it"},
+		{"keys out of order", func(m places) int { copy(m.leaf.key(1), m.leaf.key(0)); return m.leaf.id }, "key 1 is out of order"},
+		{"branch keys out of order", func(m places) int { copy(m.branch.key(1), m.branch.key(2)); return m.branch.id },
+			"key 2 is out of order"},
 		{"key below its parent's", func(m places) int { clear(m.leaf.key(0)[:8]); return m.leaf.id }, "first key is below its parent's"},
 		{"key of a later page", func(m places) int { m.leaf.key(m.leaf.count() - 1)[0] = 1; return m.leaf.id }, "belongs on a later page"},
 

@@ -279,7 +279,7 @@ func (f *File) CheckSnapshotForm() error {
 	}
 	a, b := f.metas[0], f.metas[1]
 	if a.txid != b.txid+1 {
-		return corrupt(1, "meta page: transactions %d and %d do not follow each other, as in a snapshot", b.txid, a.txid)
+		return corrupt(1, "meta page: transactions %d and %d must be consecutive in a snapshot", b.txid, a.txid)
 	}
 	b.txid = a.txid
 	if a != b {

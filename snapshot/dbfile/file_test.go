@@ -60,7 +60,7 @@ func TestMetaPages(t *testing.T) {
 		{"odd page size", func(m0, _ []byte) { put32(m0[24:], 4097) }, true, 0, "meta page: impossible page size 4097"},
 		{"huge page size", func(m0, _ []byte) { put32(m0[24:], 1<<25) }, true, 0, "meta page: impossible page size 33554432"},
 		{"second meta", func(_, m1 []byte) { m1[16]++ }, true, 1, "meta page: wrong magic number"},
-		{"one transaction", func(m0, m1 []byte) { copy(m1[64:72], m0[64:72]) }, true, 1, "do not follow each other"},
+		{"one transaction", func(m0, m1 []byte) { copy(m1[64:72], m0[64:72]) }, true, 1, "must be consecutive"},
 		{"another root", func(_, m1 []byte) { m1[32]++ }, true, 1, "meta page differs from meta page 0"},
 		{"another freelist", func(_, m1 []byte) { put64(m1[48:], 2) }, true, 1, "meta page differs from meta page 0"},
 	} {

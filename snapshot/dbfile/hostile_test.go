@@ -126,7 +126,8 @@ func TestHostileLengthsCostNothing(t *testing.T) {
 		page int
 		want string
 	}{
-		{"overflow", changed(craft(leafOf(1, "a", bucketAt(2))), func(db []byte) { put32(db[2*4096+12:], -1) }), 2, "4294967295 overflow pages reach behind"},
+		{"overflow", changed(craft(leafOf(1, "a", bucketAt(2))), func(db []byte) { put32(db[2*4096+12:], -1) }), 2,
+			"4294967295 overflow pages extend past"},
 		{"elements", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put16(db[2*4096+10:], -1) }), 2, "65535 elements do not fit"},
 		{"value of one byte too many", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], 4096-33+1) }), 2, "element 0 ends at byte 4097 of 4096"},
 		{"value", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], -1) }), 2, "ends at byte"},
@@ -178,7 +179,7 @@ func TestPageRunIsBounded(t *testing.T) {
 	}{
 		{1000, "revision key of 1 bytes"}, // read, and then refused
 		{65536, "268439552 bytes in one page run are more than etcd can write"},
-		{1 << 18, "262144 overflow pages reach behind the end of the file"},
+		{1 << 18, "262144 overflow pages extend past the end of the file"},
 	} {
 		put32(head[3*4096+12:], c.overflow)
 		f, err := dbfile.Open(sparse{head}, size)

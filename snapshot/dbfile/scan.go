@@ -83,7 +83,7 @@ func (r *pageReader) read(s span, depth int) (page, error) {
 	p, err := parsePage(id, data)
 	for i := range pageID(p.overflow) { // the overflow pages of a free page may have been used again
 		if h := parseHeader(data[(i+1)*pageID(r.file.meta.pageSize):]); h.id == id+i+1 && (h.flags == flagLeaf || h.flags == flagBranch) && h.count > 0 {
-			return page{}, corrupt(id, "overflow page %d is a page of its own", h.id)
+			return page{}, corrupt(id, "overflow page %d is also used as a separate page", h.id)
 		}
 	}
 	return p, err

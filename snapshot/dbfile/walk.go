@@ -172,7 +172,7 @@ func (w *walk) leaf(where pageID, p page, b bounds, depth int, visit leafFunc) e
 
 func checkOrder(where pageID, i int, key, previous []byte, b bounds) error {
 	if i > 0 && bytes.Compare(previous, key) >= 0 {
-		return corrupt(where, "key %d is not above the one before it", i)
+		return corrupt(where, "key %d is out of order", i)
 	}
 	if i == 0 && b.min != nil && bytes.Compare(key, b.min) < 0 {
 		return corrupt(where, "first key is below its parent's")

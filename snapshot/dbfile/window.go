@@ -87,7 +87,7 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 		return nil, corrupt(id, "header says that it is page %d", h.id)
 	}
 	if pageID(h.overflow) >= f.meta.pages-id {
-		return nil, corrupt(id, "%d overflow pages reach behind the end of the file", h.overflow)
+		return nil, corrupt(id, "%d overflow pages extend past the end of the file", h.overflow)
 	}
 	run := (int64(h.overflow) + 1) * int64(size)
 	if run > maxRun {

@@ -35,7 +35,7 @@ func (u *unpacking) db(r io.Reader, head []byte) error {
 		return err
 	}
 	if n > size+ahead {
-		return fail.Verificationf("it unpacks to more than the %d MiB of the db in it", size>>20+1)
+		return fail.Verificationf("the unpacked file exceeds the %d MiB that its db declares", size>>20+1)
 	}
 	return nil
 }
@@ -84,7 +84,8 @@ func (a *archive) add(name string, r io.Reader) error {
 		}
 		return nil
 	case a.found != "":
-		return fail.WithHint(fail.Verificationf("several etcd dbs are in it: %s and %s", a.found, name), "unpack it, and give the one that you mean")
+		return fail.WithHint(fail.Verificationf("several etcd dbs are in it: %s and %s", a.found, name),
+			"unpack it, and name the db to use")
 	}
 	a.found = name
 	return a.db(in, head)

@@ -51,7 +51,7 @@ func parseEncryptionConfig(file string, content []byte) (*Decrypter, error) {
 	case len(bytes.TrimSpace(content)) == 0:
 		return nil, fail.Usagef("%s is empty", file)
 	case config.Kind != "EncryptionConfiguration" && config.Kind != "EncryptionConfig":
-		return nil, fail.Usagef("%s is not an EncryptionConfiguration: it has another kind, or none", file)
+		return nil, fail.Usagef("%s is not an EncryptionConfiguration: its kind is wrong or missing", file)
 	}
 	d := &Decrypter{file: file, refusesPlain: config.refusesPlainSecrets()}
 	for _, resource := range config.Resources {
@@ -111,7 +111,7 @@ func causeOf(err error, content []byte) string {
 	case errors.As(err, &otherType) && otherType.Field == "":
 		return "it has no fields"
 	case otherType != nil:
-		return "the field " + otherType.Field + " has another type"
+		return "the field " + otherType.Field + " has the wrong type"
 	}
 	number := 0
 	for line := range bytes.Lines(content) {
@@ -127,7 +127,7 @@ func causeOf(err error, content []byte) string {
 		}
 	}
 	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
-		return found[1] + " is not YAML, or the one before it"
+		return found[1] + " is not YAML; also check the line before it"
 	}
 	return "line 1 is not YAML"
 }

@@ -104,7 +104,7 @@ func (d *definition) version(stored string) (string, error) {
 	}
 	if d.hasWebhook {
 		return stored, fail.WithHint(fmt.Errorf("stored in version %s, which is not served any more, and only a webhook of its operator can convert it to %s", stored, strings.Join(d.served, " or ")),
-			"print it with --raw, and write it in a served version")
+			"print it with --raw, and convert it to a served version by hand")
 	}
 	return slices.MaxFunc(d.served, apiversion.CompareKubeAwareVersionStrings), nil
 }
@@ -168,7 +168,8 @@ func toStable(o *object, stable schema.GroupVersionKind) error {
 	}
 	if typed, err := scheme.Scheme.New(stable); err == nil {
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(o.Object, typed, true); err != nil {
-			return fail.WithHint(fmt.Errorf("stored as %s, which cannot be converted to %s: %w", stored, stable.GroupVersion(), err), "print it with --raw, and write it in this version")
+			return fail.WithHint(fmt.Errorf("stored as %s, which cannot be converted to %s: %w", stored, stable.GroupVersion(), err),
+				"print it with --raw, and convert it by hand")
 		}
 	}
 	o.SetAPIVersion(stable.GroupVersion().String())

@@ -96,7 +96,7 @@ func (l lineage) keepNewest(what string, has func(*Decision) bool) {
 func (l lineage) keepUntilBetter(better *Decision) {
 	for _, d := range l {
 		if flaw := d.flaw(); flaw != "" && (better == nil || !better.Started.After(d.Started)) {
-			d.keep(flaw + ": no backup since was verified again")
+			d.keep(flaw + ": no later backup was verified again")
 		}
 	}
 }
@@ -156,7 +156,7 @@ func (l lineage) keepTwins() {
 	}
 	for _, d := range l {
 		if !d.Keep && kept[d.ID] {
-			d.keep("another with its id is kept")
+			d.keep("a backup with the same id is kept")
 		}
 	}
 }

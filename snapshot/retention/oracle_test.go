@@ -52,7 +52,7 @@ func asTheOracleSays(h history, _ dice) error {
 }
 
 func isTwin(d retention.Decision) bool {
-	return slices.Contains(d.Reasons, "another with its id is kept")
+	return slices.Contains(d.Reasons, "a backup with the same id is kept")
 }
 
 // some reports whether the lineage has another backup for which like is true.

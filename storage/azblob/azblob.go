@@ -35,7 +35,7 @@ var Kind = storage.Kind{
 			{Name: accountKey}, {Name: sasToken}, {Name: connectionString}, {Name: clientSecret}, {Name: clientCertificate, File: true},
 		},
 		Alternatives: true,
-		Rule:         "set one of them, or none for what the variables of the host say",
+		Rule:         "set only one of them, or omit all to use the environment variables",
 		Variables:    []string{"AZURE_STORAGE_*", "AZURE_CLIENT_*", "AZURE_TENANT_ID", "AZURE_AUTHORITY_HOST", "AZCOPY_*"},
 		Files:        []string{"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH", "AZURE_FEDERATED_TOKEN_FILE"},
 		Usual:        "AZURE_STORAGE_CONNECTION_STRING, or AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY",
@@ -49,7 +49,8 @@ etcdha snapshot save --store 'azblob://container/prefix?account=myaccount&auth=m
 ETCDHA_AZBLOB_TIER. Credentials are found in the variables of az, azcopy and Azure's SDKs, such as
 AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_CLIENT_SECRET.
 The managed identity of a host needs auth=managed, and the login of az needs auth=cli.`,
-		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. A policy of the whole container cannot be seen on a blob",
+		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. etcdha cannot detect a policy on the " +
+			"whole container",
 	},
 	Parse: func(u *url.URL) (short, place string, err error) {
 		s, err := parse(u)

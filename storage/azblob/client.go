@@ -129,7 +129,7 @@ func check(response *http.Response) error {
 		return protocol.CheckObject(response)
 	}
 	if response.StatusCode == http.StatusNotModified { // the SDK would take it for an empty blob
-		return protocol.Foreign("it answers a condition that was not set")
+		return protocol.Foreign("it refers to a condition that the request did not set")
 	}
 	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !slices.Contains(passing, response.StatusCode)) {
 		return err

@@ -143,11 +143,12 @@ const (
 
 // hints maps error codes of Azure to what a user can do.
 var hints = map[string]string{
-	"ContainerNotFound":                  "etcdha does not create containers: create it, or check its name and account",
-	"AuthenticationFailed":               wrongCredentials,
-	"InvalidAuthenticationInfo":          wrongCredentials + "; a token has to be of the account's tenant",
-	"AuthorizationFailure":               "the network rules of the account may refuse this host; or else " + wrongCredentials,
-	"AuthorizationPermissionMismatch":    "these credentials lack a right: an identity needs a data role such as Storage Blob Data Contributor, which Owner does not include, and a SAS the permissions rcwdl",
+	"ContainerNotFound":         "etcdha does not create containers: create it, or check its name and account",
+	"AuthenticationFailed":      wrongCredentials,
+	"InvalidAuthenticationInfo": wrongCredentials + "; a token must come from the account's tenant",
+	"AuthorizationFailure":      "the network rules of the account may refuse this host; or else " + wrongCredentials,
+	"AuthorizationPermissionMismatch": "these credentials lack a right: an identity needs a data role such as Storage Blob Data " +
+		"Contributor, even if it is Owner. A SAS needs the permissions rcwdl",
 	"KeyBasedAuthenticationNotPermitted": "the account allows no keys: use an identity, see auth in docs/storage.md",
 	"AccountIsDisabled":                  "the owner has disabled this account",
 	"AccountRequiresHttps":               "use an endpoint with https://",

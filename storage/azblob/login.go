@@ -116,7 +116,7 @@ func (l *login) locate(s settings, c connection) error {
 	}
 	switch {
 	case l.account != "" && !accountName.MatchString(l.account):
-		return fail.Usagef("AZURE_STORAGE_ACCOUNT: want 3 to 24 small letters and digits")
+		return fail.Usagef("AZURE_STORAGE_ACCOUNT: want 3 to 24 lowercase letters and digits")
 	case l.endpoint == "" && l.account == "":
 		return fail.WithHint(fail.Usagef("the storage account of container %s is not known", s.container),
 			"set account in the URL, AZURE_STORAGE_ACCOUNT, or AZURE_STORAGE_CONNECTION_STRING")

@@ -64,7 +64,7 @@ func (s *store) probeBlocks(ctx context.Context, key string) (string, error) {
 	if err := s.tryToReplace(ctx, key, (*upload).putBlocks); err != nil {
 		return "", err
 	}
-	return "an upload in blocks replaces no blob", nil
+	return "an upload in blocks never replaces a blob", nil
 }
 
 // tryToReplace puts a blob, and sends another one for its key. It returns nil if the first one stays.

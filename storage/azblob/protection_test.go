@@ -137,7 +137,8 @@ func probes(t *testing.T, server *azblobtest.Server) {
 			}
 		}
 	}
-	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if its key is free", "replaces no blob", "Hot, by the account's default",
+	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if its key is free",
+		"never replaces a blob", "Hot, by the account's default",
 		"immutability, asked false: not requested", "clock, asked true: within")
 	found(server.URL(newPrefix(), "tier=Cool", "lock-mode=Locked", "lock-for=1d"), "Cool, as requested", "immutability, asked true: put own/immutability: requested lock-mode=Locked")
 

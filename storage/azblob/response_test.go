@@ -37,7 +37,7 @@ func TestResponsesThatAreNotFromAzure(t *testing.T) {
 		"it is a web page":      answer(http.StatusOK, "<html>Please log in</html>"),
 		"without an error code": answer(http.StatusNotFound, "not found"),
 		"it is not a listing":   answer(http.StatusOK, `<EnumerationResults ContainerName="others"><Blobs/></EnumerationResults>`),
-		"was not set":           answer(http.StatusNotModified, ""),
+		"did not set":           answer(http.StatusNotModified, ""),
 		"it redirects to /login;": func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/login?"+r.URL.RawQuery, http.StatusFound)
 		},

@@ -53,7 +53,8 @@ var (
 
 func (s *settings) query() setting.Query {
 	return setting.Query{Kind: kindName, Credentials: notInURL, Settings: []setting.Setting{
-		{Name: "account", Usage: "`NAME` of the storage account", Want: "3 to 24 small letters and digits", Value: setting.Text(&s.account, accountName.MatchString)},
+		{Name: "account", Usage: "`NAME` of the storage account", Want: "3 to 24 lowercase letters and digits",
+			Value: setting.Text(&s.account, accountName.MatchString)},
 		{Name: "endpoint", Usage: "`URL` of the account's blob service, for a sovereign cloud or Azurite",
 			Want: "a URL such as https://myaccount.blob.core.usgovcloudapi.net, without credentials", Value: setting.Text(&s.endpoint, setting.IsServerURL)},
 		{Name: "auth", Usage: "`METHOD` of signing in: " + methodNames, Want: methodNames,
@@ -111,7 +112,8 @@ func (s *settings) checkPlace(u *url.URL) error {
 	case strings.ContainsAny(s.container, ".:"):
 		return fail.WithHint(fail.Usagef("the Azure URL has a server in place of the container name"), form)
 	case !containerName.MatchString(s.container), len(s.container) < 3, len(s.container) > 63:
-		return fail.WithHint(fail.Usagef("the Azure URL has no valid container name"), "a name has 3 to 63 small letters, digits and single dashes; "+form)
+		return fail.WithHint(fail.Usagef("the Azure URL has no valid container name"),
+			"a name has 3 to 63 lowercase letters, digits and single dashes; "+form)
 	}
 	return bucket.CheckPrefix(kindName, s.prefix)
 }

@@ -122,7 +122,7 @@ func unavailable(err error) error {
 		return fail.WithHint(err, "everything in the store must belong to the user who runs etcdha: chown -R USER DIRECTORY")
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "sync" && isUnsupported(err) {
-		return fail.WithHint(err, "this file system does not support fsync, so that a crash could lose a backup: use another one")
+		return fail.WithHint(err, "this file system does not support fsync, so a crash could lose a backup: use another file system")
 	}
 	return err
 }

@@ -141,7 +141,7 @@ func (p *prober) holds(ctx context.Context, key string, want []byte) error {
 	defer r.Close()
 	got, err := io.ReadAll(io.LimitReader(r, int64(len(want))+1))
 	if err == nil && !bytes.Equal(got, want) {
-		err = fmt.Errorf("%s was read back as %d other bytes", key, len(got))
+		err = fmt.Errorf("%s was read back with different content (%d bytes)", key, len(got))
 	}
 	return err
 }
@@ -150,7 +150,7 @@ func (p *prober) holds(ctx context.Context, key string, want []byte) error {
 // object must have its content.
 func (p *prober) race(ctx context.Context) (string, error) {
 	if p.unconditional { // the writers would replace each other's object, and any result would be chance
-		return "", optional{errors.New("skipped, because only a conditional put decides between two writers")}
+		return "", optional{errors.New("skipped, because this check needs conditional writes")}
 	}
 	key := path.Join(p.prefix, "race")
 	errs := make([]error, writers)

@@ -75,13 +75,13 @@ func TestStoresThatReportFalseSuccess(t *testing.T) {
 		check string
 		text  string
 	}{
-		{"other bytes come back", storagetest.Open, 1, storagetest.Flip(3), "round trip", "other bytes"},
+		{"other bytes come back", storagetest.Open, 1, storagetest.Flip(3), "round trip", "different content"},
 		{"nothing is kept", storagetest.Put, 1, storagetest.Lie(), "round trip", "no such object"},
 		{"each writer wins", storagetest.Put, 0, storagetest.Overwrite(), "create race", "two writers created the same object"},
 		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "none of the writers could create"},
 		{"writers are refused", storagetest.Put, 0, storagetest.Fail(errDown), "create race", "store is down"},
 		{"a listing lags behind", storagetest.List, 2, storagetest.Truncate(0), "listing", "is not listed"},
-		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "other bytes"},
+		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "different content"},
 		{"what is removed stays", storagetest.Delete, 1, storagetest.Lie(), "removal", "can still be opened"},
 	}
 	for _, test := range rounds.Of(tests, tests[2:4]) { // with -short, only faults of concurrent writers
@@ -174,7 +174,7 @@ func TestStoreThatLocksNoObjects(t *testing.T) {
 // Without conditional puts, a race ends differently each time. The probe reports neither a success nor a failure.
 func TestStoreWithoutConditionalPuts(t *testing.T) {
 	found, err := run(t, unconditional{openDir(t)})
-	if want := "not asked for: skipped, because only a conditional put"; err != nil || !strings.HasPrefix(found["create race"], want) {
+	if want := "not asked for: skipped, because this check needs"; err != nil || !strings.HasPrefix(found["create race"], want) {
 		t.Errorf("create race: %q, error %v; want %q", found["create race"], err, want)
 	}
 }

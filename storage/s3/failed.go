@@ -90,12 +90,13 @@ func (a *answer) Error() string {
 
 // hints maps error codes of S3 servers to what a user can do.
 var hints = map[string]string{
-	"NoSuchBucket":                 "etcdha does not create buckets: create it, or check its name, region and endpoint",
-	codeDenied:                     "these credentials lack a right to this bucket or prefix",
-	"Forbidden":                    "these credentials are wrong, or lack a right to this bucket or prefix",
-	"AllAccessDisabled":            "the owner has closed this bucket",
-	"InvalidAccessKeyId":           wrongCredentials,
-	"SignatureDoesNotMatch":        wrongCredentials + "; if they are right, a proxy before the server changes the request: it has to keep the Host header (nginx: proxy_set_header Host $http_host)",
+	"NoSuchBucket":       "etcdha does not create buckets: create it, or check its name, region and endpoint",
+	codeDenied:           "these credentials lack a right to this bucket or prefix",
+	"Forbidden":          "these credentials are wrong, or lack a right to this bucket or prefix",
+	"AllAccessDisabled":  "the owner has closed this bucket",
+	"InvalidAccessKeyId": wrongCredentials,
+	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may change the request. It must keep the Host " +
+		"header (nginx: proxy_set_header Host $http_host)",
 	"InvalidToken":                 wrongCredentials,
 	"ExpiredToken":                 "these credentials have expired: get new ones",
 	"RequestTimeTooSkewed":         "the clocks of this host and of the server differ: correct them",

@@ -24,7 +24,7 @@ var Kind = storage.Kind{
 	Params:  new(Settings).query().Params(),
 	Credentials: storage.Credentials{
 		Secrets:   []storage.Secret{{Name: accessKey, Needs: secretKey, Public: true}, {Name: secretKey, Needs: accessKey}, {Name: sessionToken, Needs: accessKey}},
-		Rule:      "set accessKey and secretKey, or neither for what the AWS configuration of the host says",
+		Rule:      "set accessKey and secretKey, or omit both to use the host's AWS configuration",
 		Variables: []string{"AWS_*"},
 		Usual:     "AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY",
 		From: map[string][]string{
@@ -38,9 +38,9 @@ var Kind = storage.Kind{
 etcdha snapshot save --store 's3://bucket/prefix?region=eu-central-1'
 etcdha snapshot list --store s3://bucket/prefix --s3-endpoint https://s3.example.com:9000`,
 		Text: `Each flag is also a parameter of the URL, and a variable: --s3-region is region=eu-central-1, and
-ETCDHA_S3_REGION. Credentials are found as by every AWS tool: in AWS_ACCESS_KEY_ID and
+ETCDHA_S3_REGION. Credentials are found in the usual places: in AWS_ACCESS_KEY_ID and
 AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance.`,
-		Lock: "lock-mode=COMPLIANCE&lock-for=30d; the bucket needs Object Lock, and these credentials s3:GetObjectRetention to see it",
+		Lock: "lock-mode=COMPLIANCE&lock-for=30d; the bucket needs Object Lock, and the credentials need s3:GetObjectRetention",
 	},
 	Parse: func(u *url.URL) (short, place string, err error) {
 		s, err := Parse(u)

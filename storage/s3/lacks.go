@@ -90,7 +90,8 @@ func (s *Store) learn(l lacks, refusal error) {
 		{l.wholeSum && !before.wholeSum, "the CRC-32 of a whole object"},
 	} {
 		if f.isNew {
-			s.log.Warn("the server lacks a feature, which is no longer used", "store", s.String(), "feature", f.name, "answer", &answer{refusal})
+			s.log.Warn("the server lacks a feature: continuing without it", "store", s.String(), "feature", f.name, "answer",
+				&answer{refusal})
 		}
 	}
 }

@@ -16,7 +16,7 @@ func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) 
 	if err := s.probeReplace(ctx, key); err != nil {
 		return "", err
 	}
-	detail := "an upload in parts replaces no object"
+	detail := "an upload in parts never replaces an object"
 	if s.Checksum == ChecksumNone || s.server.known().checksum {
 		return detail, nil
 	}
@@ -69,7 +69,7 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 	if !slices.Contains(refusals, code(err)) {
 		return "", failed(ctx, err)
 	}
-	return "a corrupted one is refused: " + code(err), nil
+	return "a corrupted upload is refused: " + code(err), nil
 }
 
 // completeInParts uploads text as one part, as [Store.Put] does, and completes the upload with the

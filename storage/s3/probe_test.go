@@ -52,7 +52,7 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	for name, detail := range map[string]string{
 		"checksums": "a corrupted upload is refused",
 		"abort":     "nothing is left",
-		"multipart": "an upload in parts replaces no object, and a corrupted one is refused",
+		"multipart": "an upload in parts never replaces an object, and a corrupted upload is refused",
 		"clock":     "within",
 	} {
 		finds(t, found[name], true, "")
@@ -78,7 +78,7 @@ func TestProbeWithoutChecksums(t *testing.T) {
 	server := startServer(t)
 	found := probed(t, open(t, server.URL(bucket, newPrefix(), "checksum=none")))
 	finds(t, found["multipart"], true, "")
-	if is := found["multipart"].Detail; is != "an upload in parts replaces no object" {
+	if is := found["multipart"].Detail; is != "an upload in parts never replaces an object" {
 		t.Errorf("multipart: %q", is)
 	}
 	finds(t, found["checksums"], false, "")

@@ -45,7 +45,8 @@ func (s *Settings) checkPlace(u *url.URL) error {
 	case u.Scheme != "s3", u.Opaque != "", u.Fragment != "":
 		return fail.WithHint(fail.Usagef("not the URL of a store on S3"), form)
 	case hostPort.MatchString(s.Bucket):
-		return fail.WithHint(fail.Usagef("the S3 URL has a server in place of the bucket name"), "a server is a setting: s3://bucket/prefix?endpoint=https://SERVER:PORT")
+		return fail.WithHint(fail.Usagef("the S3 URL has a server in place of the bucket name"),
+			"name the server as the endpoint: s3://bucket/prefix?endpoint=https://SERVER:PORT")
 	case !bucketName.MatchString(s.Bucket), net.ParseIP(s.Bucket) != nil:
 		return fail.WithHint(fail.Usagef("the S3 URL has no valid bucket name"), form)
 	}

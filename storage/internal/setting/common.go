@@ -22,7 +22,7 @@ func CAFile(field *string) Setting {
 
 // Proxy is the setting proxy.
 func Proxy(field *string) Setting {
-	return Setting{Name: "proxy", Usage: "`URL` of an HTTP proxy; one with a password goes into HTTPS_PROXY",
+	return Setting{Name: "proxy", Usage: "`URL` of an HTTP proxy; if it needs a password, use HTTPS_PROXY instead",
 		Want: "a URL such as http://proxy.example.com:3128, without credentials", Value: Text(field, IsServerURL)}
 }
 
@@ -45,5 +45,6 @@ func Timeout(field *time.Duration) Setting {
 
 // RateLimit is the setting rate-limit, in bytes per second.
 func RateLimit(field *int64) Setting {
-	return Setting{Name: "rate-limit", Usage: "`BYTES` to upload in a second at most, such as 10MiB", Want: "a number of bytes such as 10MiB", Value: byteCount(field)}
+	return Setting{Name: "rate-limit", Usage: "`BYTES` per second as the limit for uploads, such as 10MiB",
+		Want: "a number of bytes such as 10MiB", Value: byteCount(field)}
 }
