@@ -18,8 +18,9 @@ var accessChecks = []Check{
 		Title: "every apiserver is ready",
 		Why:   "Requests that reach an apiserver that is not ready fail, and the others have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
-		Title: "every admission webhook answers that can refuse changes",
-		Why:   "While such a webhook does not answer, no Pod starts, and a webhook for all objects also keeps nodes and leaders from renewing their leases."},
+		Title: "every admission webhook that can refuse changes is answering",
+		Why: "While such a webhook does not answer, no Pod starts. A webhook for all objects also keeps nodes and leaders from " +
+			"renewing their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
 		Title: "people and programs use an address that survives the loss of a node",
 		Why:   "A kubeconfig with the address of one apiserver stops working when that node fails, although the others still serve."},
@@ -31,7 +32,8 @@ var accessChecks = []Check{
 		Why:   "With an expired certificate, no client can connect."},
 	{ID: "client-certificates", Topic: topicAccess, judge: judgeCredentials,
 		Title: "no client certificate of a component expires within 30 days",
-		Why:   "Components with expired certificates lose the apiserver, and apiservers lose etcd. kubeadm's are valid for a year, and all expire on the same day."},
+		Why: "Components with expired certificates cannot connect to the apiserver or to etcd. kubeadm's certificates are valid for " +
+			"a year, and all expire on the same day."},
 }
 
 // stopsServers are the checks of what an apiserver needs.
@@ -39,7 +41,8 @@ var stopsServers = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "e
 
 func judgeServersReady(o *observation, r *Result) {
 	if o.silent != nil {
-		r.down("see whether kube-apiserver runs on the control-plane nodes, and whether this host reaches it", "%v", o.silent).because(stopsServers...)
+		r.down("check that kube-apiserver runs on the control-plane nodes, and that this host can reach it", "%v",
+			o.silent).because(stopsServers...)
 		return
 	}
 	if o.lacks(r, kubernetes) {
@@ -64,7 +67,7 @@ func judgeServersReady(o *observation, r *Result) {
 		case o.serves(""):
 			r.needs("the address of the apiserver on %s: the node does not list it", n.name)
 		default:
-			r.down(remedy, "default/kubernetes has no apiserver on %s", n.name).on(n.name).because(stopsServers...)
+			r.down(remedy, "the Service default/kubernetes lists no apiserver on %s", n.name).on(n.name).because(stopsServers...)
 		}
 	}
 }
@@ -144,7 +147,8 @@ func (o *observation) needsKubelets(r *Result) {
 		}
 	}
 	if len(seen) < len(o.nodes) {
-		r.needs("the kubeconfig of kubelet on every node: run etcdha on each; seen on %d of %d%s", len(seen), len(o.nodes), strings.TrimSuffix(": "+strings.Join(seen, ", "), ": "))
+		r.needs("the kubeconfig of kubelet on every node: run etcdha on each node. Checked so far on %d of %d%s", len(seen),
+			len(o.nodes), strings.TrimSuffix(": "+strings.Join(seen, ", "), ": "))
 	}
 }
 

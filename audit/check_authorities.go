@@ -77,7 +77,8 @@ func (o *observation) authorities() (all []credential) {
 
 // judgeAuthorities also works without the Kubernetes API. The hosts have copies of the same CAs, and one of them can be old.
 func judgeAuthorities(o *observation, r *Result) {
-	const remedy = "kubeadm certs renew does not renew CAs. Replace it: https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
+	const remedy = "kubeadm certs renew does not renew CAs. Replace the CA: " +
+		"https://kubernetes.io/docs/tasks/tls/manual-rotation-of-ca-certificates/"
 	all := o.authorities()
 	for _, a := range all {
 		name, expires := a.cert.Subject.CommonName, a.cert.NotAfter
@@ -90,9 +91,11 @@ func judgeAuthorities(o *observation, r *Result) {
 		case left <= 0:
 			r.down(remedy, "the CA %s in %s expired on %s: no certificate that it has signed is valid", name, a.file, status.Date(expires))
 		case left <= authorityDanger:
-			r.fail(remedy, "the CA %s in %s expires on %s, and every certificate that it has signed with it", name, a.file, status.Date(expires))
+			r.fail(remedy, "the CA %s in %s expires on %s, which invalidates every certificate that it has signed", name, a.file,
+				status.Date(expires))
 		case left <= authorityWarning:
-			r.warn(remedy, "the CA %s in %s expires on %s, and every certificate that it has signed with it", name, a.file, status.Date(expires))
+			r.warn(remedy, "the CA %s in %s expires on %s, which invalidates every certificate that it has signed", name, a.file,
+				status.Date(expires))
 		}
 	}
 	var seen []string

@@ -20,19 +20,19 @@ const (
 var backupChecks = []Check{
 	{ID: "backup-scheduled", Topic: topicBackups, judge: judgeScheduled,
 		Title: "backups are taken on a schedule",
-		Why:   "Backups by hand stop when the person who takes them is away."},
+		Why:   "Manual backups stop when the person who takes them is away."},
 	{ID: "backup-recent", Topic: topicBackups, judge: judgeRecent,
-		Title: "the newest backup is at most a day old, or in time for the schedule of the daemon",
+		Title: "the newest backup is at most a day old, or as recent as the daemon's schedule requires",
 		Why:   "A restore loses everything that was written after the backup."},
 	{ID: "backup-verified", Topic: topicBackups, judge: judgeProven("verified", status.Listed, jobname.Verify, verifiedLimit, "etcdha snapshot verify latest"),
-		Title: "a backup of the last 8 days was read back and verified, or in time for the schedule of the daemon",
-		Why:   "Stored bytes can change. Only a check that reads them again shows it."},
+		Title: "a backup was read back and verified, and is at most 8 days old or as recent as the daemon's schedule requires",
+		Why:   "Stored data can become corrupt. Only reading a backup again detects the damage."},
 	{ID: "backup-rehearsed", Topic: topicBackups, judge: judgeProven("rehearsed", status.Rehearsed, jobname.Rehearse, rehearsedLimit, "etcdha restore rehearse latest"),
-		Title: "a backup of the last 32 days was restored in a rehearsal, or in time for the schedule of the daemon",
+		Title: "a backup was restored in a rehearsal, and is at most 32 days old or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
 		Title: "somebody has tried etcdha recover --dry-run in the last 100 days",
-		Why:   "On the worst day, a host that ssh does not reach, or a private key that nobody finds, costs hours."},
+		Why:   "During an outage, a failing ssh login or a missing private key can cost hours."},
 	{ID: "backup-elsewhere", Topic: topicBackups, judge: judgeElsewhere,
 		Title: "there are backups outside of this host",
 		Why:   "A backup in a directory of a control-plane node is lost together with the node."},
@@ -41,7 +41,7 @@ var backupChecks = []Check{
 		Why:   "A snapshot contains every Secret of the cluster."},
 	{ID: "backup-identity", Topic: topicBackups, judge: judgeIdentity,
 		Title: "somebody has a private key that decrypts the newest backup",
-		Why:   "Backups are encrypted with public keys only. If nobody has the private key any more, this shows only when a backup is needed."},
+		Why:   "Backups are encrypted with public keys only. A lost private key goes unnoticed until a backup is needed."},
 	{ID: "backup-locked", Topic: topicBackups, judge: judgeLocked,
 		Title: "the newest backup is locked in a store",
 		Why:   "Without a lock, everybody with the right to delete can remove all backups, by mistake or on purpose."},
@@ -49,7 +49,7 @@ var backupChecks = []Check{
 		Title: "the credentials that take backups cannot delete them",
 		Why:   "An attacker on the host that takes backups would delete them before anything else."},
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
-		Title: "a backup outside of this host keeps files too, as with --with-files kubeadm",
+		Title: "a backup outside of this host includes the control plane's files (--with-files kubeadm)",
 		Why:   "Without the CAs, the service-account keys and the encryption configuration, the Secrets in a backup of etcd cannot be decrypted, and certificates and tokens are no longer valid. Only etcdha restore files shows which files a backup keeps."},
 }
 
@@ -104,7 +104,7 @@ func judgeRecent(o *observation, r *Result) {
 	if o.lacks(r, backups) {
 		return
 	}
-	const remedy = "etcdha snapshot save\nand a schedule: docs/backup.md"
+	const remedy = "etcdha snapshot save\nthen schedule backups: docs/backup.md"
 	for _, s := range o.stores {
 		if s.Err != "" {
 			r.fail(s.Hint, "%s cannot be read: %s", s.URL, s.Err)
@@ -184,7 +184,7 @@ func judgeTried(o *observation, r *Result) {
 	const remedy = "etcdha recover --dry-run"
 	switch {
 	case last.IsZero():
-		r.warn(remedy, "nobody has tried whether the control plane can be recovered")
+		r.warn(remedy, "nobody has tested whether the control plane can be recovered")
 	case o.at.Sub(last) > triedLimit:
 		r.warn(remedy, "a recovery was last tried %s ago", status.Age(o.at.Sub(last)))
 	}
@@ -202,7 +202,8 @@ func judgeElsewhere(o *observation, r *Result) {
 	case b == nil:
 		r.fail(remedy, "all backups are in directories of this host: they are lost with it")
 	case !o.current(b):
-		r.fail(remedy, "the newest backup outside of this host is %s old, and there are newer ones in its directories", status.Age(o.at.Sub(b.Started)))
+		r.fail(remedy, "the newest backup outside of this host is %s old, and newer backups exist only on this host",
+			status.Age(o.at.Sub(b.Started)))
 	}
 }
 
@@ -247,7 +248,7 @@ func judgeLocked(o *observation, r *Result) {
 			r.needs("the lock of the newest backup in %s (%v)", s.URL, s.lockErr)
 		case !s.directory:
 			kind, _, _ := kinds.Find(s.URL)
-			r.warn("in the URL of the store: "+kind.Help.Lock, "no lock is seen on the newest backup in %s", s.URL)
+			r.warn("in the URL of the store: "+kind.Help.Lock, "no lock was found on the newest backup in %s", s.URL)
 		}
 	}
 	if r.Verdict == Passed {
@@ -263,11 +264,12 @@ func judgeWriter(o *observation, r *Result) {
 	stores := o.holding()
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it may have the copy that stays
-			r.needs("the rights of the credentials that take backups: with them, etcdha storage check '%s' says whether they can delete", s.URL)
+			r.needs("the rights of the credentials that take backups: run etcdha storage check '%s' with them to see whether they can "+
+				"delete", s.URL)
 			return
 		}
 	}
-	const remedy = "lock the backups, or prune from another host, with credentials that only that host has: docs/storage.md"
+	const remedy = "lock the backups, or prune from another host with separate credentials: docs/storage.md"
 	for _, s := range stores {
 		if s.directory {
 			r.warn(remedy, "root on this host can delete every backup in %s", s.URL)

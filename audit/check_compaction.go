@@ -17,7 +17,8 @@ func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
 	case o.inDatabase.idle > idleCompaction:
-		r.fail(remedy+", and see their logs for failed compactions", "no old revision was removed for %s before the newest backup, of %s",
+		r.fail(remedy+", and see their logs for failed compactions",
+			"no old revision was removed for %s before the newest backup, taken on %s",
 			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
 		return
 	case o.inDatabase.compacts || slices.ContainsFunc(o.components, component.compacts):

@@ -71,7 +71,7 @@ func judgeCredentials(o *observation, r *Result) {
 		case c.credential.cert == nil:
 		case c.name == yourKubectl: // it can be on any host
 			judgeExpiry(o, r, yourKubectl, c.credential.cert, "the client certificate of "+c.name+", "+c.file+",",
-				"kubeadm certs renew admin.conf && etcdha host restart clients, or make one with your CA; then replace "+c.file)
+				"kubeadm certs renew admin.conf && etcdha host restart clients, or issue a certificate with your CA; then replace "+c.file)
 		default:
 			judge(c.name, c.node, c.credential)
 		}

@@ -52,16 +52,19 @@ func judgeDisks(o *observation, r *Result) {
 		r.needs("a write to etcd, which has no quorum or does not answer")
 		return
 	}
-	const remedy = "see what else writes to this disk, and give etcd a fast one of its own: https://etcd.io/docs/latest/op-guide/hardware/#disks"
+	const remedy = "check what else writes to this disk, and move etcd to a fast, dedicated disk: " +
+		"https://etcd.io/docs/latest/op-guide/hardware/#disks"
 	for _, d := range o.disks {
 		switch {
 		case d.sync >= slowWrite:
 			r.warn(remedy, "the disk of %s takes %s for each write", d.member, d.sync.Round(time.Millisecond))
 		case d.sync == 0 && d.answer >= slowWrite && fastest < slowWrite:
-			r.warn(remedy, "%s takes %s for each write, and another member %s: its disk or its network is slow", d.member, d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
+			r.warn(remedy, "%s takes %s for each write (another member takes %s): its disk or its network is slow", d.member,
+				d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
 		}
 	}
 	if fastest >= slowWrite && len(r.Findings) == 0 {
-		r.warn("see the disks of the members, and the network between them", "etcd takes %s for each write", fastest.Round(time.Millisecond))
+		r.warn("check the disks of the members, and the network between them", "etcd takes %s for each write",
+			fastest.Round(time.Millisecond))
 	}
 }

@@ -20,14 +20,14 @@ var electionChecks = []Check{
 		Title: "another instance takes over within a minute",
 		Why:   "Until then no Pod is scheduled, and no Deployment, Node or Endpoint is updated."},
 	{ID: "election-margins", Topic: topicElection, judge: judgeElectionMargins,
-		Title: "a leader stops before another one starts, and outlasts an election of etcd",
-		Why:   "Two leaders undo each other's changes. A leader that gives up too early turns each short pause of etcd into a pause of its own."},
+		Title: "a leader stops before its successor starts, and keeps its lease during an etcd election",
+		Why:   "Two leaders undo each other's changes. A leader that gives up too early stops working whenever etcd pauses briefly."},
 	{ID: "election-holder", Topic: topicElection, judge: judgeHolder,
 		Title: "each lease is held by a running instance",
-		Why:   "A lease that nobody renews means that the controllers stand still."},
+		Why:   "If no instance renews the lease, the controllers are not running."},
 	{ID: "election-standby", Topic: topicElection, judge: judgeStandby,
 		Title: "another instance is ready to take over from each leader",
-		Why:   "An instance that cannot start is not missed before the leader fails. Then its work stands still."},
+		Why:   "A broken standby goes unnoticed until the leader fails. Then no instance takes over."},
 	{ID: "election-changes", Topic: topicElection, judge: judgeChanges,
 		Title: "the leaders do not change often",
 		Why:   "Frequent changes are a sign of a slow etcd or of restarts, and each one costs a pause."},
@@ -49,8 +49,9 @@ func judgeElectionEnabled(o *observation, r *Result) {
 			case !ok && set == "false":
 				r.down("remove leaderElection.leaderElect from its --config", "the --config of %s on %s has leaderElect: false", name, c.node).on(c.node)
 			case o.alone(&c):
-				r.down("remove --leader-elect-resource-namespace and --leader-elect-resource-name, or give all instances the same ones",
-					"two instances of %s lead at once: that on %s has the lease %s, and the others have %s", name, c.node, c.lock(), o.lock(name)).on(c.node)
+				r.down("remove --leader-elect-resource-namespace and --leader-elect-resource-name, or set the same values on all instances",
+					"two instances of %s lead at once: the instance on %s uses the lease %s, but the others use %s", name, c.node,
+					c.lock(), o.lock(name)).on(c.node)
 			}
 		}
 	}
@@ -92,7 +93,7 @@ func judgeStandby(o *observation, r *Result) {
 			continue
 		}
 		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // as in managed clusters
-			r.needs("the host of %s, which leads: no node has the name %s", l.component, l.holder)
+			r.needs("the host of the leading %s: no node is named %s", l.component, l.holder)
 			continue
 		}
 		var after Cost
@@ -112,7 +113,8 @@ func judgeStandby(o *observation, r *Result) {
 			if len(o.controlPlaneHosts()) == 1 {
 				cause = "nodes-count"
 			}
-			r.fail("see whether the other control-plane nodes have its manifest or unit", "%s runs on %s only: nothing takes over from it", l.component, l.holder).because(cause)
+			r.fail("check that the other control-plane nodes have its manifest or unit",
+				"%s runs on %s only: nothing takes over from it", l.component, l.holder).because(cause)
 		}
 	}
 }
@@ -154,9 +156,10 @@ func judgeElectionTimes(o *observation, r *Result) {
 	for _, name := range elected {
 		for _, c := range o.named(r, name) {
 			if c.unread() {
-				r.needs("the --config of %s on %s, which may have other times: run etcdha there", name, c.node)
+				r.needs("the --config of %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 			} else if e := c.election(); e.takeover() > slowTakeover {
-				r.warn("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s", "when the leader of %s on %s fails, up to %s pass until another one works",
+				r.warn("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s",
+					"when the leader of %s on %s fails, another instance needs up to %s to take over",
 					name, c.node, e.takeover()).on(c.node)
 			}
 		}
@@ -171,20 +174,23 @@ func judgeElectionMargins(o *observation, r *Result) {
 	for _, name := range elected {
 		for _, c := range o.named(r, name) {
 			if c.unread() {
-				r.needs("the --config of %s on %s, which may have other times: run etcdha there", name, c.node)
+				r.needs("the --config of %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 				continue
 			}
 			e := c.election()
 			if last := e.retry + e.renew; last > e.lease { // the deadline begins with the next attempt to renew
 				r.warn(fmt.Sprintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
-					"%s on %s may work for %s after it last renewed its lease, and another instance takes over after %s", name, c.node, last, e.lease).on(c.node)
+					"%s on %s may work for %s after it last renewed its lease, but another instance takes over after %s", name,
+					c.node, last, e.lease).on(c.node)
 			}
 			switch {
 			case assumed:
 				r.needs("the election timeout of etcd on its hosts, to compare it with the renew deadlines")
 			case e.renew < pause:
-				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s, and --leader-elect-lease-duration to more than this deadline and the retry period", pause),
-					"%s on %s gives up if it cannot renew its lease for %s, and etcd can need %s to elect a leader", name, c.node, e.renew, pause).on(c.node)
+				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s, and --leader-elect-lease-duration to more than "+
+					"this deadline plus the retry period", pause),
+					"%s on %s gives up if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name, c.node,
+					e.renew, pause).on(c.node)
 			}
 		}
 	}
@@ -202,7 +208,7 @@ func judgeHolder(o *observation, r *Result) {
 		case age > o.longestTakeover(l):
 			r.down(remedy, "%s on %s has not renewed its lease for %s", l.component, l.holder, status.Age(age)).on(l.holder).because(stopsLeaders...)
 		case len(o.controlPlane()) > 0 && !slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == l.holder }):
-			r.warn(remedy, "%s holds the lease of %s, and no node has this name", l.holder, l.component)
+			r.warn(remedy, "%s holds the lease of %s, but is not a known node", l.holder, l.component)
 		}
 	}
 }

@@ -13,16 +13,17 @@ import (
 var endpointChecks = []Check{
 	{ID: "endpoint-servers", Topic: topicAccess, judge: judgeEndpoint,
 		Title: "every apiserver answers behind the common address",
-		Why:   "A load balancer with one server behind it is as good as no load balancer."},
+		Why:   "A load balancer with only one apiserver behind it provides no redundancy."},
 	{ID: "endpoint-health", Topic: topicAccess, judge: judgeEndpointHealth,
 		Title: "the common address leads only to apiservers that are ready",
-		Why:   "If the load balancer does not notice a dead apiserver, a part of all requests fails."},
+		Why:   "If the load balancer does not notice a dead apiserver, some requests fail."},
 	{ID: "endpoint-redundant", Topic: topicAccess, judge: judgeRedundant,
-		Title: "the common address survives the loss of the host that has it",
-		Why:   "If one host has the only load balancer, all clients fail with it, however many apiservers are left."},
+		Title: "the common address survives the loss of its host",
+		Why:   "If the only load balancer fails, no client can connect, even if all apiservers are running."},
 	{ID: "endpoint-certificate", Topic: topicAccess, judge: judgeEndpointCertificate,
 		Title: "the certificate of every apiserver is valid for the common address",
-		Why:   "Clients refuse an apiserver whose certificate has another name. This shows only when the load balancer selects it."},
+		Why: "Clients reject a certificate that does not include the common address. The error appears only when the load balancer " +
+			"selects that apiserver."},
 }
 
 // hasEndpoint reports whether there is an address for all clients, or that the check cannot be made.
@@ -31,7 +32,7 @@ func (o *observation) hasEndpoint(r *Result) bool {
 		return false
 	}
 	if o.endpoint == nil {
-		r.needs("an address that is not that of one apiserver: none is known from kubeadm's configuration or a kubeconfig")
+		r.needs("a common address for all apiservers: none was found in kubeadm's configuration or a kubeconfig")
 		return false
 	}
 	return true
@@ -61,16 +62,19 @@ func judgeEndpoint(o *observation, r *Result) {
 	case e.servers == 0 && o.distant():
 		r.needs(direct)
 	case e.servers == 0:
-		r.down("see whether the load balancer runs and reaches the apiservers", "no apiserver answers at %s, from %s: %v", e.address, e.source, e.err).on(e.address)
+		r.down("check that the load balancer runs and reaches the apiservers", "no apiserver answers at %s, from %s: %v", e.address,
+			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""): // a host without an apiserver has a load balancer
-		r.needs("an answer of another apiserver: all %d connections to %s showed the same certificate, as with a virtual IP, or with a load balancer that has one server or ends TLS", e.dialed, e.address)
+		r.needs("an answer from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
+			"IP, or if the load balancer has one server or terminates TLS", e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
-			r.warn("add it to the load balancer, or see why that does not reach it", "the apiserver at %s does not answer behind %s", s.label(), e.address).on(s.place())
+			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
+				"the apiserver at %s does not answer behind %s", s.label(), e.address).on(s.place())
 		}
 	default: // apiservers with the same certificate
-		r.warn("add the others to the load balancer", "%d of %d apiservers answer behind %s", e.servers, reachable, e.address)
+		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers answer behind %s", e.servers, reachable, e.address)
 	}
 }
 
@@ -132,7 +136,7 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
 	case !o.lostServer():
-		r.needs("an apiserver that is down: all are ready, so the load balancer had nothing to leave out")
+		r.needs("an apiserver that is down: all are ready, so the load balancer's health check could not be tested")
 	}
 }
 
@@ -142,7 +146,7 @@ func (o *observation) lostServer() bool {
 		!o.serves("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.serves(n.name) })
 }
 
-const commonOnly = "an address that is not that of one apiserver"
+const commonOnly = "a common address for all apiservers"
 
 // judgeRedundant recognises a single host by its other addresses, and a virtual IP by the programs that move it.
 func judgeRedundant(o *observation, r *Result) {
@@ -159,11 +163,11 @@ func judgeRedundant(o *observation, r *Result) {
 			"%s, from %s, is the address of %s: all clients fail with this host", e.address, e.source, host)
 	case len(addresses) > 1 || len(movers) > 1: // clients try all addresses
 	case net.ParseIP(addresses[0]) == nil:
-		r.needs("the address that other hosts have for %s: here it has none, or is that of this host", addresses[0])
+		r.needs("the address that %s resolves to on other hosts: here it resolves to this host or not at all", addresses[0])
 	case len(movers) == 1:
 		r.needs("a second host that takes over %s: only %s is known to do so; run etcdha on the others", addresses[0], movers[0])
 	default:
-		r.needs("your confirmation, as --skip %s=HOW, that more than one host can have the address %s", r.ID, e.address)
+		r.needs("your confirmation (--skip %s=HOW) that another host can take over the address %s", r.ID, e.address)
 	}
 }
 

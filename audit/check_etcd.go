@@ -22,18 +22,19 @@ var etcdChecks = []Check{
 		Why:   "Without a majority of its voters, etcd accepts no writes, and neither does Kubernetes."},
 	{ID: "etcd-voters", Topic: topicEtcd, judge: judgeVoters,
 		Title: "the number of voters is odd",
-		Why:   "A fourth voter can fail like any other, and does not help to survive a second failure."},
+		Why:   "A fourth voter adds no fault tolerance: four voters survive only one failure, as three do."},
 	{ID: "etcd-members", Topic: topicEtcd, judge: judgeMembers,
 		Title: "all members are healthy and agree with each other",
-		Why:   "A member that is behind, cut off or forgotten is missing when another one fails."},
+		Why:   "A member that is behind, cut off or forgotten cannot help to keep quorum when another member fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
 		Title: "an etcd that has lost its disk does not start by itself",
-		Why:   "It can bootstrap a new, empty cluster with the ids of the old one, and a kube-apiserver serves an empty Kubernetes from it. With the other members in --initial-cluster, as after kubeadm join, it can vote again without its raft log."},
+		Why: "Such an etcd can bootstrap a new, empty cluster with the old ids, so Kubernetes looks empty. If --initial-cluster " +
+			"lists the other members, as after kubeadm join, the member can vote again without its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is on, etcd accepts no writes."},
 	{ID: "etcd-space", Topic: topicEtcd, judge: judgeMembers,
-		Title: "the databases are far below their quota, and mostly in use",
+		Title: "the databases are far below their quota and not badly fragmented",
 		Why:   "A database that reaches its quota stops all writes."},
 	{ID: "etcd-disks", Topic: topicEtcd, judge: judgeDisks,
 		Title: "etcd writes a change within 100 ms",
@@ -46,22 +47,23 @@ var etcdChecks = []Check{
 		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
 	{ID: "etcd-settings", Topic: topicEtcd, judge: judgeEtcdSettings,
 		Title: "all members have the same settings",
-		Why:   "The member with the lowest quota stops the writes of all. Elections, compaction and the largest request depend on the member that leads or answers."},
+		Why: "All writes stop when one member reaches its quota. Elections, compaction and the request size limit depend on which " +
+			"member leads or answers."},
 	{ID: "etcd-tls", Topic: topicEtcd, judge: judgePorts,
 		Title: "clients and peers of etcd need a certificate",
 		Why:   "With access to an open port, any client can read every Secret and delete the cluster."},
 	{ID: "etcd-listen", Topic: topicEtcd, judge: judgeListen,
-		Title: "etcd listens where other hosts need it, and nowhere else without TLS",
-		Why:   "A port that is not advertised is as open as any other, and a member that listens only on its own host is of no use to the others."},
+		Title: "etcd is reachable from other hosts, and only over TLS",
+		Why:   "A port is open even if etcd does not advertise it. Other hosts cannot reach a member that listens only on loopback."},
 	{ID: "etcd-certificates", Topic: topicEtcd, judge: judgePortCertificates,
 		Title: "no certificate of etcd expires within 30 days",
-		Why:   "Members with expired certificates lose each other, and the apiservers lose etcd."},
+		Why:   "Members with expired certificates cannot connect to each other, and the apiservers cannot connect to etcd."},
 	{ID: "etcd-certificate-names", Topic: topicEtcd, judge: judgeCertificateNames,
 		Title: "the certificates of etcd are valid for the addresses that members and apiservers use",
-		Why:   "Members and apiservers refuse a connection to a member whose certificate has other names."},
+		Why:   "Members and apiservers refuse a connection to a member whose certificate does not match its address."},
 	{ID: "etcd-servers", Topic: topicEtcd, judge: judgeServers,
-		Title: "each apiserver knows the members that it needs",
-		Why:   "An apiserver that knows one external member stops when this member does."},
+		Title: "each apiserver lists the right etcd members",
+		Why:   "An apiserver that lists only one external member stops working when that member fails."},
 	{ID: "encryption-at-rest", Topic: topicEtcd, judge: judgeEncryption,
 		Title: "the apiservers encrypt the Secrets that they store",
 		Why:   "Otherwise every copy of the database and every unencrypted backup contains all Secrets in plain text."},
@@ -257,15 +259,17 @@ func judgeServers(o *observation, r *Result) {
 		case slices.ContainsFunc(strange, named):
 			r.needs("the member behind a name in --etcd-servers=%s: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0 && o.ready(c.node): // through a load balancer, or another network
-			r.needs("the members behind --etcd-servers=%s: on %s: etcdha apiserver show", value, c.node)
+			r.needs("the members behind --etcd-servers=%s: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0:
-			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s uses no member of etcd: --etcd-servers=%s are removed or unknown ones", c.node, value).on(c.node)
+			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s uses no member of etcd: "+
+				"--etcd-servers=%s lists only removed or unknown members", c.node, value).on(c.node)
 		case apiserver.SameServers(current, choice.Servers):
 		case known == 1:
-			r.fail(rewire, "kube-apiserver on %s stops when one member of etcd does: it has --etcd-servers=%s, and the members need %s",
+			r.fail(rewire, "kube-apiserver on %s depends on a single etcd member: it has --etcd-servers=%s, but should have %s",
 				c.node, value, strings.Join(choice.Servers, ",")).on(c.node)
 		default:
-			r.warn(rewire, "kube-apiserver on %s has --etcd-servers=%s, and the members need %s", c.node, value, strings.Join(choice.Servers, ",")).on(c.node)
+			r.warn(rewire, "kube-apiserver on %s has --etcd-servers=%s, but should have %s", c.node, value,
+				strings.Join(choice.Servers, ",")).on(c.node)
 		}
 	}
 }

@@ -12,8 +12,9 @@ import (
 func judgeCluster(o *observation, r *Result) {
 	judgeMembers(o, r)
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
-		r.down("compare the apiservers: kubectl get nodes --server https://ADDRESS:6443\nstop the etcd of the one without nodes: docs/disasters.md",
-			"Kubernetes has no nodes, and a kubelet runs here: an apiserver uses an etcd without your data")
+		r.down("compare the apiservers: kubectl get nodes --server https://ADDRESS:6443\nstop the etcd behind the apiserver that lists "+
+			"no nodes: docs/disasters.md",
+			"Kubernetes has no nodes, although a kubelet runs here: an apiserver uses an etcd without your data")
 	}
 }
 

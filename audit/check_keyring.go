@@ -11,13 +11,15 @@ const topicKeys = "keys"
 var keyChecks = []Check{
 	{ID: "encryption-keys", Topic: topicKeys, judge: judgeEncryptionKeys,
 		Title: "the apiservers have the same encryption configuration",
-		Why:   "An apiserver cannot read what another one has encrypted with a key that it does not have. Requests for Secrets fail whenever they reach it."},
+		Why: "An apiserver cannot read data that was encrypted with a key it lacks. Requests for Secrets fail whenever they reach " +
+			"that apiserver."},
 	{ID: "service-account-keys", Topic: topicKeys, judge: judgeAccountKeys,
 		Title: "the apiservers accept the same service-account keys",
-		Why:   "An apiserver answers 401 Unauthorized to a Pod whose token another one has signed with a key that it does not have."},
+		Why:   "An apiserver answers 401 Unauthorized if it lacks the key that signed a Pod's token."},
 	{ID: "ca-certificates", Topic: topicKeys, judge: judgeAuthorities,
 		Title: "no CA of the control plane expires within 180 days",
-		Why:   "All certificates that a CA has signed end with it, on the same day and whatever their own date is. kubeadm's CAs are valid for ten years, and nothing renews them."},
+		Why: "When a CA expires, all certificates that it has signed become invalid. kubeadm's CAs are valid for ten years, and " +
+			"nothing renews them."},
 }
 
 // grouped returns the largest group of apiservers that have the same value, or the first one, and the other groups.
@@ -57,7 +59,7 @@ func (o *observation) telling(r *Result, refused func(keyring) error) (servers [
 	}
 	for _, s := range all {
 		if err := refused(s.keys); err != nil {
-			r.needs("what the apiserver at %s tells about its keys: %v", s.label(), err)
+			r.needs("information about the keys of the apiserver at %s: %v", s.label(), err)
 		} else {
 			servers = append(servers, s)
 		}
@@ -87,11 +89,14 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	}
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
-		remedy := fmt.Sprintf("put the keys of all hosts into one file for --encryption-provider-config, those of %s first; copy it to every host, and restart one kube-apiserver after another", usual[0].place())
+		remedy := fmt.Sprintf("put the keys of all hosts into one file for --encryption-provider-config, with the keys of %s first. "+
+			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
 		if failed := fails(own[0]); failed != "" {
-			r.down(remedy, "the apiserver of %s cannot decrypt %s: its encryption configuration is not that of %s", hosts, failed, theirs).on(places(own)...)
+			r.down(remedy, "the apiserver of %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
+				failed, theirs).on(places(own)...)
 		} else {
-			r.warn(remedy, "the encryption configuration of the apiserver of %s is not that of %s: what one encrypts, the other may not be able to read", hosts, theirs).on(places(own)...)
+			r.warn(remedy, "the apiservers on %s and on %s have different encryption configurations: they may be unable to read each "+
+				"other's data", hosts, theirs).on(places(own)...)
 		}
 	}
 }
@@ -101,11 +106,15 @@ func judgeAccountKeys(o *observation, r *Result) {
 	usual, others := grouped(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
-		remedy := fmt.Sprintf("copy the files of --service-account-key-file and --service-account-signing-key-file from %s to %s (with kubeadm sa.pub and sa.key in /etc/kubernetes/pki), and restart kube-apiserver and kube-controller-manager there", usual[0].place(), hosts)
+		remedy := fmt.Sprintf("copy the files of --service-account-key-file and --service-account-signing-key-file from %s to %s (with "+
+			"kubeadm: sa.pub and sa.key in /etc/kubernetes/pki), and restart kube-apiserver and kube-controller-manager there",
+			usual[0].place(), hosts)
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
-			r.warn(remedy, "the service-account keys of the apiserver of %s are not all those of %s: unless they are being replaced, some tokens get 401 Unauthorized", hosts, theirs).on(places(own)...)
+			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: unless the keys are being rotated, "+
+				"some tokens get 401 Unauthorized", hosts, theirs).on(places(own)...)
 		} else {
-			r.down(remedy, "the apiserver of %s has other service-account keys than that of %s: each answers 401 Unauthorized to the tokens of the other", hosts, theirs).on(places(own)...)
+			r.down(remedy, "the apiservers on %s and on %s have different service-account keys: they reject each other's tokens with "+
+				"401 Unauthorized", hosts, theirs).on(places(own)...)
 		}
 	}
 }

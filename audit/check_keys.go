@@ -66,10 +66,11 @@ func judgeKeptFiles(o *observation, r *Result) {
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
-			"the daemon keeps them with files: kubeadm; if it cannot read one, run: etcdha init\n"+
+			"for the daemon, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
 			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
-			"no other host than %s is known to have the keys of the cluster: %s, and the private key of each CA", hosts[0], list)
+			"only %s is known to have the keys of the cluster: %s, and the private key of each CA", hosts[0], list)
 		return
 	}
-	r.needs("a backup outside of this host that keeps these files, and the private key of each CA: %s (%s); or your confirmation that there are copies elsewhere, as --skip %s=WHERE", list, save, r.ID)
+	r.needs("a backup outside of this host with the private key of each CA and these files: %s (%s). If you have copies elsewhere, "+
+		"pass --skip %s=WHERE", list, save, r.ID)
 }

@@ -15,19 +15,20 @@ const topicNodes = "control plane"
 var nodeChecks = []Check{
 	{ID: "nodes-count", Topic: topicNodes, judge: judgeNodeCount,
 		Title: "three or more control-plane nodes",
-		Why:   "etcd beside the apiservers needs three members to survive the loss of one. With two, the loss of either one stops all writes."},
+		Why:   "A stacked etcd needs three members to survive the loss of one. With two, the loss of either one stops all writes."},
 	{ID: "nodes-ready", Topic: topicNodes, judge: judgeNodesReady,
 		Title: "all control-plane nodes are ready",
-		Why:   "A node that is not ready is a failure that has already happened. The next one may stop the control plane."},
+		Why:   "A node that is not ready has already failed. The next failure may stop the control plane."},
 	{ID: "nodes-zones", Topic: topicNodes, judge: judgeZones,
 		Title: "no zone has half of the control-plane nodes or more",
 		Why:   "Nodes in one zone share power, network or a building, and fail together."},
 	{ID: "nodes-workloads", Topic: topicNodes, judge: judgeWorkloads,
 		Title: "control-plane nodes run no other workloads",
-		Why:   "Pods of users can take the memory, the CPU or the disk that etcd and the apiserver need."},
+		Why:   "User workloads can use up the memory, the CPU or the disk that etcd and the apiserver need."},
 	{ID: "version-skew", Topic: topicNodes, judge: judgeSkew,
 		Title: "the versions of the components are supported together",
-		Why:   "Kubernetes supports apiservers one minor version apart, and kubelets that are not newer than any apiserver and at most three minor versions older."},
+		Why: "The apiservers may be at most one minor version apart. A kubelet may be up to three minor versions older than the " +
+			"apiservers, but never newer."},
 	{ID: "settings-differ", Topic: topicNodes, judge: judgeSettings,
 		Title: "the components have the same settings on every node",
 		Why:   "With different settings, the cluster behaves differently after the work has moved to another node."},
@@ -46,7 +47,7 @@ func judgeNodeCount(o *observation, r *Result) {
 		r.fail(remedy, "%s is the only control-plane %s: nothing is left if it fails", hosts[0], kind).on(hosts...)
 	case 2:
 		if o.etcd != nil && !o.stacked() {
-			r.warn(remedy, "there are two control-plane %ss: during the upgrade of one, nothing is left if the other fails", kind)
+			r.warn(remedy, "there are two control-plane %ss: the control plane stops if one fails while the other is being upgraded", kind)
 			return
 		}
 		r.fail(remedy, "there are two control-plane %ss, %s and %s: with etcd on both, the loss of either one stops all writes", kind, hosts[0], hosts[1]).on(hosts...)
@@ -112,7 +113,8 @@ func judgeWorkloads(o *observation, r *Result) {
 		}
 		switch {
 		case len(n.workloads) > 0:
-			r.warn(remedy, "%s runs %s of users, such as %s", n.name, english.Plural(len(n.workloads), "Pod", ""), n.workloads[0])
+			r.warn(remedy, "%s runs %s with user workloads, such as %s", n.name, english.Plural(len(n.workloads), "Pod", ""),
+				n.workloads[0])
 		case !n.tainted && len(o.nodes) > len(o.controlPlane()):
 			r.warn(remedy, "%s has no taint: any Pod may be scheduled there", n.name)
 		}
@@ -216,7 +218,8 @@ func judgeSettings(o *observation, r *Result) {
 		}
 		for _, c := range components {
 			if other := differences(c, usual); len(other) > 0 {
-				r.warn("give both the same values", "%s on %s has other settings than on %s: %s", name, c.node, usual.node, strings.Join(other, ", ")).
+				r.warn("set the same values on both nodes", "%s has different settings on %s and on %s: %s", name, c.node, usual.node,
+					strings.Join(other, ", ")).
 					on(c.node).because("election-enabled", "election-times", "election-margins")
 			}
 		}

@@ -24,7 +24,8 @@ func judgeScheduled(o *observation, r *Result) {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
 	if len(r.Findings) == 0 && !o.lacks(r, backups) {
-		r.needs("the schedule of the backups: the store has no records of the daemon, and no CronJob, cron job or systemd timer for them was seen; run etcdha on the host that has it")
+		r.needs("the schedule of the backups: the store has no records of the daemon, and no CronJob, cron job or systemd timer was " +
+			"found. Run etcdha on the host that takes the backups")
 	}
 }
 
@@ -38,7 +39,7 @@ func (o *observation) recorded() []schedule {
 		found := schedule{name: "the daemon on " + s.saved.Instance}
 		if s.saved.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.saved.Slot)) + " ago"
-			found.resume = "see whether it runs, and its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
+			found.resume = "check that the daemon runs, and check its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
 		}
 		all = append(all, found)
 	}

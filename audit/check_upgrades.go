@@ -16,10 +16,11 @@ const topicUpgrades = "upgrades"
 var upgradeChecks = []Check{
 	{ID: "upgrade-release", Topic: topicUpgrades, judge: judgeUpgradeRelease,
 		Title: "the members run patch releases from which etcd can be upgraded to its next version",
-		Why:   "With 3.6, removed members can come back that were removed with an early 3.5, and voters can become learners again. 3.7 may not work beside an early 3.6."},
+		Why: "After an upgrade from an early 3.5 to 3.6, removed members can reappear and voters can become learners again. 3.7 may " +
+			"not work together with an early 3.6."},
 	{ID: "upgrade-members", Topic: topicUpgrades, judge: judgeUpgradeMembers,
 		Title: "the database has the same members as the cluster",
-		Why:   "etcd 3.5 stores its members in two places, which can differ. It uses one of them, and 3.6 uses the other one."},
+		Why:   "etcd 3.5 stores its members in two places, which can differ. 3.5 reads one copy, and 3.6 reads the other."},
 	{ID: "upgrade-flags", Topic: topicUpgrades, judge: judgeUpgradeFlags,
 		Title: "etcd has no flag that its next version refuses",
 		Why:   "A member with such a flag does not start after its upgrade."},
@@ -28,7 +29,8 @@ var upgradeChecks = []Check{
 		Why:   "etcd 3.6 does not start if there are any. Kubernetes does not use them, but other programs may have left some behind years ago."},
 	{ID: "upgrade-downgrade", Topic: topicUpgrades, judge: judgeDowngrade,
 		Title: "no downgrade of etcd is under way",
-		Why:   "Until it is finished or cancelled, the cluster works like the lower version. A cluster that is restored from a backup of this time continues it."},
+		Why: "Until a downgrade is finished or cancelled, the cluster behaves like the lower version. Restoring a backup taken " +
+			"during a downgrade resumes the downgrade."},
 }
 
 // upgrade is what a member needs before its next minor version.
@@ -75,7 +77,7 @@ func judgeUpgradeRelease(o *observation, r *Result) {
 	})
 	for _, u := range upgrades {
 		if who := old[u.to]; len(who) > 0 {
-			r.warn(fmt.Sprintf("upgrade every member to etcd %s or later before any runs %s: %s", u.release, u.to, u.guide()),
+			r.warn(fmt.Sprintf("upgrade every member to etcd %s or later before upgrading to %s: %s", u.release, u.to, u.guide()),
 				"%s: the upgrade to etcd %s needs %s or later", strings.Join(who, ", "), u.to, u.release)
 		}
 	}
@@ -95,16 +97,19 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		r.needs("a new backup: the newest one does not name the members in the database")
 		return
 	}
-	remedy := fmt.Sprintf("unless this has changed since the backup, upgrade every member to etcd %s or later before any runs %s", next.release, next.to)
+	remedy := fmt.Sprintf("unless this has changed since the backup, upgrade every member to etcd %s or later before upgrading to %s",
+		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
 	for _, stored := range o.inDatabase.members {
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		switch {
 		case i < 0:
-			r.fail(remedy, "%s (%s) was removed, but is still in the database of %s: after an upgrade to %s it is a member again", stored.Name, stored.ID, backup, next.to)
+			r.fail(remedy, "%s (%s) was removed, but is still in the database of %s: after an upgrade to %s it will be a member "+
+				"again", stored.Name, stored.ID, backup, next.to)
 		case stored.Learner && !o.etcd.Members[i].Learner:
 			name := o.etcd.Members[i].Label() // the database lacks that, too
-			r.fail(remedy, "%s votes, and is a learner in the database of %s: with %s it is a learner again", name, backup, next.to)
+			r.fail(remedy, "%s is a voter, but the database of %s lists it as a learner: after an upgrade to %s it will be a learner "+
+				"again", name, backup, next.to)
 		}
 	}
 }
@@ -118,7 +123,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 			name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			value, _ := etcdflags.Value(m.Status.Flags, name) // nonsense for a flag without one
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
-				r.fail("remove it, or replace it as the guide says: "+u.guide(), "%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
+				r.fail("remove the flag, or replace it as the upgrade guide describes: "+u.guide(),
+					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
 			}
 		}
 	})
@@ -128,7 +134,7 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 const deleteV2Keys = `while etcd runs with --enable-v2, and with etcdctl 3.5:
 ETCDCTL_API=2 etcdctl ls
 ETCDCTL_API=2 etcdctl rm --recursive KEY
-then restart one etcd after another with --snapshot-count=1 and without --enable-v2, and a minute later without both
+then restart one etcd after another with --snapshot-count=1 and without --enable-v2. A minute later, restart each without either flag
 `
 
 // judgeV2Keys needs the files of one member: all have the same keys.
@@ -160,11 +166,11 @@ func judgeDowngrade(o *observation, r *Result) {
 		}
 		answers++
 		if s.DowngradeTo != "" {
-			r.warn("finish it, or: etcdctl downgrade cancel", "a downgrade to etcd %s is under way", s.DowngradeTo)
+			r.warn("finish the downgrade, or run: etcdctl downgrade cancel", "a downgrade to etcd %s is under way", s.DowngradeTo)
 			return
 		}
 	}
 	if answers == 0 {
-		r.needs("the answer of a member")
+		r.needs("an answer from a member")
 	}
 }

@@ -33,7 +33,7 @@ func judgeWebhooks(o *observation, r *Result) {
 		if w.trouble == "" {
 			continue
 		}
-		remedy := fmt.Sprintf("start its Pods; if they cannot start without it, remove it, and apply it again when they run:\n"+
+		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks them, delete it and apply it again once they run:\n"+
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes of %s are refused, because the webhook %s does not answer: %s", w.reviews, w.name, w.trouble)
 		if !w.all {

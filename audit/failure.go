@@ -75,7 +75,7 @@ func (f *failure) restorable() string {
 	left := f.backupLeft()
 	switch effect := f.backupCost().Effect; {
 	case effect == EffectUnknown:
-		return "whether there is a backup is not known"
+		return "it is unknown whether a backup exists"
 	case left == nil:
 		return "without a backup elsewhere, everything is lost"
 	}
@@ -301,7 +301,7 @@ func (f *failure) backupCost() Cost {
 	if f.current(left) {
 		c.Effect = Stays
 		if host := f.daemons.OnlyHost(); host != "" && f.hits(host) {
-			c.Note = "the stored ones stay, but no daemon is left to take new ones"
+			c.Note = "existing backups remain, but no daemon is left to take new ones"
 		}
 		return c
 	}
@@ -314,11 +314,11 @@ func (f *failure) backupCost() Cost {
 	c.Effect = Stops
 	switch {
 	case left == nil && f.onVolume():
-		c.Effect, c.Note = EffectUnknown, "all are in directories of this host, whose volume may be kept"
+		c.Effect, c.Note = EffectUnknown, "all backups are on this host, whose volume may be kept"
 	case left != nil:
-		c.Note = "the newest one elsewhere is " + status.Age(f.at.Sub(left.Started)) + " old"
+		c.Note = "the newest backup elsewhere is " + status.Age(f.at.Sub(left.Started)) + " old"
 	case f.newest(status.Listed) != nil:
-		c.Note = "all are in directories of this host"
+		c.Note = "all backups are on this host"
 	default:
 		c.Note = "there is no backup"
 	}

@@ -191,7 +191,8 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	if silent, ok := errors.AsType[*silentError](err); ok {
 		for _, another := range api.elsewhere(ctx, options) {
 			if o.readCluster(ctx, another) == nil {
-				options.Log.Warn("the apiserver of the kubeconfig does not serve: using another one", "error", silent, "apiserver", another.server.Host)
+				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another one", "error", silent, "apiserver",
+					another.server.Host)
 				api, err = another, nil
 				break
 			}

@@ -193,7 +193,7 @@ func (o *observation) serversOn(p place) []Process {
 	case o.serves(""):
 		return []Process{{Part: PartAPI, State: Unknown, Reason: "the address of its apiserver is not known"}}
 	}
-	return []Process{{Part: PartAPI, State: Down, Reason: "default/kubernetes does not have it"}}
+	return []Process{{Part: PartAPI, State: Down, Reason: "the Service default/kubernetes does not list it"}}
 }
 
 func (o *observation) membersOn(p place) (found []Process) {

@@ -83,7 +83,8 @@ func (o *Observation) doubt(s Step) *Hazard {
 		return nil
 	}
 	return &Hazard{Step: s, Member: s.ID,
-		Text:   "a CORRUPT alarm is on, and no majority of the voters is known to have the same data, so any of them may be right",
+		Text: "a CORRUPT alarm is on, and no majority of the voters is known to have the same data, so the correct data cannot be " +
+			"identified",
 		Remedy: o.dataRemedy()}
 }
 
@@ -94,7 +95,8 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 		return nil
 	}
 	h := &Hazard{Step: s, Member: leader.ID,
-		Text:   fmt.Sprintf("a CORRUPT alarm is on, and the data of %s, the leader, could not be compared: a new member gets them", leader.Label()),
+		Text: fmt.Sprintf("a CORRUPT alarm is on, and the data of %s, the leader, could not be compared: a new member would copy "+
+			"that data", leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.sound); right != nil {
 		h.Remedy = "etcdha member move-leader " + shellQuote(right.Label())
@@ -112,9 +114,9 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	case o.agree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"
 	case o.verdict == nil:
-		f.Text = "members have different data, and only a comparison shows which are wrong: " + effect + ", also wrong ones"
+		f.Text = "members have different data, and only a comparison shows which are wrong: " + effect + ", which may return wrong data"
 	case len(o.verdict.right) == 0:
-		f.Text = "members have different data, and no majority is known to agree, so any of them may be wrong: " + effect + ", also wrong ones"
+		f.Text = "members have different data, and no majority is known to agree: " + effect + ", which may return wrong data"
 	case len(wrong) == 0:
 		f.Text = fmt.Sprintf("members had different data; the compared voters agree, and %s could not be compared: %s", labels(unknown, ", "), effect)
 	default:
@@ -123,9 +125,9 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 		if len(wrong) > 1 {
 			differ = "differ"
 		}
-		f.Text = fmt.Sprintf("%s %s from the majority: %s, also from there", labels(wrong, " and "), differ, effect)
+		f.Text = fmt.Sprintf("%s %s from the majority: %s, which may return wrong data", labels(wrong, " and "), differ, effect)
 		if named := o.member(a.MemberID); named != nil && o.sound(named) {
-			f.Text += fmt.Sprintf(". The alarm names %s, whose data are right", named.Label())
+			f.Text += fmt.Sprintf(". The alarm names %s, but that member's data is correct", named.Label())
 		}
 	}
 	return f
@@ -186,9 +188,9 @@ const compareAgain = "etcdha member status --hash"
 func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 	renewed := strings.Join(append(remove(wrong), o.renew(unknown)...), "; ")
 	if stopped := silentOf(unknown); len(stopped) > 0 {
-		return fmt.Sprintf("start %s, and look again; if the data there are known to be wrong: %s", labels(stopped, " and "), renewed)
+		return fmt.Sprintf("start %s, and check again; if the data there is known to be wrong: %s", labels(stopped, " and "), renewed)
 	}
-	return fmt.Sprintf("look again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
+	return fmt.Sprintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
 }
 
 // remedyWithoutMajority returns how to find the wrong voter if no majority is known to agree.
@@ -201,7 +203,7 @@ func (o *Observation) remedyWithoutMajority() string {
 	if stopped := silentOf(missing); len(stopped) > 0 {
 		first, missing = "start %s", stopped
 	}
-	return fmt.Sprintf(first+", whose data may decide, and look again: %s; %s", labels(missing, " and "), compareAgain, byBackup)
+	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; %s", labels(missing, " and "), compareAgain, byBackup)
 }
 
 // silentOf returns the members that do not answer.
@@ -214,5 +216,5 @@ func (o *Observation) which(holds func(*Member) bool) []*Member {
 	return slices.DeleteFunc(o.Listed(), func(m *Member) bool { return !holds(m) })
 }
 
-const byBackup = "an older backup shows which data are wrong: etcdha snapshot verify latest --live=all --store=URL; " +
-	"remove those that differ from it, with --force-unsafe REASON, before others are added"
+const byBackup = "compare the members with an older backup: etcdha snapshot verify latest --live=all --store=URL; " +
+	"remove the members that differ (with --force-unsafe REASON) before you add new members"

@@ -19,10 +19,11 @@ func TestCorruptMembers(t *testing.T) {
 		name, cluster, count, text, remedy string
 	}{
 		{"the alarm is right", "m1 leader\nm2 corrupt\nm3", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
-			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, also from there",
+			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, which may return wrong data",
 			"stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"the leader is wrong and blames a follower", "m1\nm2 leader differs\nm3 blamed", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
-			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, also from there. The alarm names m3, whose data are right",
+			"m2 differs from the majority: the cluster accepts no writes, but still serves reads, which may return wrong data. " +
+				"The alarm names m3, but that member's data is correct",
 			"stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"the alarm names nobody", "m1 leader\nm2 differs\nm3\nx ghost id=0 blamed", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
 			"m2 differs from the majority: *", "stop m2, then: *"},
@@ -34,18 +35,22 @@ func TestCorruptMembers(t *testing.T) {
 			"m4 differs from *", "etcdha member remove m4; then etcdha alarm disarm"},
 		{"the wrong one was stopped", "m1 leader\nm2 differs stopped\nm3 blamed", "3 voters, 2 healthy, quorum 2: can lose none",
 			"members had different data; the compared voters agree, and m2 could not be compared: *",
-			"start m2, and look again; if the data there are known to be wrong: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"},
+			"start m2, and check again; if the data there is known to be wrong: etcdha member replace m2 NEW --peer-urls=URL; " +
+				"then etcdha alarm disarm"},
 		{"two of five are wrong", "m1 leader differs\nm2\nm3 blamed\nm4 differs\nm5", "5 voters, 3 healthy, 2 corrupt, quorum 3: can lose none",
 			"m1 and m4 differ from the majority: *", "etcdha member remove m1; stop m4, then: etcdha member replace m4 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"a learner stands in the way of a new member", "m1 leader\nm2 corrupt\nm3\nm4 learner", "3 voters, 2 healthy, 1 corrupt, quorum 2: can lose none",
 			"m2 differs from *", "etcdha member remove m2; then etcdha alarm disarm"},
 		{"one is wrong and one is stopped", "m1 leader\nm2 corrupt\nm3\nm4\nm5 stopped", "5 voters, 3 healthy, 1 corrupt, quorum 3: can lose none",
-			"m2 differs from *", "start m5, and look again; if the data there are known to be wrong: etcdha member remove m2; etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm"},
+			"m2 differs from *",
+			"start m5, and check again; if the data there is known to be wrong: etcdha member remove m2; " +
+				"etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"two that differ", "m1 leader\nm2 corrupt", "2 voters, 2 healthy, quorum 2: can lose none",
-			"members have different data, and no majority is known to agree, so any of them may be wrong: *",
-			"an older backup shows which data are wrong: *"},
+			"members have different data, and no majority is known to agree: *",
+			"compare the members with an older backup: *"},
 		{"two that differ, and one that could decide", "m1 leader\nm2 corrupt\nm3 stopped", "3 voters, 2 healthy, quorum 2: can lose none",
-			"members have different data, and no majority *", "start m3, whose data may decide, and look again: etcdha member status --hash; an older backup *"},
+			"members have different data, and no majority *",
+			"start m3 (its data may break the tie), then compare again: etcdha member status --hash; compare the members *"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := lookFrom(t, membershiptest.New(t, c.cluster))
@@ -76,7 +81,8 @@ func TestVoterWithoutHash(t *testing.T) {
 	}
 	f := o.AlarmFinding(o.Alarms[0])
 	const text = "members had different data; the compared voters agree, and m2 could not be compared: *"
-	const remedy = "look again: etcdha member status --hash; if m2 still cannot be compared: stop m2, then: etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"
+	const remedy = "check again: etcdha member status --hash; if m2 still cannot be compared: stop m2, then: " +
+		"etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"
 	if !begins(f.Text, text) || f.Remedy != remedy {
 		t.Errorf("%s\n-> %s", f.Text, f.Remedy)
 	}

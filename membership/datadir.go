@@ -35,7 +35,8 @@ func MoveAside(dir, suffix string) error {
 	}
 	unlock, err := lockDB(filepath.Join(from, "snap", "db"))
 	if errors.Is(err, unix.EWOULDBLOCK) {
-		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir), "stop that etcd and take its unit or manifest away, so that nothing starts it again")
+		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir),
+			"stop that etcd and remove its unit or manifest, so that nothing starts it again")
 	}
 	if err != nil {
 		return fmt.Errorf("move aside %s: %w", from, err)
@@ -91,7 +92,7 @@ func lockDB(db string) (unlock func(), err error) {
 // name. [os.Rename] refuses that, but not if the directory appears at that moment.
 func rename(dir, from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
-		return fail.WithHint(fmt.Errorf("move aside %s: %w", from, err), "nothing is overwritten: see what %s is, and move it away", to)
+		return fail.WithHint(fmt.Errorf("move aside %s: %w", from, err), "nothing was overwritten: check what %s is, and move it away", to)
 	}
 	if err := unix.Rename(from, to); err != nil {
 		_ = os.Remove(to) // it is still empty

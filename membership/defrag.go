@@ -95,7 +95,7 @@ func (d *defrag) all(ctx context.Context) error {
 			return err
 		}
 		if d.lock == nil {
-			d.warn("an alarm is on, so that etcd cannot lock out other operators: make sure that there are none")
+			d.warn("an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster")
 		}
 		if o, err = d.observe(ctx); err != nil { // under the lock, so that nobody else changes it from here on
 			return err

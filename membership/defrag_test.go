@@ -111,17 +111,20 @@ func TestDefrag(t *testing.T) {
 		{"one that is alone", "m1", "m1 is the only voter: nothing is served while it is rewritten, m1 24 -> 18 MiB", "defragment m1", ""},
 		{"a learner is left out", "m1 leader\nm2\nm3\nm4 learner", "m4 is a learner, which etcd does not defragment, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
-		{"a full db needs no lock", "m1 leader nospace\nm2\nm3", "an alarm is on, so that etcd cannot lock out other operators: make sure that there are none, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
+		{"a full db needs no lock", "m1 leader nospace\nm2\nm3",
+			"an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster, m2 24 -> " +
+				"18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
-		{"somebody is down", "m1 leader\nm2\nm3\nm4\nm5 stopped", "", "", "defragment: m5 is not healthy, so that m2 must not stop serving"},
-		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "", "defragment: m1 is not healthy, so that m3 must not stop serving"},
+		{"somebody is down", "m1 leader\nm2\nm3\nm4\nm5 stopped", "", "", "defragment: m5 is not healthy, so m2 must not stop serving"},
+		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "", "defragment: m1 is not healthy, so m3 must not stop serving"},
 		{"one of three is down, and the db is full", "m1 leader nospace\nm2\nm3 stopped",
-			"m3 is not defragmented: it is not healthy (down), without m2 there is no quorum: nothing is served while it is rewritten; nothing is written anyway while the db is full, " +
-				"an alarm is on, so that etcd cannot lock out other operators: make sure that there are none, m2 24 -> 18 MiB, " +
-				"without m1 there is no quorum: nothing is served while it is rewritten; nothing is written anyway while the db is full, m1 led, m1 24 -> 18 MiB",
+			"m3 is not defragmented: it is not healthy (down), without m2 there is no quorum: nothing is served while it is rewritten. " +
+				"The full db already blocks writes, " +
+				"an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster, m2 24 -> 18 MiB, " +
+				"without m1 there is no quorum: nothing is served while it is rewritten. The full db already blocks writes, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, move-leader m2, defragment m1", ""},
 		{"two cannot miss one", "m1 leader\nm2", "", "", "defragment: without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
-		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "", "defragment: no leader answers, so that no member may stop serving"},
+		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "", "defragment: no leader answers, so no member may stop serving"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)
@@ -149,7 +152,7 @@ func TestDefragChecksOthersAgain(t *testing.T) {
 	err := membership.Defrag(t.Context(), membership.DefragOptions{
 		Client: c, Observe: lookAt(c), Who: "an operator", Progress: failing.progress,
 	})
-	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "defragment: m5 is not healthy, so that m3 must not stop serving" {
+	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "defragment: m5 is not healthy, so m3 must not stop serving" {
 		t.Errorf("%v", err)
 	}
 	if done := strings.Join(c.Changes(), ", "); done != "defragment m2" {

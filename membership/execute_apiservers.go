@@ -45,7 +45,7 @@ func (e *StillUsed) Error() string {
 // while the lists are changed.
 func (e *StillUsed) hint() string {
 	if len(e.Type) == 0 {
-		return "on each of these hosts, etcdha apiserver show prints its servers; --unconfirmed HOST does not wait for a host"
+		return "run etcdha apiserver show on each of these hosts to see its servers. To skip a host, pass --unconfirmed HOST"
 	}
 	return "repeat the command, and while it waits, run:\n" + strings.Join(e.Type, "\n")
 }
@@ -167,10 +167,10 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 // that does not serve them.
 func (r *run) goUntold(s Step) (bool, error) {
 	if r.last.able(s.ID) {
-		return false, fail.WithHint(fail.Unsafef("%s: an alarm is on, so that the kube-apiservers that use it cannot be told", s),
-			"end the alarm first: etcdha alarm list shows it")
+		return false, fail.WithHint(fail.Unsafef("%s: an alarm is on, so the kube-apiservers that use this member cannot be notified", s),
+			"clear the alarm first: etcdha alarm list shows it")
 	}
-	r.departure.warning = "an alarm is on, so that the kube-apiservers cannot be told: they lose a server that does not serve"
+	r.departure.warning = "an alarm is on, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy"
 	return true, nil
 }
 

@@ -34,7 +34,7 @@ func TestApiserversUnderAlarm(t *testing.T) {
 			plan: remove m3
 			doing remove m3
 			warning: 2 voters can lose none, no more than 1 voter can
-			warning: an alarm is on, so that the kube-apiservers cannot be told: they lose a server that does not serve
+			warning: an alarm is on, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy
 			done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 		if len(h.log) == 0 || h.log[len(h.log)-1][:7] != "readmit" {
 			t.Errorf("%s: the mark stays: %q", name, h.log)

@@ -37,7 +37,7 @@ func (r *run) ensureLock(ctx context.Context, next Step) error {
 		case ctx.Err() != nil, failures >= lockAttempts:
 			return fmt.Errorf("lock the membership: %w", err)
 		case other && r.Now().Sub(began) >= LockWait:
-			return fail.WithHint(fmt.Errorf("lock the membership: %w", err), "repeat the command when that has come to its end")
+			return fail.WithHint(fmt.Errorf("lock the membership: %w", err), "repeat the command when the other operation has finished")
 		case other:
 			r.Reporter.Waiting(next, locked.Error())
 		}

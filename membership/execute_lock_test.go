@@ -122,7 +122,7 @@ func TestAnAlarmKeepsNoCureOut(t *testing.T) {
 		{"m1 leader\nm2\nm3 corrupt", membership.Replace("m3", "m4", []string{url(4)}), ""},
 		{"m1 leader corrupt\nm2\nm3", membership.Replace("m1", "m4", []string{url(4)}), ""},
 		{"m1 leader nospace\nm2\nm3", membership.MoveLeader("m3"), ""},
-		{"m1 leader nospace\nm2\nm3", membership.Remove("m3"), "remove m3: an alarm is on, so that etcd cannot lock out other operators"},
+		{"m1 leader nospace\nm2\nm3", membership.Remove("m3"), "remove m3: an alarm is on, so etcd cannot lock out other operators"},
 	} {
 		c := membershiptest.New(t, s.cluster)
 		c.StartsAfter = time.Second
@@ -200,7 +200,7 @@ func TestALostLockIsTakenAnewBeforeAnythingIsDone(t *testing.T) {
 func TestNoLockForAnAlarmThatIsNotSeen(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.Remove("m3"))
-	if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "end the alarm first: etcdha alarm list shows it" || len(c.Changes()) > 0 {
+	if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first: etcdha alarm list shows it" || len(c.Changes()) > 0 {
 		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
 	}
 	_, err = newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.MoveLeader("m3"))

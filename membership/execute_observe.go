@@ -50,7 +50,7 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	if o.verdict = r.verdict; r.verdict.covers(o) {
 		return false, nil
 	}
-	r.waiting("a CORRUPT alarm is on: the data of all members are compared")
+	r.waiting("a CORRUPT alarm is on: comparing the data of all members")
 	if _, err := AgreeHash(ctx, r.Client, o); ctx.Err() != nil {
 		return true, err
 	} // after another error, it remains unknown which data are right
@@ -64,15 +64,16 @@ func (r *run) pin(o *Observation) error {
 	if r.cluster == 0 {
 		for _, f := range o.Foreign {
 			if slices.Contains(r.Endpoints, f.Endpoint) {
-				return fail.WithHint(fail.Usagef("the endpoints are of two clusters: %s is of %x, and others are of %x", f.Endpoint, f.ClusterID, o.ClusterID),
-					"give the endpoints of the one that is meant; etcdha member status tells them apart")
+				return fail.WithHint(fail.Usagef("the endpoints belong to two clusters: %s to %x, and others to %x", f.Endpoint,
+					f.ClusterID, o.ClusterID),
+					"pass the endpoints of only one cluster. etcdha member status shows which endpoints belong together")
 			}
 		}
 	}
 	r.last, r.cluster = o, o.ClusterID
 	if o.Conflict != "" {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict),
-			"stop the etcd that lost its data and began anew, usually the one whose list is shorter; then replace that member")
+			"stop the etcd that lost its data and bootstrapped a new cluster (it usually lists fewer members), then replace that member")
 	}
 	if o.localOnly {
 		return errLocalOnly
@@ -91,7 +92,7 @@ func lostQuorum(o *Observation) error {
 type unknownError struct{ refusal *quorum.Refusal }
 
 func (*unknownError) Error() string {
-	return "quorum is lost, so that it is unknown whether anything is left to do"
+	return "quorum is lost, so the remaining steps cannot be determined"
 }
 
 func (e *unknownError) Unwrap() error { return e.refusal }

@@ -73,7 +73,7 @@ func TestNewClusterDuringRun(t *testing.T) {
 		return nil
 	}
 	_, err := op.Run(t.Context(), membership.Replace("m1", "m1", nil))
-	want := "wait for m1: after 1m0s, its etcd has not been started in this cluster yet; " + hostOfM1 + " is of another one, beef"
+	want := "wait for m1: after 1m0s, its etcd has not been started in this cluster yet; " + hostOfM1 + " belongs to another cluster, beef"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -88,7 +88,7 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader")}
 	c.AfterChange = func(int, membership.Step) error { client.there = []string{hostOfM1}; return nil }
 	_, err := newOperator(c, client).Run(t.Context(), membership.Add("m2", []string{url(2)}, true))
-	want := "observe cluster: " + hostOfM1 + " is of another cluster, beef, and no member of cdf818194e3a8c32 answers"
+	want := "observe cluster: " + hostOfM1 + " belongs to another cluster, beef, and no member of cdf818194e3a8c32 answers"
 	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != want || fail.Hint(err) == "" {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -98,7 +98,7 @@ func TestEndpointsOfTwoClustersAreNoChoice(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader"), there: []string{hostOfM1}}
 	_, err := newOperator(c, client).Run(t.Context(), membership.Remove("m3"))
-	want := "the endpoints are of two clusters: https://192.0.2.2:2379 is of cdf818194e3a8c32, and others are of beef"
+	want := "the endpoints belong to two clusters: https://192.0.2.2:2379 to cdf818194e3a8c32, and others to beef"
 	if !errors.Is(err, fail.ErrUsage) || err.Error() != want || len(c.Changes())+len(client.other.Changes()) > 0 {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -148,9 +148,9 @@ func TestAGoalIsNotReachedWithoutQuorum(t *testing.T) {
 		c := membershiptest.New(t, "m1\nm2 stopped\nm3 stopped")
 		_, err := newOperator(c, c).Run(t.Context(), goal)
 		refusal, is := errors.AsType[*quorum.Refusal](err)
-		if !is || refusal.Reason != quorum.NoQuorum || !errors.Is(err, fail.ErrUnsafe) ||
-			err.Error() != "quorum is lost, so that it is unknown whether anything is left to do" ||
-			fail.Hint(err) != "see what can be recovered from: etcdha member status" {
+		isRefused := is && refusal.Reason == quorum.NoQuorum && errors.Is(err, fail.ErrUnsafe)
+		if !isRefused || err.Error() != "quorum is lost, so the remaining steps cannot be determined" ||
+			fail.Hint(err) != "see which members you can recover from: etcdha member status" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 	}

@@ -31,7 +31,7 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 	for _, name := range []string{"m1", "m2"} {
 		op := newOperator(c, c)
 		_, err := op.Run(t.Context(), reach(t, target))
-		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(), ": "+name+" has new peer URLs, and was not seen to restart since") {
+		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(), ": "+name+" has new peer URLs, but has not been seen to restart") {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
 		if hint := fail.Hint(err); !strings.HasPrefix(hint, "restart the etcd of "+name+" with --listen-peer-urls") || !strings.Contains(hint, "then repeat this command") {

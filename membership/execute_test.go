@@ -155,7 +155,8 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
-			"remove m3: no leader answers, so that none of 4 voters is known to take part, quorum is 3", "see what can be recovered from: etcdha member status",
+			"remove m3: no leader answers, so none of 4 voters is known to take part, quorum is 3",
+			"see which members you can recover from: etcdha member status",
 		},
 		{
 			threeVoters + "\nm4 learner stopped", membership.Promote("m4"),
@@ -179,7 +180,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),
-			"remove m3: an alarm is on, so that etcd cannot lock out other operators", "end the alarm first: etcdha alarm list shows it",
+			"remove m3: an alarm is on, so etcd cannot lock out other operators", "clear the alarm first: etcdha alarm list shows it",
 		},
 		{"m1 leader", membership.Remove("m1"), "remove m1: it is the only voter", ""},
 		{
@@ -188,7 +189,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			threeVoters + "\nm4 learner version=3.5.7", membership.Promote("m4"),
-			"promote m4: m4 runs etcd 3.5.7, which can forget a promotion: with 3.6, the voter is a learner again",
+			"promote m4: m4 runs etcd 3.5.7, which can forget a promotion: after an upgrade to 3.6, the voter can become a learner again",
 			"upgrade every member to etcd 3.5.32 or later first",
 		},
 	} {

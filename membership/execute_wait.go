@@ -67,7 +67,7 @@ func (o *Observation) missing(m *Member) string {
 		return "it is not in the member list"
 	case !m.Started() && len(o.Foreign) > 0:
 		f := o.Foreign[0]
-		return fmt.Sprintf("its etcd has not been started in this cluster yet; %s is of another one, %x", f.Endpoint, f.ClusterID)
+		return fmt.Sprintf("its etcd has not been started in this cluster yet; %s belongs to another cluster, %x", f.Endpoint, f.ClusterID)
 	case !m.Started():
 		return "its etcd has not been started yet"
 	case m.Learner && errors.Is(m.Err, etcdclient.ErrSearching):
@@ -127,9 +127,9 @@ func (r *run) late(waited Step) error {
 
 func (o *Observation) lateHint(waited Step) string {
 	if m := o.member(waited.ID); m != nil && !m.Learner {
-		return "to let it start again without data, stop its etcd: then the same command replaces it"
+		return "to replace the member with an empty one, stop its etcd and repeat the command"
 	}
-	return "it stays a learner, which does not vote; the same command goes on from here"
+	return "the member stays a learner, which does not vote. Repeat the command to continue"
 }
 
 // takeBack tries once to take a step that reverts an earlier one.

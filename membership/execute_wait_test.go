@@ -99,7 +99,8 @@ func TestAReplacementThatIsBehindIsNotReplaced(t *testing.T) {
 	}
 	c.Lag("m3", 5000)
 	_, err := newOperator(c, c).Run(t.Context(), membership.Replace("m3", "m3", nil))
-	if err == nil || !strings.HasPrefix(err.Error(), "wait for m3: after 10m0s, ") || fail.Hint(err) != "to let it start again without data, stop its etcd: then the same command replaces it" || len(c.Changes()) > 0 {
+	timedOut := err != nil && strings.HasPrefix(err.Error(), "wait for m3: after 10m0s, ")
+	if !timedOut || fail.Hint(err) != "to replace the member with an empty one, stop its etcd and repeat the command" || len(c.Changes()) > 0 {
 		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
 	}
 }
@@ -133,7 +134,7 @@ func TestAnAlarmStopsTheStepThatNeedsALock(t *testing.T) {
 		want := []string{"remove m3", "add m4", "promote m4", "add m5", "promote m5"}
 		if disarmed {
 			want = append(want, "remove m2")
-		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "end the alarm first: etcdha alarm list shows it" {
+		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first: etcdha alarm list shows it" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 		if !slices.Equal(c.Changes(), want) || disarmed && err != nil {

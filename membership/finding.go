@@ -72,7 +72,8 @@ func findQuorum(o *Observation) []Finding {
 		return nil
 	case count.Tolerates() < 0:
 		return []Finding{{Severity: Warning, Code: "quorum-not-seen",
-			Text:   fmt.Sprintf("there is quorum, but from here %d of %d voters are seen to be healthy, and it takes %d", count.Able, count.Voters, count.Quorum()),
+			Text: fmt.Sprintf("there is quorum, but only %d of %d voters look healthy from this host (quorum is %d)", count.Able,
+				count.Voters, count.Quorum()),
 			Remedy: "wait until they have caught up, or run " + installer.AskElsewhere}}
 	case count.Voters == 1:
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
@@ -121,7 +122,8 @@ func (o *Observation) oneMore(count quorum.Count) string {
 }
 
 // hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.
-const hadOthers = "if it had other members before, it has lost its data and bootstrapped a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\n"
+const hadOthers = "if the cluster had more members before, this etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
+	"and find the other members with etcdha audit\nif not:\n"
 
 // quorumLost lists the members that can still be read, the newest raft log first.
 func quorumLost(o *Observation) []Finding {
@@ -149,9 +151,10 @@ func quorumLost(o *Observation) []Finding {
 		words = append(words, fmt.Sprintf("%s (term %d, index %d)", m.Label(), m.Status.RaftTerm, m.Status.RaftIndex))
 	}
 	f.Member = left[0].Label()
-	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. These can be recovered from, newest first: %s. "+
+	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. You can recover from these members, newest first: %s. "+
 		"Writes that only the others have received are not visible", voters, strings.Join(words, ", "))
-	f.Remedy = "1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=" + left[0].Endpoint + "\n" +
+	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
+		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(installer.Recover) + "\n" +
 		"docs/restore.md has the steps without ssh"
 	return []Finding{f}
@@ -163,9 +166,10 @@ func findLists(o *Observation) []Finding {
 	for _, m := range o.Listed() {
 		own.Members = append(own.Members, m.Listed)
 	}
-	severity, remedy := Warning, "a member that is behind learns the list when it catches up; look again: etcdha member status"
+	severity, remedy := Warning, "a member that is behind receives the member list when it catches up. Check again: etcdha member status"
 	if !o.HasQuorum {
-		severity, remedy = Critical, "do not add or remove anything: save what each survivor has first, etcdha snapshot save FILE --emergency --endpoints=URL"
+		severity, remedy = Critical,
+			"do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
 	}
 	var found []Finding
 	for i := range o.Lists {

@@ -46,12 +46,14 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace && o.hasSpace(a):
 		s := o.Member(a.MemberID).Status
-		f.Text = fmt.Sprintf("the db of %s had reached its quota and has free space again (%s of %s): the cluster accepts no writes until the alarm is ended",
+		f.Text = fmt.Sprintf("the db of %s had reached its quota and has free space again (%s of %s): the cluster accepts no writes "+
+			"until the alarm is disarmed",
 			label, humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeQuota)))
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db of %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\nin place of the first two, --quota-backend-bytes can be raised"
+		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\ninstead of compacting and defragmenting, you can raise " +
+			"--quota-backend-bytes"
 	default:
 		f.Text = fmt.Sprintf("%s has the alarm %s", label, a.Type)
 		f.Remedy = readLog

@@ -92,7 +92,7 @@ func (o *Observation) Summary() string {
 	voters += fmt.Sprintf(", quorum %d: ", count.Quorum())
 	switch {
 	case o.HasQuorum && o.Leader != 0:
-		return voters + "there is quorum, but too few members are seen to be healthy from here"
+		return voters + "there is quorum, but too few members look healthy from this host"
 	case o.HasQuorum:
 		return voters + "there is quorum, but its leader does not answer here"
 	case missing > 1:
@@ -100,7 +100,7 @@ func (o *Observation) Summary() string {
 	case missing == 1:
 		return voters + "quorum is lost, 1 more has to come back"
 	}
-	return voters + "quorum is lost, for they have no leader"
+	return voters + "quorum is lost, because there is no leader"
 }
 
 // Label returns the name of the member with that id, also of one that does not exist any more.

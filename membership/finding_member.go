@@ -51,17 +51,17 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 	case WrongMember:
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
 		return Finding{Severity: Warning, Code: "wrong-member",
-			Text:   fmt.Sprintf("%s cannot be asked: at its client URL %s, %s answers", m.Label(), other.Endpoint, o.labelOf(other)),
-			Remedy: "give its own address as an endpoint, or run " + installer.AskElsewhere}, true
+			Text:   fmt.Sprintf("%s cannot be reached: its client URL %s leads to %s", m.Label(), other.Endpoint, o.labelOf(other)),
+			Remedy: "pass the member's own address as an endpoint, or run " + installer.AskElsewhere}, true
 	case LeaderUnreachable:
 		return Finding{Severity: Warning, Code: "leader-unreachable",
-			Text:   fmt.Sprintf("%s leads the others and does not answer here: %v", m.Label(), m.Err),
+			Text:   fmt.Sprintf("%s is the leader, but is unreachable from this host: %v", m.Label(), m.Err),
 			Remedy: installer.AskElsewhere}, true
 	case Down:
 		return down(o, m), true
 	case CutOff:
 		return Finding{Severity: Warning, Code: "member-cut-off",
-			Text:   fmt.Sprintf("%s answers and does not reach the leader: it does not count for quorum", m.Label()),
+			Text:   fmt.Sprintf("%s answers, but cannot reach the leader: it does not count for quorum", m.Label()),
 			Remedy: installer.CheckPeers + "; " + readLog}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: "member-behind",
@@ -130,7 +130,7 @@ func findZones(o *Observation) []Finding {
 			continue
 		}
 		f := Finding{Severity: Warning, Code: "zone-quorum",
-			Text:   fmt.Sprintf("if zone %s fails, so does quorum: %s", z.Zone, z.Left),
+			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
 			Remedy: "spread the voters over three zones or more: etcdha member replace NAME NEW --peer-urls=URL"}
 		if len(zones) == 1 {
 			f.Text = fmt.Sprintf("all voters whose zone is known are in zone %s", z.Zone)

@@ -21,7 +21,7 @@ func findVersions(o *Observation) []Finding {
 	var found []Finding
 	if m := o.find(func(m *Member) bool { return m.Status != nil && isOldVersion(m.Status.Version) }); m != nil {
 		found = append(found, Finding{Severity: Warning, Code: "version-old", ByChoice: true,
-			Text:   fmt.Sprintf("%s runs etcd %s, with which only a part of etcdha is tested: docs/hosts.md", m.Label(), m.Status.Version),
+			Text:   fmt.Sprintf("%s runs etcd %s, with which etcdha is only partly tested: docs/hosts.md", m.Label(), m.Status.Version),
 			Remedy: "upgrade to etcd 3.5 or later"})
 	}
 	for _, bug := range bugs {
@@ -56,7 +56,7 @@ func findVersions(o *Observation) []Finding {
 	if oldest != nil && (newest.Major != oldest.Major || newest.Minor-oldest.Minor > 1) {
 		found = append(found, Finding{Severity: Warning, Code: "version-skew",
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
-			Remedy: "upgrade one minor version at a time, every member"})
+			Remedy: "upgrade all members by one minor version at a time"})
 	}
 	return found
 }
@@ -81,7 +81,8 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "set --advertise-client-urls of " + m.Label() + " to what other hosts can reach, and restart it: " + installer.Restart})
+				Remedy: "set --advertise-client-urls of " + m.Label() + " to an address that other hosts can reach, and restart it: " +
+					"" + installer.Restart})
 		}
 		if m.movedTo != "" {
 			found = append(found, moved(o, m))
@@ -92,9 +93,9 @@ func findURLs(o *Observation) []Finding {
 				case ip != nil && ip.IsUnspecified():
 					add("client-url-unspecified", "%s tells clients to use %s, which is not an address", m.Label(), u)
 				case etcdclient.IsLoopback(host) && remote && len(members) > 1:
-					add("client-url-loopback", "%s tells clients to use %s, which is a different host for each client", m.Label(), u)
+					add("client-url-loopback", "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
 				case slices.Contains(m.Unresolved, host):
-					add("client-url-unresolved", "%s tells clients to use %s, whose host has no address here", m.Label(), u)
+					add("client-url-unresolved", "%s tells clients to use %s, which does not resolve on this host", m.Label(), u)
 				}
 			}
 		}
@@ -105,7 +106,7 @@ func findURLs(o *Observation) []Finding {
 func moved(o *Observation, m *Member) Finding {
 	what, command := m.moved()
 	if !o.HasQuorum {
-		command = "give its host the old address again, beside the new one: docs/membership.md#new-addresses"
+		command = "add the old address to the member's host again, and keep the new address: docs/membership.md#new-addresses"
 	}
 	return Finding{Severity: Warning, Code: "member-moved", Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }
@@ -162,7 +163,7 @@ func findSizes(o *Observation) []Finding {
 		switch {
 		case near:
 			f := Finding{Severity: Warning, Code: "db-near-quota", Member: m.Label(),
-				Text: fmt.Sprintf("the db of %s has %s of a quota of %s, of which %s are in use", m.Label(), size,
+				Text: fmt.Sprintf("the db of %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
 				Remedy: installer.NearQuota}
 			if free {
@@ -172,7 +173,7 @@ func findSizes(o *Observation) []Finding {
 			found = append(found, f)
 		case free && s.DBSize >= worthSpaceFrom:
 			found = append(found, Finding{Severity: Notice, Code: "db-fragmented", Member: m.Label(),
-				Text:   fmt.Sprintf("the db of %s has %s, of which %s are in use", m.Label(), size, inUse),
+				Text:   fmt.Sprintf("the db of %s is %s, of which %s are in use", m.Label(), size, inUse),
 				Remedy: o.later("etcdha member defrag")})
 		}
 	}

@@ -54,9 +54,10 @@ func findStrangers(o *Observation) []Finding {
 func (o *Observation) otherCluster(f Foreign) Finding {
 	newest := o.newest()
 	found := Finding{Severity: Critical, Code: "other-cluster",
-		Text: fmt.Sprintf("%s is of another cluster, %x, with revision %d in raft term %d; this one is %x", f.Endpoint, f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
-		Remedy: "give the endpoints of one cluster. If the other one was bootstrapped by an etcd with old flags and an empty disk, stop that etcd; " +
-			"this shows whether there are data: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
+		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
+			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
+		Remedy: "give the endpoints of one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, stop " +
+			"that etcd. To count its keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
 	if newest == nil {
 		return found
 	}

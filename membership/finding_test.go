@@ -51,7 +51,9 @@ func TestFindings(t *testing.T) {
 	}{
 		{"all is well", "m1 leader\nm2\nm3", nil},
 		{"alone", "m1 leader", []string{
-			"warning quorum-at-limit: there is one voter: nothing is left if it fails -> if it had other members before, it has lost its data and bootstrapped a cluster of its own: etcdha audit finds the others, and its etcd has to be stopped\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
+			"warning quorum-at-limit: there is one voter: nothing is left if it fails -> if the cluster had more members before, this " +
+				"etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
+				"and find the other members with etcdha audit\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
 		{"four voters", "m1 leader\nm2\nm3\nm4", []string{
 			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> etcdha member add NAME --peer-urls=URL --wait 10m\nor remove a voter: etcdha member remove NAME",
@@ -80,8 +82,10 @@ func TestFindings(t *testing.T) {
 			"notice learner-ready m4: m4 has caught up and does not vote yet -> etcdha member promote m4",
 		}},
 		{"quorum is lost", "m1 behind=7\nm2 stopped\nm3\nm4 stopped\nm5 stopped", []string{
-			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. These can be recovered from, newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
-				"Writes that only the others have received are not visible -> 1. save what the survivors have, the newest first: etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
+			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. You can recover from these members, " +
+				"newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
+				"Writes that only the others have received are not visible -> 1. back up the surviving members, newest first: " +
+				"etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
 				"docs/restore.md has the steps without ssh",
 			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd", "warning member-down m4: *", "warning member-down m5: *",
@@ -91,7 +95,7 @@ func TestFindings(t *testing.T) {
 			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
 				"when quorum is back:\netcdha compact && *",
 			"warning member-down m2: *", "warning member-down m3: *",
-			"warning db-near-quota m1: the db of m1 has 2.0 GiB of a quota of 2.0 GiB, of which 1.9 GiB are in use -> " +
+			"warning db-near-quota m1: the db of m1 is 2.0 GiB (quota 2.0 GiB), of which 1.9 GiB are in use -> " +
 				"when quorum is back:\netcdha compact && *",
 		}},
 		{"two voters", "m1 leader\nm2", []string{
@@ -112,26 +116,27 @@ func TestFindings(t *testing.T) {
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
 			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
 				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
-				"in place of the first two, --quota-backend-bytes can be raised",
+				"instead of compacting and defragmenting, you can raise --quota-backend-bytes",
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{
-			"critical alarm-nospace m1: the db of m1 had reached its quota and has free space again (24 MiB of 2.0 GiB): the cluster accepts no writes until the alarm is ended -> etcdha alarm disarm",
+			"critical alarm-nospace m1: the db of m1 had reached its quota and has free space again (24 MiB of 2.0 GiB): " +
+				"the cluster accepts no writes until the alarm is disarmed -> etcdha alarm disarm",
 		}},
 		{"a corrupt member", "m1 leader\nm2 corrupt\nm3", []string{
 			"critical alarm-corrupt m2: m2 differs from the majority: *",
 			"warning quorum-at-limit: *",
 		}},
 		{"a leader that only the others reach", "m1 leader unreachable\nm2\nm3", []string{
-			"warning quorum-not-seen: there is quorum, but from here 0 of 3 voters are seen to be healthy, and it takes 2 -> *",
-			"warning leader-unreachable m1: m1 leads the others and does not answer here: https://192.0.2.1:2379: connection refused -> " +
+			"warning quorum-not-seen: there is quorum, but only 0 of 3 voters look healthy from this host (quorum is 2) -> *",
+			"warning leader-unreachable m1: m1 is the leader, but is unreachable from this host: https://192.0.2.1:2379: connection refused -> " +
 				"on a host that reaches every member: etcdha member status",
 		}},
 		{"corrupt, and nobody knows who", "m1 leader\nm2 differs\nm3 differs\nx ghost id=0 blamed", []string{
-			"critical alarm-corrupt: members have different data, and no majority is known to agree, so any of them may be wrong: *",
+			"critical alarm-corrupt: members have different data, and no majority is known to agree: *",
 		}},
 		{"zones", "m1 leader zone=a\nm2 zone=a\nm3 zone=b", []string{
-			"warning zone-quorum: if zone a fails, so does quorum: 3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed -> " +
+			"warning zone-quorum: if zone a fails, quorum is lost: 3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed -> " +
 				"spread the voters over three zones or more: *",
 		}},
 		{"one zone", "m1 leader zone=a\nm2 zone=a\nm3 zone=a", []string{
@@ -139,20 +144,23 @@ func TestFindings(t *testing.T) {
 		}},
 		{"three zones", "m1 leader zone=a\nm2 zone=b\nm3 zone=c", nil},
 		{"two minor versions apart", "m1 leader version=3.5.30\nm2 version=3.6.16\nm3 version=3.7.3", []string{
-			"warning version-skew: members run versions from 3.5.30 to 3.7.3, more than one minor version apart -> upgrade one minor version at a time, every member",
+			"warning version-skew: members run versions from 3.5.30 to 3.7.3, more than one minor version apart -> " +
+				"upgrade all members by one minor version at a time",
 		}},
 		{"promotions are forgotten", "m1 leader version=3.5.12\nm2 version=3.5.27\nm3 version=3.5.27", []string{
-			"warning bug-promotion: m1 (3.5.12): a version which can forget a promotion: with 3.6, the voter is a learner again -> upgrade every member to etcd 3.5.32 or later first",
+			"warning bug-promotion: m1 (3.5.12): a version which can forget a promotion: after an upgrade to 3.6, " +
+				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first",
 		}},
 		{"zombies", "m1 leader version=3.5.25\nm2 version=3.6.16\nm3 version=3.6.16", []string{
-			"warning bug-zombies: m1 (3.5.25): a version beside members with 3.6 or later, in which members removed long ago can come back -> upgrade every member to etcd 3.5.32 or later before any runs 3.6",
+			"warning bug-zombies: m1 (3.5.25): a version which can bring back removed members when it runs together with 3.6 or later -> " +
+				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6",
 		}},
 		{"a learner that an update would make vote", "m1 leader version=3.6.11\nm2\nm3\nm4 learner", []string{
 			"warning bug-update: m1 (3.6.11): *", "notice learner-ready m4: *",
 		}},
 		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
-			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which is a different host for each client -> " +
-				"set --advertise-client-urls of m1 to what other hosts can reach, and restart it: *",
+			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
+				"set --advertise-client-urls of m1 to an address that other hosts can reach, and restart it: *",
 			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address -> *",
 			"warning client-url-loopback m3: *",
 		}},
@@ -163,11 +171,12 @@ func TestFindings(t *testing.T) {
 		}},
 		{"clocks that may be right", "m1 leader clock=-900ms\nm2 clock=900ms\nm3", nil},
 		{"near the quota", "m1 leader db=1.9GiB inuse=1.8GiB\nm2 db=1.9GiB inuse=300MiB\nm3", []string{
-			"warning db-near-quota m1: the db of m1 has 1.9 GiB of a quota of 2.0 GiB, of which 1.8 GiB are in use -> etcdha compact && *",
-			"warning db-near-quota m2: the db of m2 has 1.9 GiB of a quota of 2.0 GiB, of which 300 MiB are in use -> etcdha member defrag",
+			"warning db-near-quota m1: the db of m1 is 1.9 GiB (quota 2.0 GiB), of which 1.8 GiB are in use -> etcdha compact && *",
+			"warning db-near-quota m2: the db of m2 is 1.9 GiB (quota 2.0 GiB), of which 300 MiB are in use -> etcdha member defrag",
 		}},
 		{"a member with etcd's quota", "m1 leader quota=8GiB\nm2 quota=8GiB\nm3 quota=2GiB", []string{
-			"warning settings-differ m3: m3 has --quota-backend-bytes=2147483648, and other members have --quota-backend-bytes=8589934592: the lowest quota stops the writes of the whole cluster" +
+			"warning settings-differ m3: m3 has --quota-backend-bytes=2147483648, " +
+				"and other members have --quota-backend-bytes=8589934592: all writes stop when the lowest quota is reached" +
 				" -> restart the etcd of m3 with --quota-backend-bytes=8589934592; on its host: etcdha host restart etcd",
 		}},
 		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\nm2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
@@ -177,7 +186,7 @@ func TestFindings(t *testing.T) {
 		{"settings that are not seen", "m1 leader flag=--heartbeat-interval=200\nm2 configured\nm3 flag=--heartbeat-interval=200", nil},
 		{"the quota of 3.5 is not known", "m1 leader version=3.5.35 db=1.9GiB inuse=1.8GiB\nm2\nm3", nil},
 		{"mostly free", "m1 leader db=900MiB inuse=200MiB\nm2 db=90MiB inuse=20MiB\nm3", []string{
-			"notice db-fragmented m1: the db of m1 has 900 MiB, of which 200 MiB are in use -> etcdha member defrag",
+			"notice db-fragmented m1: the db of m1 is 900 MiB, of which 200 MiB are in use -> etcdha member defrag",
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -250,7 +259,7 @@ func TestHostsWithoutAnAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := "m2 tells clients to use https://b.example:2379, whose host has no address here"
+	want := "m2 tells clients to use https://b.example:2379, which does not resolve on this host"
 	if got := texts(membership.Findings(o), "client-url-unresolved"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)
 	}
@@ -307,7 +316,7 @@ func TestSummaryWithoutALeader(t *testing.T) {
 		"m1 leader\nm2\nm3":                      "3 voters, 3 healthy, quorum 2: can lose 1",
 		"m1\nm2 stopped\nm3 stopped":             "3 voters, 1 answers, quorum 2: quorum is lost, 1 more has to come back",
 		"m1\nm2 stopped\nm3 stopped\nm4 stopped": "4 voters, 1 answers, quorum 3: quorum is lost, 2 more have to come back",
-		"m1 cut\nm2 cut\nm3 stopped":             "3 voters, 2 answer, quorum 2: quorum is lost, for they have no leader",
+		"m1 cut\nm2 cut\nm3 stopped":             "3 voters, 2 answer, quorum 2: quorum is lost, because there is no leader",
 		"m1 leader unreachable\nm2\nm3":          "3 voters, 2 answer, quorum 2: there is quorum, but its leader does not answer here",
 	} {
 		if got := lookFrom(t, membershiptest.New(t, cluster)).Summary(); got != want {

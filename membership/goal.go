@@ -44,7 +44,7 @@ func (o *Observation) absent(who string) []string {
 	if isID(who) {
 		what = "id"
 	}
-	return []string{fmt.Sprintf("no member has the %s %s (already removed?); there are %s", what, who, o.labels())}
+	return []string{fmt.Sprintf("no member has the %s %s (already removed?); the members are %s", what, who, o.labels())}
 }
 
 // dead reports whether the member cannot recover by itself: it does not answer, or its data are corrupt.
@@ -162,7 +162,7 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("member %s is known to the others as %s, which no other host reaches", local.Label(), strings.Join(local.PeerURLs, ",")),
-		"first, with the address of its host: etcdha member update %s --peer-urls=URL", shellQuote(local.Label()))
+		"first set its peer URL to the address of its host: etcdha member update %s --peer-urls=URL", shellQuote(local.Label()))
 }
 
 func onlyLoopback(urls []string) bool {

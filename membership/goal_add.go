@@ -63,11 +63,11 @@ func (a addition) next(o *Observation) (Step, bool, error) {
 // it would be ambiguous.
 func (a addition) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == a.name }); m != nil {
-		err := fail.Usagef("member %s is there already, with other peer URLs", a.name)
+		err := fail.Usagef("member %s already exists with different peer URLs", a.name)
 		if o.dead(m) {
 			return fail.WithHint(err, "%s", a.replace())
 		}
-		return fail.WithHint(err, "if it is to move there: etcdha member update %s --peer-urls=%s; else give the new member another name",
+		return fail.WithHint(err, "to move that member: etcdha member update %s --peer-urls=%s; otherwise give the new member another name",
 			shellQuote(a.name), shellQuote(strings.Join(a.peerURLs, ",")))
 	}
 	return o.checkJoin(a.peerURLs)

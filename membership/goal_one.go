@@ -40,7 +40,7 @@ func (p promotion) next(o *Observation) (Step, bool, error) {
 
 // gone returns the error for a member that existed at the first observation.
 func gone(who string) error {
-	return fail.Usagef("member %s is not there any more: somebody else has removed it", who)
+	return fail.Usagef("member %s no longer exists: somebody else has removed it", who)
 }
 
 // Remove returns the goal that the cluster does not have this member. If it never had, or does not have it any more, an
@@ -63,7 +63,8 @@ func (r removal) settle(o *Observation) (decider, error) {
 	case !isID(r.who):
 		return nil, err
 	case o.HasQuorum: // otherwise the list may be old
-		return nil, fail.WithHint(fmt.Errorf("remove %s: %w", r.who, ErrNotFound), "it may have been removed already; there are %s", o.labels())
+		return nil, fail.WithHint(fmt.Errorf("remove %s: %w", r.who, ErrNotFound),
+			"it may have been removed already; the members are %s", o.labels())
 	}
 	return r, nil
 }

@@ -55,7 +55,7 @@ func (r replacement) settle(o *Observation) (decider, error) {
 		r.oldID = old.ID
 	case old.Learner || old.Name == r.name: // it is the new one
 	default:
-		return nil, fail.WithHint(fail.Usagef("member %s runs at the peer URLs that the new member is to have", old.Label()),
+		return nil, fail.WithHint(fail.Usagef("member %s is still running at the new member's peer URLs", old.Label()),
 			"give the new member --peer-urls of its own, or stop the old one first")
 	}
 	return r, nil
@@ -107,12 +107,12 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 		r.peerURLs = o.find(called).PeerURLs
 		return r, nil
 	}
-	urls, where := "URL", fmt.Sprintf(", with the URL that %s had, which the plan showed", r.old)
+	urls, where := "URL", fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
 	if m := o.find(func(m *Member) bool { return m.Learner && !m.Started() }); m != nil {
 		urls, where = shellQuote(strings.Join(m.PeerURLs, ",")), fmt.Sprintf(", if %s is the new %s", m.Label(), r.name)
 	}
 	return nil, fail.WithHint(fail.Usagef("no member %q", r.old),
-		"there are %s; if it has been removed already, go on with: etcdha member replace %s %s --peer-urls=%s%s",
+		"the members are %s. If the old member was already removed, continue with: etcdha member replace %s %s --peer-urls=%s%s",
 		o.labels(), shellQuote(r.old), shellQuote(r.name), urls, where)
 }
 
@@ -142,7 +142,7 @@ func (r replacement) next(o *Observation) (Step, bool, error) {
 // one member with two URLs.
 func (r replacement) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == r.name }); m != nil {
-		return fail.WithHint(fail.Usagef("member %s is there already, at %s", m.Name, strings.Join(m.PeerURLs, ",")),
+		return fail.WithHint(fail.Usagef("member %s already exists at %s", m.Name, strings.Join(m.PeerURLs, ",")),
 			"give the new member another name, or stop the old one first")
 	}
 	return o.checkJoin(r.peerURLs)

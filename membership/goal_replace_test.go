@@ -50,7 +50,8 @@ func TestReplace(t *testing.T) {
 		},
 		{
 			name: "an id that nobody has", cluster: threeVoters, goal: membership.Replace("deadbeef00000009", "m4", nil),
-			wantErr: `no member "deadbeef00000009" | there are m1, m2, m3; if it has been removed already, go on with: etcdha member replace deadbeef00000009 m4 --peer-urls=URL, with the URL that deadbeef00000009 had, which the plan showed`,
+			wantErr: `no member "deadbeef00000009" | the members are m1, m2, m3. If the old member was already removed, continue with: ` +
+				`etcdha member replace deadbeef00000009 m4 --peer-urls=URL, where URL is the old peer URL of deadbeef00000009, as shown in the plan`,
 		},
 		{
 			name: "one that is behind, in its place", cluster: "m1 leader\nm2\nm3 lagging",
@@ -71,19 +72,21 @@ func TestReplace(t *testing.T) {
 		},
 		{
 			name: "a live one in its place", cluster: threeVoters, goal: membership.Replace("m3", "m4", nil),
-			wantErr: "member m3 runs at the peer URLs that the new member is to have | give the new member --peer-urls of its own, or stop the old one first",
+			wantErr: "member m3 is still running at the new member's peer URLs | give the new member --peer-urls of its own, " +
+				"or stop the old one first",
 		},
 		{
 			name: "a live one by one of its name", cluster: threeVoters, goal: membership.Replace("m3", "m3", []string{url(4)}),
-			wantErr: "member m3 is there already, at https://192.0.2.3:2380 | give the new member another name, or stop the old one first",
+			wantErr: "member m3 already exists at https://192.0.2.3:2380 | give the new member another name, or stop the old one first",
 		},
 		{
 			name: "by a name that somebody has", cluster: threeVoters, goal: membership.Replace("m3", "m2", []string{url(4)}),
-			wantErr: "member m2 is there already, at https://192.0.2.2:2380 | give the new member another name, or stop the old one first",
+			wantErr: "member m2 already exists at https://192.0.2.2:2380 | give the new member another name, or stop the old one first",
 		},
 		{
 			name: "a typing error", cluster: threeVoters, goal: membership.Replace("m33", "m4", nil),
-			wantErr: `no member "m33" | there are m1, m2, m3; if it has been removed already, go on with: etcdha member replace m33 m4 --peer-urls=URL, with the URL that m33 had, which the plan showed`,
+			wantErr: `no member "m33" | the members are m1, m2, m3. If the old member was already removed, continue with: ` +
+				`etcdha member replace m33 m4 --peer-urls=URL, where URL is the old peer URL of m33, as shown in the plan`,
 		},
 	})
 }
@@ -104,8 +107,9 @@ func TestReplaceIsContinued(t *testing.T) {
 		},
 		{
 			name: "somebody's learner has not started", cluster: "m1 leader\nm2\nm5 learner never-started id=deadbeef00000005",
-			goal:    membership.Replace("m3", "m3", nil),
-			wantErr: `no member "m3" | there are m1, m2, deadbeef00000005; if it has been removed already, go on with: etcdha member replace m3 m3 --peer-urls=https://192.0.2.3:2380, if deadbeef00000005 is the new m3`,
+			goal: membership.Replace("m3", "m3", nil),
+			wantErr: `no member "m3" | the members are m1, m2, deadbeef00000005. If the old member was already removed, continue with: ` +
+				`etcdha member replace m3 m3 --peer-urls=https://192.0.2.3:2380, if deadbeef00000005 is the new m3`,
 		},
 		{
 			name: "the new one catches up, on the old host", cluster: "m1 leader\nm2\nm3 learner lagging",

@@ -93,11 +93,12 @@ func TestAdd(t *testing.T) {
 		},
 		{
 			name: "its name is taken", cluster: threeVoters, goal: membership.Add("m2", []string{url(4)}, false),
-			wantErr: "member m2 is there already, with other peer URLs | if it is to move there: etcdha member update m2 --peer-urls=https://192.0.2.4:2380; else give the new member another name",
+			wantErr: "member m2 already exists with different peer URLs | to move that member: " +
+				"etcdha member update m2 --peer-urls=https://192.0.2.4:2380; otherwise give the new member another name",
 		},
 		{
 			name: "its name is that of a dead one", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(4)}, false),
-			wantErr: "member m2 is there already, with other peer URLs | etcdha member replace m2 m2 --peer-urls=https://192.0.2.4:2380",
+			wantErr: "member m2 already exists with different peer URLs | etcdha member replace m2 m2 --peer-urls=https://192.0.2.4:2380",
 		},
 		{
 			name: "it has lost its disk", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(2)}, false),
@@ -176,18 +177,19 @@ func TestTheHealthiestVoterLeads(t *testing.T) {
 func TestAnUnknownID(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, c).Run(t.Context(), membership.Remove("deadbeef00000009"))
-	if !errors.Is(err, membership.ErrNotFound) || errors.Is(err, fail.ErrUsage) || err.Error() != "remove deadbeef00000009: no such member" ||
-		fail.Hint(err) != "it may have been removed already; there are m1, m2, m3" {
+	isNotFound := errors.Is(err, membership.ErrNotFound) && !errors.Is(err, fail.ErrUsage)
+	if !isNotFound || err.Error() != "remove deadbeef00000009: no such member" ||
+		fail.Hint(err) != "it may have been removed already; the members are m1, m2, m3" {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
-	const absent = "no member has the id deadbeef00000009 (already removed?); there are m1, m2, m3"
+	const absent = "no member has the id deadbeef00000009 (already removed?); the members are m1, m2, m3"
 	for _, s := range []struct {
 		goal membership.Goal
 		want []string
 	}{
 		{membership.Remove("m3"), nil},
 		{membership.Replace("deadbeef00000009", "m4", []string{url(4)}), []string{absent}},
-		{membership.Replace("m9", "m4", []string{url(4)}), []string{"no member has the name m9 (already removed?); there are m1, m2, m3"}},
+		{membership.Replace("m9", "m4", []string{url(4)}), []string{"no member has the name m9 (already removed?); the members are m1, m2, m3"}},
 		{membership.Replace("m9", "m3", []string{url(3)}), nil}, // already replaced
 		{membership.Replace("m3", "m4", []string{url(4)}), nil},
 		{membership.Add("m4", []string{url(4)}, true), nil},

@@ -11,7 +11,7 @@ func TestPeerURLsThatCannotWork(t *testing.T) {
 	const (
 		restored    = "m1 leader peer=http://localhost:2380 client=http://localhost:2379"
 		unreachable = "member m1 is known to the others as http://localhost:2380, which no other host reaches | " +
-			"first, with the address of its host: etcdha member update m1 --peer-urls=URL"
+			"first set its peer URL to the address of its host: etcdha member update m1 --peer-urls=URL"
 	)
 	clients := []string{"https://192.0.2.4:2379"}
 	clientPort := "https://192.0.2.4:2379 is not a peer URL: 2379 is the port at which m1 serves clients | members reach each other at another port, such as 2380"

@@ -64,7 +64,7 @@ var bugs = []bug{
 			return m.forgetsPromotions()
 		},
 		hits:   func(o *Observation, step Step) bool { return step.Kind == quorum.Promote && !o.promotesOnOldEtcd },
-		text:   "which can forget a promotion: with 3.6, the voter is a learner again",
+		text:   "which can forget a promotion: after an upgrade to 3.6, the voter can become a learner again",
 		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later first",
 	},
 	{
@@ -76,8 +76,8 @@ var bugs = []bug{
 		hits: func(_ *Observation, step Step) bool {
 			return step.Kind == quorum.AddLearner || step.Kind == quorum.Promote
 		},
-		text:   "beside members with 3.6 or later, in which members removed long ago can come back",
-		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later before any runs 3.6",
+		text:   "which can bring back removed members when it runs together with 3.6 or later",
+		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later before upgrading to 3.6",
 	},
 	{
 		// MemberUpdate stores the member without the learner flag, so that a learner
@@ -90,7 +90,7 @@ var bugs = []bug{
 			m := o.Member(step.ID)
 			return step.Kind == quorum.Update && m != nil && m.Learner
 		},
-		text:   "which makes a voter of a learner when its peer URLs are updated",
+		text:   "which turns a learner into a voter when its peer URLs are updated",
 		remedy: "remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first",
 	},
 	{
@@ -100,8 +100,8 @@ var bugs = []bug{
 			return m.between("3.6.0", ReleaseBefore37) && o.has(func(other *Member) bool { return other.atLeast("3.7.0") })
 		},
 		hits:   func(*Observation, Step) bool { return false },
-		text:   "that etcd does not promise to work beside 3.7",
-		remedy: "upgrade every member to etcd " + ReleaseBefore37 + " or later before any runs 3.7",
+		text:   "which is not guaranteed to work together with 3.7",
+		remedy: "upgrade every member to etcd " + ReleaseBefore37 + " or later before upgrading to 3.7",
 	},
 }
 

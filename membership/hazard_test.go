@@ -60,7 +60,8 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 // An upgrade to 3.7 has to start from 3.6.11 or later.
 func TestTooOldBeside37(t *testing.T) {
 	for version, want := range map[string]string{
-		"3.6.10": "warning bug-upgrade: m2 (3.6.10): a version that etcd does not promise to work beside 3.7 -> upgrade every member to etcd 3.6.11 or later before any runs 3.7",
+		"3.6.10": "warning bug-upgrade: m2 (3.6.10): a version which is not guaranteed to work together with 3.7 -> " +
+			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7",
 		"3.6.11": "",
 	} {
 		found := membership.Findings(lookFrom(t, membershiptest.New(t, "m1 leader version=3.7.3\nm2 version="+version+"\nm3 version=3.7.3")))

@@ -151,8 +151,8 @@ func (l *etcdLock) once(ctx context.Context, endpoint string, request func(conte
 }
 
 // lockRole is the hint for a user without permission for the lock's key.
-const lockRole = `the lock is a key below etcdha/, which the user has to be allowed to write: ` +
-	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix; changes of the membership need the role root anyway`
+const lockRole = `the etcd user needs write access to the lock below etcdha/: ` +
+	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. Membership changes also need the role root`
 
 func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 	begin := l.client.now() // before the request, because the server counts from a later moment
@@ -171,7 +171,7 @@ func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 
 // errOtherCluster means that the answer came from another cluster, such as one that was restored
 // at the same endpoint.
-var errOtherCluster = errors.New("it belongs to another cluster than the one before")
+var errOtherCluster = errors.New("the endpoint now belongs to a different cluster")
 
 // same returns an error unless the answer comes from the cluster in which the lock was read first.
 func (l *etcdLock) same(h *pb.ResponseHeader) error {

@@ -194,7 +194,7 @@ func TestLockIsRenewedOnOneStream(t *testing.T) {
 func TestLockOfTwoClusters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lock, err := lockInMemory(t, &member{next: 2})
-		if want := inMemory + ": it belongs to another cluster than the one before"; err == nil || err.Error() != want {
+		if want := inMemory + ": the endpoint now belongs to a different cluster"; err == nil || err.Error() != want {
 			t.Errorf("lock %v, %v; want %s", lock, err, want)
 		}
 	})

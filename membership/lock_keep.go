@@ -108,7 +108,7 @@ func (l *etcdLock) Held(d time.Duration) error {
 	now := l.client.now()
 	left := min(l.deadline.Sub(now), l.deadline.Round(0).Sub(now.Round(0)))
 	if left <= d {
-		return fmt.Errorf("%w: %s are left of its lease", ErrLockLost, max(left, 0).Round(time.Second/10))
+		return fmt.Errorf("%w: its lease expires in %s", ErrLockLost, max(left, 0).Round(time.Second/10))
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (l *etcdLock) Release(ctx context.Context) error {
 	l.keeping.Wait()
 	l.extend(time.Time{}, 0)
 	if err := l.try(ctx, l.end); err != nil {
-		return fmt.Errorf("release lock, which ends by itself within %s: %w", l.ttl, err)
+		return fmt.Errorf("release lock, which expires by itself within %s: %w", l.ttl, err)
 	}
 	return nil
 }

@@ -152,5 +152,5 @@ func errProxy(endpoint string) error {
 }
 
 func (e *proxyError) Error() string {
-	return e.endpoint + ": a proxy answers there, and no member of the cluster"
+	return e.endpoint + ": a proxy answers there instead of a cluster member"
 }

@@ -79,7 +79,8 @@ func (l *look) meet(ctx context.Context, a *answer) {
 		return
 	}
 	if err == nil && !list.has(list.MemberID) {
-		a.err = fail.WithHint(fmt.Errorf("%s: member %s was removed from the cluster", a.endpoint, list.MemberID), "give the client URLs of its members")
+		a.err = fail.WithHint(fmt.Errorf("%s: member %s was removed from the cluster", a.endpoint, list.MemberID),
+			"pass the client URLs of the current members")
 		return
 	}
 	l.refresh(ctx, a)
@@ -126,8 +127,9 @@ func (l *look) askSeeds(ctx context.Context) error {
 		return nil
 	case len(l.foreign) > 0:
 		f := l.foreign[0]
-		return fail.WithHint(fail.Unsafef("%s is of another cluster, %x, and no member of %x answers", f.Endpoint, f.ClusterID, l.clusterID),
-			"an etcd that began a cluster of its own has to be stopped; give the endpoints of members that run")
+		return fail.WithHint(fail.Unsafef("%s belongs to another cluster, %x, and no member of %x answers", f.Endpoint, f.ClusterID,
+			l.clusterID),
+			"stop any etcd that bootstrapped a cluster of its own, and pass the endpoints of running members")
 	}
 	return l.noneAnswers(ctx, answers)
 }

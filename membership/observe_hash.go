@@ -50,7 +50,8 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),
-						Text: fmt.Sprintf("%s was not asked: %s may still be computing its hash, and applies nothing meanwhile", next.Label(), m.Label())})
+						Text: fmt.Sprintf("%s was not asked: %s may still be computing its hash, and applies no writes until it "+
+							"finishes", next.Label(), m.Label())})
 				}
 				break
 			}
@@ -83,7 +84,7 @@ func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision i
 	}
 	h, err := r.Hash(ctx, m.Endpoint, 0)
 	if err == nil && h.Revision != m.Status.Revision {
-		err = fmt.Errorf("%s: has gone on to revision %d: the alarm has ended meanwhile", m.Endpoint, h.Revision)
+		err = fmt.Errorf("%s: has advanced to revision %d, so the alarm was cleared in the meantime", m.Endpoint, h.Revision)
 	}
 	return h, err
 }
@@ -131,8 +132,9 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
 				found = append(found, Finding{Severity: Notice, Code: "hash-not-comparable", Member: labels(hashes[h], ","),
-					Text:   fmt.Sprintf("%s computed with the compaction at %d, others with another one: not comparable", labels(hashes[h], " and "), compacted),
-					Remedy: "ask again in a minute"})
+					Text: fmt.Sprintf("the hash of %s is not comparable: it was computed at compaction revision %d, unlike the "+
+						"others", labels(hashes[h], " and "), compacted),
+					Remedy: "try again in a minute"})
 			}
 		}
 	}

@@ -81,7 +81,8 @@ func (o *Observation) Reported() quorum.State {
 	return s
 }
 
-const localOnlyText = "all members advertise loopback: only the one on this host can be asked, and the others are known by their connections to it"
+const localOnlyText = "all members advertise loopback, so only the local member can be queried. The state of the others is inferred " +
+	"from its peer connections"
 
 // errLocalOnly refuses a change that needs the state of every member.
 var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText), "change members with the tool that has set them up; to defragment, run etcdctl defrag on one host after the other")

@@ -83,7 +83,8 @@ const outOfReach = "if it is only out of reach from here, repeat your command on
 
 // moved describes a member that has moved, and what to run.
 func (m *Member) moved() (what, command string) {
-	return fmt.Sprintf("%s runs at %s, and other members look for it at %s, where nobody answers", m.Label(), m.movedTo, strings.Join(m.PeerURLs, ",")),
+	return fmt.Sprintf("%s runs at %s, but other members look for it at %s, where nobody answers", m.Label(), m.movedTo,
+			strings.Join(m.PeerURLs, ",")),
 		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()), shellQuote(strings.Join(m.peerURLsAt(m.movedTo), ",")))
 }
 

@@ -212,7 +212,7 @@ func TestEndpointLeadsToAnotherMember(t *testing.T) {
 	if got, want := seen(o), fmt.Sprintf("m1 leader able, m2 able, m3 (member %s answers there)", c.ID("m1")); got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
-	want := "m3 cannot be asked: at its client URL https://192.0.2.3:2379, m1 answers"
+	want := "m3 cannot be reached: its client URL https://192.0.2.3:2379 leads to m1"
 	if got := texts(membership.Findings(o), "wrong-member"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)
 	}
@@ -231,7 +231,8 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 	if got, want := seen(o), "m1 leader able, m2 (connection refused), m3 able"; got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
-	want := "https://192.0.2.11:2379 is of another cluster, beef, with revision 90000 in raft term 4; this one is cdf818194e3a8c32, with revision 90000 in raft term 4"
+	want := "https://192.0.2.11:2379 belongs to another cluster, beef, with revision 90000 in raft term 4. " +
+		"This cluster is cdf818194e3a8c32, with revision 90000 in raft term 4"
 	if got := texts(membership.Findings(o), "other-cluster"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)
 	}

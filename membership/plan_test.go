@@ -44,14 +44,17 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"an update may lose the member", "m1 leader\nm2\nm3 id=deadbeef00000003", membership.Update("m3", []string{url(9)}), `
 			update m3 deadbeef00000003: 3/3 2/3 3/3
-			  whether the others reach it there is not tried: restart the etcd of m3 with --listen-peer-urls and --initial-advertise-peer-urls for https://192.0.2.9:2380, and then look: etcdha member status`,
+			  the new peer URLs are not tested: restart the etcd of m3 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+				`https://192.0.2.9:2380, then check: etcdha member status`,
 		},
 		{
 			"several members move", "m1 leader id=deadbeef00000001\nm2 id=deadbeef00000002\nm3", reach(t, "m1 11, m2 12, m3 3"), `
 			update m1 deadbeef00000001: 3/3 2/3 3/3
-			  whether the others reach it there is not tried: restart the etcd of m1 with --listen-peer-urls and --initial-advertise-peer-urls for https://192.0.2.11:2380, and then look: etcdha member status; the next step is refused until it has restarted
+			  the new peer URLs are not tested: restart the etcd of m1 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+				`https://192.0.2.11:2380, then check: etcdha member status; the next step is refused until it has restarted
 			update m2 deadbeef00000002: 3/3 2/3 3/3
-			  whether the others reach it there is not tried: restart the etcd of m2 with --listen-peer-urls and --initial-advertise-peer-urls for https://192.0.2.12:2380, and then look: etcdha member status`,
+			  the new peer URLs are not tested: restart the etcd of m2 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+				`https://192.0.2.12:2380, then check: etcdha member status`,
 		},
 		{
 			"what is refused", "m1 leader\nm2\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
@@ -64,10 +67,12 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
-			  add a learner: no leader answers, so that none of 3 voters is known to take part, quorum is 2; see what can be recovered from: etcdha member status
+			  add a learner: no leader answers, so none of 3 voters is known to take part, quorum is 2; ` +
+				`see which members you can recover from: etcdha member status
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
-			  promote m4: no leader answers, so that none of 3 voters is known to take part, quorum is 2; see what can be recovered from: etcdha member status
+			  promote m4: no leader answers, so none of 3 voters is known to take part, quorum is 2; ` +
+				`see which members you can recover from: etcdha member status
 			  4 voters can lose 1, no more than 3 voters can`,
 		},
 		{
@@ -76,13 +81,15 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			heal m4 0: 3/3 3/3 3/3
 			promote m4 0: 3/3 3/3 4/4
 			remove m3 deadbeef00000003: 4/4 4/4 3/3
-			  remove m3: an alarm is on, so that etcd cannot lock out other operators; end the alarm first: etcdha alarm list shows it`,
+			  remove m3: an alarm is on, so etcd cannot lock out other operators; clear the alarm first: etcdha alarm list shows it`,
 		},
 		{
 			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004", membership.Update("m4", []string{url(9)}), `
 			update m4 deadbeef00000004: 3/3 3/3 3/3
-			  update m4: m1 runs etcd 3.6.11, which makes a voter of a learner when its peer URLs are updated; remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first
-			  whether the others reach it there is not tried: restart the etcd of m4 with --listen-peer-urls and --initial-advertise-peer-urls for https://192.0.2.9:2380, and then look: etcdha member status`,
+			  update m4: m1 runs etcd 3.6.11, which turns a learner into a voter when its peer URLs are updated; ` +
+				`remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first
+			  the new peer URLs are not tested: restart the etcd of m4 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+				`https://192.0.2.9:2380, then check: etcdha member status`,
 		},
 	} {
 		o := observe(t, membershiptest.New(t, p.cluster))

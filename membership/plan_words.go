@@ -16,14 +16,14 @@ func withRemedy(err error, p Planned) error {
 	return err
 }
 
-const cureAlarm = "end the alarm first: etcdha alarm list shows it"
+const cureAlarm = "clear the alarm first: etcdha alarm list shows it"
 
 // Remedy returns how to make a refused step safe, in words and commands, or "" if that is
 // unknown.
 func (p Planned) Remedy() string {
 	switch {
 	case p.Refusal != nil && p.Refusal.Reason == quorum.NoQuorum:
-		return "see what can be recovered from: etcdha member status"
+		return "see which members you can recover from: etcdha member status"
 	case p.Refusal != nil && len(p.Refusal.Remedy) > 0:
 		var words []string
 		for _, s := range p.Refusal.Remedy {
@@ -85,7 +85,7 @@ func warnings(p Planned, last bool) []string {
 		out = append(out, cost)
 	}
 	if p.Step.Kind == quorum.Update {
-		warning := fmt.Sprintf("whether the others reach it there is not tried: restart the etcd of %s with %s, and then look: etcdha member status",
+		warning := fmt.Sprintf("the new peer URLs are not tested: restart the etcd of %s with %s, then check: etcdha member status",
 			p.Step.Name, peerFlags(p.Step.PeerURLs))
 		if p.restart && !last {
 			warning += "; the next step is refused until it has restarted"

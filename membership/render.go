@@ -80,7 +80,7 @@ func startedMember(o *Observation, id quorum.ID, name string, peerURLs []string)
 	}
 	n.clientTLS, n.peerTLS = forClients.like(o, n), forPeers.like(o, n)
 	if len(n.unseen) > 0 && secure(n.ClientURLs) && n.clientTLS == nil {
-		n.unseen = append(n.unseen, "--cert-file and the other files of TLS")
+		n.unseen = append(n.unseen, "--cert-file and the other TLS files")
 	}
 	n.WALDir = o.walDir()
 	return n
@@ -142,7 +142,7 @@ func (n StartedMember) Environment() string {
 // the other members or, if those were not seen, of kubeadm.
 func (n StartedMember) Render(form string) (string, error) {
 	if strings.ContainsFunc(n.DataDir, unicode.IsControl) {
-		return "", fail.Usagef("the data directory %q cannot be written in a line", n.DataDir)
+		return "", fail.Usagef("the data directory %q cannot be written on a single line", n.DataDir)
 	}
 	switch form {
 	case RenderFlags:
@@ -165,12 +165,12 @@ func (n StartedMember) Aside() string {
 
 // beforeStart lists what has to be done once before the first start. If something still restarted an old etcd, it would
 // find an empty directory.
-const beforeStart = `# Once, before the first start, where an old member ran on this host: take its
-# unit or manifest away. Started again without its data, it would begin a cluster
+const beforeStart = `# If an old member ran on this host, remove its unit or manifest before the
+# first start. If it restarted without its data, it would bootstrap a cluster
 # of its own.
 #   systemctl disable --now etcd
 #   mv -n /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml.old
-# The old member cannot be the new one. Its data is moved aside and not deleted.
+# The new member cannot reuse the old data, which is moved aside and not deleted.
 `
 
 // AsideCommand returns the command that renames the old member directory, and its WAL if that is elsewhere. It leaves a directory

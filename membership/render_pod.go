@@ -24,13 +24,14 @@ const metricsPort = "2381"
 // (cmd/kubeadm/app/phases/etcd of Kubernetes), which `kubeadm upgrade` expects.
 func (n StartedMember) staticPod() (string, error) {
 	if len(n.ClientURLs) == 0 || n.Version == "" {
-		return "", fmt.Errorf("render the static pod of %s: the leader did not say what it runs", n.Name)
+		return "", fmt.Errorf("render the static pod of %s: the leader did not report its version or client URLs", n.Name)
 	}
 	if !path.IsAbs(n.DataDir) {
 		return "", fmt.Errorf("render the static pod of %s: the path of its data directory %s is relative", n.Name, n.DataDir)
 	}
 	if n.WALDir != "" && path.Dir(n.WALDir) == "/" {
-		return "", fmt.Errorf("render the static pod of %s: a pod cannot mount the parent of its WAL directory %s, in which etcd creates it", n.Name, n.WALDir)
+		return "", fmt.Errorf("render the static pod of %s: a pod cannot mount the parent of its WAL directory %s, which etcd needs to "+
+			"write to", n.Name, n.WALDir)
 	}
 	var volumes, mounts []object
 	for _, d := range n.directories() {
@@ -47,7 +48,7 @@ func (n StartedMember) staticPod() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("render the static pod of %s: %w", n.Name, err)
 	}
-	return n.commented() + "# Compare the image, and flags of your own, with the manifest of another member.\n" + string(text), nil
+	return n.commented() + "# Compare the image and any custom flags with the manifest of another member.\n" + string(text), nil
 }
 
 // directories returns the directories of the host that the member uses, by the names of their volumes.

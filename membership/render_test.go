@@ -47,12 +47,12 @@ func TestShellReadsEnvironment(t *testing.T) {
 }
 
 func TestRenderFlags(t *testing.T) {
-	const want = `# Once, before the first start, where an old member ran on this host: take its
-# unit or manifest away. Started again without its data, it would begin a cluster
+	const want = `# If an old member ran on this host, remove its unit or manifest before the
+# first start. If it restarted without its data, it would bootstrap a cluster
 # of its own.
 #   systemctl disable --now etcd
 #   mv -n /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml.old
-# The old member cannot be the new one. Its data is moved aside and not deleted.
+# The new member cannot reuse the old data, which is moved aside and not deleted.
 [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then ` +
 		`mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; ` +
 		`else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi &&

@@ -16,7 +16,7 @@ func TestANewMemberHasTheCertificatePathsOfTheOthers(t *testing.T) {
 		"m1 leader flag=--cert-file=/ssl/192.0.2.1.pem":      {"--cert-file=/ssl/192.0.2.4.pem"},
 		"etcd leader flag=--cert-file=/etc/etcd/a.pem":       {"--cert-file=/etc/etcd/a.pem"},
 		"m1 leader flag=--peer-auto-tls":                     {"--peer-auto-tls=true"},
-		"m1 leader configured":                               {"--cert-file and the other files", "/pki/etcd/server.crt"},
+		"m1 leader configured":                               {"--cert-file and the other TLS files", "/pki/etcd/server.crt"},
 
 		"m1 leader flag=--cert-file=/ssl/m1.pem\nm2 flag=--cert-file=/ssl/m1.pem": {"--cert-file=/ssl/m1.pem"},
 	} {

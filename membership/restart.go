@@ -121,7 +121,8 @@ func (r *restart) back(ctx context.Context, ended int) error {
 }
 
 // errNoLeader is the error of whatever stops a member for a while.
-var errNoLeader = fail.WithHint(fail.Unsafef("no leader answers, so that no member may stop serving"), "see the state of each member: etcdha member status")
+var errNoLeader = fail.WithHint(fail.Unsafef("no leader answers, so no member may stop serving"),
+	"see the state of each member: etcdha member status")
 
 // CheckRestart returns an unsafe error unless a member is healthy, and the cluster can do without it for a while. The warning is "", or
 // says that nothing is served meanwhile.
@@ -131,7 +132,7 @@ func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
 	case o.Leader == 0:
 		return "", errNoLeader
 	case len(o.Alarms) > 0:
-		return "", fail.WithHint(fail.Unsafef("an alarm is on, under which etcd cannot lock out other operators"), "etcdha alarm list")
+		return "", fail.WithHint(fail.Unsafef("an alarm is on, so etcd cannot lock out other operators"), "etcdha alarm list")
 	case m == nil || !o.able(id):
 		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(id), o.missing(m)), "etcdha member status")
 	}
@@ -145,8 +146,8 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	left := state.Lose(m.ID).Count()
 	for _, other := range state.Members {
 		if other.ID != m.ID && !other.Able() && !o.Alarmed(NoSpace) {
-			return "", fail.WithHint(fail.Unsafef("%s is not healthy, so that %s must not stop serving", o.Label(other.ID), m.Label()),
-				"see what it lacks: etcdha member status")
+			return "", fail.WithHint(fail.Unsafef("%s is not healthy, so %s must not stop serving", o.Label(other.ID), m.Label()),
+				"find the cause: etcdha member status")
 		}
 	}
 	switch {
@@ -155,7 +156,8 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	case left.Voters == 1:
 		return fmt.Sprintf("%s is the only voter: nothing is served while it %s", m.Label(), does), nil
 	case o.Alarmed(NoSpace):
-		return fmt.Sprintf("without %s there is no quorum: nothing is served while it %s; nothing is written anyway while the db is full", m.Label(), does), nil
+		return fmt.Sprintf("without %s there is no quorum: nothing is served while it %s. The full db already blocks writes",
+			m.Label(), does), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("without %s there is no quorum: %s", m.Label(), left),
 		"add a voter first: etcdha member add NAME --peer-urls=URL --wait 10m")

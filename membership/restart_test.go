@@ -97,11 +97,11 @@ func TestAnInterruptedRestart(t *testing.T) {
 // Nothing is changed while the cluster needs the member.
 func TestRefusedRestarts(t *testing.T) {
 	for _, c := range []struct{ cluster, refused string }{
-		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so that m2 must not stop serving"},
+		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so m2 must not stop serving"},
 		{"m1 leader\nm2", "without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"m1 leader\nm2 stopped\nm3", "m2 is not healthy: https://192.0.2.2:2379: connection refused"},
-		{"m1 stopped\nm2\nm3 stopped", "no leader answers, so that no member may stop serving"},
-		{"m1 leader nospace\nm2\nm3", "an alarm is on, under which etcd cannot lock out other operators"},
+		{"m1 stopped\nm2\nm3 stopped", "no leader answers, so no member may stop serving"},
+		{"m1 leader nospace\nm2\nm3", "an alarm is on, so etcd cannot lock out other operators"},
 	} {
 		r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
 		if err := r.restart(t.Context()); !errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused || fail.Hint(err) == "" || len(r.told) > 1 && r.told[1] == "changed" {

@@ -85,7 +85,7 @@ func findSettings(o *Observation) []Finding {
 			Text:   fmt.Sprintf("%s has %s, and other members have %s", m.Label(), strings.Join(own, " "), strings.Join(others, " ")),
 			Remedy: fmt.Sprintf("restart the etcd of %s with %s; on its host: %s", m.Label(), strings.Join(others, " "), installer.Restart)}
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
-			finding.Text += ": the lowest quota stops the writes of the whole cluster"
+			finding.Text += ": all writes stop when the lowest quota is reached"
 		}
 		found = append(found, finding)
 	}

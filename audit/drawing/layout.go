@@ -62,7 +62,7 @@ func lossOf(zone string, losses []audit.Loss) string {
 			}
 		}
 		if len(costs) == 0 {
-			return "if the zone fails, everything goes on"
+			return "if the zone fails, nothing stops"
 		}
 		return "if the zone fails: " + strings.Join(costs, ", ")
 	}

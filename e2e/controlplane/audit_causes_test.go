@@ -63,7 +63,9 @@ func TestCauses(t *testing.T) {
 			mend:   func(typed func(*host) *command) { typed(cp1).waitDone() },
 		},
 		breakage{
-			name: "two schedulers lead", cause: "election-enabled: two instances of kube-scheduler lead at once: that on cp2 has the lease default/kube-scheduler",
+			name: "two schedulers lead",
+			cause: "election-enabled: two instances of kube-scheduler lead at once: " +
+				"the instance on cp2 uses the lease default/kube-scheduler",
 			breaks: schedules("--leader-elect-resource-namespace=default"), mend: restored,
 		},
 		breakage{

@@ -48,7 +48,7 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 
 	cp2.write(encryptionFile, encryptionWith(otherKey))
 	cp2.restartWith("", 2)
-	s.findsFirst(t, "encryption-keys", "the apiserver of cp2 cannot decrypt secrets: its encryption configuration is not that of cp1")
+	s.findsFirst(t, "encryption-keys", "the apiserver of cp2 cannot decrypt secrets: its encryption configuration differs from the one on cp1")
 	for _, h := range s.cps { // the keys of both hosts, those of cp1 first
 		h.write(encryptionFile, encryptionWith(firstKey, otherKey))
 		h.restartWith("", 3)
@@ -62,7 +62,7 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 	}
 	cp2.kubeadm(externalEtcd(clientURLs(e1)), "certs", "sa")
 	cp2.restartWith("", 4)
-	s.findsFirst(t, "service-account-keys", "each answers 401 Unauthorized to the tokens of the other")
+	s.findsFirst(t, "service-account-keys", "they reject each other's tokens with 401 Unauthorized")
 	for name, content := range keys {
 		cp2.write(name, content)
 	}

@@ -58,9 +58,10 @@ func (s *site) othersComeBackEmpty(t *testing.T) {
 	}
 	for i, h := range s.cps {
 		wait.Until(t, "the agent of "+h.name+" refuses two clusters", func(context.Context) error {
-			return contains(s.agents[i].stderr(), "is of another cluster")
+			return contains(s.agents[i].stderr(), "belongs to another cluster")
 		})
-		if r := h.run(tool("etcdha"), "apiserver", "rewire", "--from-members", "--yes"); r.code != 11 || !strings.Contains(r.stderr, "is of another cluster") {
+		r := h.run(tool("etcdha"), "apiserver", "rewire", "--from-members", "--yes")
+		if r.code != 11 || !strings.Contains(r.stderr, "belongs to another cluster") {
 			t.Error(r)
 		}
 		if got := h.written(); !slices.Equal(got, all) {

@@ -54,7 +54,7 @@ func corruptLeader(t *testing.T, version string) {
 	for _, m := range c.Members {
 		if memberID(t, c, m) == blamed {
 			sound = m.Name
-			wants = append(wants, "The alarm names "+sound+", whose data are right")
+			wants = append(wants, "The alarm names "+sound+", but that member's data is correct")
 		}
 	}
 	if named := blamed != 0; named != (version != "35") || sound == "m2" {
@@ -215,7 +215,7 @@ func TestNoMajorityHoldsTheSameData(t *testing.T) {
 		}
 	}
 	status := e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "member", "status")...)
-	if !strings.Contains(status, "an older backup shows which data are wrong: etcdha snapshot verify ") {
+	if !strings.Contains(status, "compare the members with an older backup: etcdha snapshot verify ") {
 		t.Errorf("the status does not say how to find out:\n%s", status)
 	}
 }

@@ -134,7 +134,7 @@ func addThatTakesTooLong(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended.Wait()
-	if learners := s.learners(); code2 != 1 || len(learners) != 1 || !strings.Contains(stderr, "hint: it stays a learner") {
+	if learners := s.learners(); code2 != 1 || len(learners) != 1 || !strings.Contains(stderr, "hint: the member stays a learner") {
 		t.Errorf("started: exit %d, learners %v\n%s", code2, learners, stderr)
 	}
 	s.resume("m2")

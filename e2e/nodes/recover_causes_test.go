@@ -31,7 +31,7 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w2.must("etcdha host stop etcd")
 	w2.issue(s.ca, "peer", w1.address)
 	w1.eventually("! etcdha endpoint health")
-	w1.prints(line, 11, "peer.crt is that of another host")
+	w1.prints(line, 11, "peer.crt was issued for another host")
 	w2.issue(s.ca, "peer", w2.address)
 	w2.must("sed -i 's/timeout=2000/timeout=2/' " + etcdUnitFile)
 	w1.prints(line, 1, "w2: etcd ends after each start; the log ends with")

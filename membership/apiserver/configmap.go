@@ -29,7 +29,8 @@ var (
 	// ErrKubeadmExternal means that kubeadm's configuration describes an external etcd.
 	ErrKubeadmExternal = errors.New(kubeadmConfig + " describes an external etcd: kubeadm upgrade would point this apiserver at its endpoints again")
 	// ErrKubeadmLoopback means that a list is not written to kubeadm's configuration, because other hosts cannot use it.
-	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed: it is for all hosts, and the list of this one has a loopback address")
+	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed: it applies to all hosts, but this host's server list has a " +
+		"loopback address")
 )
 
 // The hints of [ErrKubeadmStacked] and [ErrKubeadmExternal]. The configuration is for all hosts: a change of one apiserver is
@@ -40,7 +41,7 @@ const (
 )
 
 // loopbackHint is the hint of [ErrKubeadmLoopback].
-const loopbackHint = "kubectl -n kube-system edit configmap kubeadm-config: see that the endpoints of etcd.external are the addresses of all members"
+const loopbackHint = "kubectl -n kube-system edit configmap kubeadm-config: make sure that etcd.external.endpoints lists all members"
 
 // ConfigMap is kubeadm's configuration in the cluster.
 type ConfigMap struct {

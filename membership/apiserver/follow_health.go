@@ -51,7 +51,7 @@ func (h *health) last() (string, error) {
 // state describes the pending change, for people.
 func (f *Follower) state() string {
 	if f.pending.waits() {
-		return fmt.Sprintf("the members have required another list since %s", f.pending.since.UTC().Format(time.RFC3339))
+		return fmt.Sprintf("the server list has been out of date since %s", f.pending.since.UTC().Format(time.RFC3339))
 	}
 	return "in step"
 }

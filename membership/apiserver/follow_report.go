@@ -23,7 +23,7 @@ func (v *visit) confirm(ctx context.Context) error {
 		if v.pending.waits() {
 			return nil // the pending list contains only members
 		}
-		return during("find the members of the list", err)
+		return during("match the server list to members", err)
 	}
 	awaited, err := v.awaited(ctx)
 	if err != nil {
@@ -71,7 +71,7 @@ func (f *Follower) Retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
 	if err := f.retire(ctx); err != nil {
-		f.Log.Warn("cannot report that following has ended", "why", err)
+		f.Log.Warn("cannot report that the agent has stopped", "why", err)
 	}
 }
 

@@ -26,7 +26,7 @@ func (a *Agent) StaticPod() ([]byte, error) {
 	case a.Image == "":
 		return nil, fail.WithHint(fail.Usagef("a static pod needs the image of etcdha"), "--image IMAGE")
 	case strings.HasPrefix(a.Listen, listen.UnixScheme):
-		return nil, fail.Usagef("--listen %s: kubelet probes a pod at host:port", a.Listen)
+		return nil, fail.Usagef("--listen %s: kubelet needs a host:port address to probe the pod", a.Listen)
 	}
 	container, err := a.container()
 	if err != nil {

@@ -194,7 +194,7 @@ func TestRefusedPods(t *testing.T) {
 		"needs the image":           func(a *Agent) { a.Image = "" },
 		"kubelet does not":          func(a *Agent) { a.File.Form = etcdservers.SystemdUnit },
 		"does not run an apiserver": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
-		"kubelet probes a pod":      func(a *Agent) { a.Listen = "unix:///run/etcdha.sock" },
+		"to probe the pod":          func(a *Agent) { a.Listen = "unix:///run/etcdha.sock" },
 		"is not host:port":          func(a *Agent) { a.Listen = "8383" },
 	} {
 		a := podAgent(t)

@@ -73,7 +73,7 @@ func (p *prober) Ready(ctx context.Context, address string) error {
 }
 
 // errNotAllowed means that the apiserver refuses to report its health.
-var errNotAllowed = errors.New("not allowed to read whether it is ready")
+var errNotAllowed = errors.New("not allowed to check the apiserver's readiness")
 
 // noRedirect makes a client return redirects instead of following them.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -103,7 +103,7 @@ func TestAnswersOfReadyz(t *testing.T) {
 		{"it leads elsewhere", func(w http.ResponseWriter, _ *x509.Certificate) {
 			http.Redirect(w, &http.Request{}, "https://192.0.2.1/readyz", http.StatusFound)
 		}, []string{"is not ready: status 302"}, false},
-		{"it asks who we are", says(401, ""), []string{"not allowed to read", "--kubelet-client-certificate"}, false},
+		{"it asks who we are", says(401, ""), []string{"not allowed to check", "--kubelet-client-certificate"}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			address := serve(t, cert, key, c.say)
@@ -177,7 +177,7 @@ func TestClientCertificateOfTheProber(t *testing.T) {
 	certified := []string{"--tls-cert-file=" + cert, "--kubelet-client-certificate=" + client, "--kubelet-client-key=" + clientKey}
 	closed, open := serve(t, cert, key, known), serve(t, cert, key, anonymous)
 	wantError(t, probe(t, closed, append(certified, own(closed))...))
-	wantError(t, probe(t, closed, certified[0], own(closed)), "not allowed to read whether it is ready (status 401)")
+	wantError(t, probe(t, closed, certified[0], own(closed)), "not allowed to check the apiserver's readiness (status 401)")
 	wantError(t, probe(t, open, append(certified, own(open))...))
 	wantError(t, probe(t, open, certified[0], own(open)))
 

@@ -237,8 +237,9 @@ func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 }
 
 // registryRole is the hint for a user who lacks permissions in etcd.
-const registryRole = `marks and reports are keys below etcdha/, and the apiservers are read from /registry/: ` +
-	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix, and read /registry/services/endpoints/default/kubernetes, /registry/masterleases/ --prefix`
+const registryRole = `the etcd user must be allowed to write etcdha/ and to read the apiserver addresses: ` +
+	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. ` +
+	`Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix`
 
 func explain(endpoint string, err error) error {
 	switch said := rpctypes.Error(err); {

@@ -37,7 +37,7 @@ func replaceable(path string) error {
 	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink > 1 {
 		return fail.WithHint(fail.Unsafef("%s has %d names (hard links), of which only one would get the new content", path, stat.Nlink),
-			"make it a file of its own: cp -p, then mv")
+			"replace the hard link with a copy: cp -p, then mv")
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func replace(path string, data []byte) error {
 // hintImmutable adds a hint to "operation not permitted".
 func hintImmutable(err error) error {
 	if errors.Is(err, syscall.EPERM) {
-		return fail.WithHint(err, "lsattr shows whether the file or its directory is immutable; chattr -i ends that")
+		return fail.WithHint(err, "lsattr shows whether the file or its directory is immutable; chattr -i clears the attribute")
 	}
 	return err
 }

@@ -43,7 +43,8 @@ type rewrite struct {
 // recognised by that.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("%s does not say how its kube-apiserver is run", f.Path), "give the unit that uses it")
+		return nil, fail.WithHint(fail.Usagef("%s does not say how its kube-apiserver is run", f.Path),
+			"pass the systemd unit that reads this file")
 	}
 	return s.prepare(f)
 }
@@ -78,7 +79,7 @@ func (c *rewrite) unchanged() error {
 		return fmt.Errorf("read the file again: %w", err)
 	}
 	if !bytes.Equal(data, c.file.Data()) {
-		return fail.WithHint(fmt.Errorf("%s: %w", c.path, ErrChanged), "look at it again, and repeat the command")
+		return fail.WithHint(fmt.Errorf("%s: %w", c.path, ErrChanged), "review the file, and repeat the command")
 	}
 	return nil
 }
@@ -134,7 +135,7 @@ func (c *rewrite) make(ctx context.Context) error {
 		return errors.Join(cause, c.forget())
 	}
 	if lost := c.lock.Held(0); lost != nil { // the old file has to come back all the same
-		cause = fmt.Errorf("%w; meanwhile %w, so that another apiserver may restart as well", cause, lost)
+		cause = fmt.Errorf("%w; meanwhile %w, so another apiserver may restart as well", cause, lost)
 	}
 	if err := c.restore(ctx); err != nil {
 		return fail.As(ErrTakenBack, fmt.Errorf("%w; then, restoring the old file: %w", cause, err))

@@ -203,7 +203,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case own != nil: // there is nothing to lose
-		c.Reporter.Done("none, but this one is not ready either")
+		c.Reporter.Done("none found, but this apiserver is not ready either")
 		return nil
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, fmt.Errorf("no other apiserver is ready: %w", errors.Join(errs...))),

@@ -71,7 +71,7 @@ func (c *rewrite) takeHost(ctx context.Context) (host *os.File, owner string, er
 	}
 	f, err := filelock.Open(c.copies.owner(), os.O_RDWR|os.O_CREATE)
 	for errors.Is(err, unix.EWOULDBLOCK) {
-		c.Reporter.Waiting("another etcdha changes this file")
+		c.Reporter.Waiting("another etcdha process is changing this file")
 		if err := c.Sleep(ctx, pause); err != nil {
 			return nil, "", err
 		}

@@ -180,7 +180,7 @@ func TestTwoOnOneHost(t *testing.T) {
 	if err := s.Rewire(ctx, n.file(), five); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "on this host") {
 		t.Errorf("the second: %v", err)
 	}
-	wantStages(t, n.waits, "another etcdha changes this file")
+	wantStages(t, n.waits, "another etcdha process is changing this file")
 	unlock()
 	first, err := os.ReadFile(c.copies.owner())
 	if err != nil || len(first) == 0 {

@@ -40,7 +40,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 		"it does not say whether it is ready": {func(n *node, s *Site) {
 			n.DownOther = true
 			s.Prober = probes(func(string) error { return errNotAllowed })
-		}, "check whether this apiserver is ready: not allowed to read", "", false},
+		}, "check whether this apiserver is ready: not allowed to check", "", false},
 		"copies among the manifests": {func(n *node, s *Site) { s.Copies = filepath.Join(n.manifests(), "copies") },
 			"kubelet would run a copy", "", false},
 		"a link leads among the manifests": {func(n *node, s *Site) {
@@ -53,7 +53,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 			if err := os.Link(n.path(), filepath.Join(n.Dir, "second")); err != nil {
 				n.t.Fatal(err)
 			}
-		}, "2 names (hard links)", "a file of its own", false},
+		}, "2 names (hard links)", "with a copy", false},
 		"somebody has changed the file": {func(n *node, _ *Site) {
 			f, err := os.OpenFile(n.path(), os.O_APPEND|os.O_WRONLY, 0)
 			if err == nil {
@@ -63,7 +63,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 			if err != nil {
 				n.t.Fatal(err)
 			}
-		}, "has changed since it was read", "look at it again", true},
+		}, "has changed since it was read", "review the file", true},
 		"the lock is lost at once": {func(n *node, _ *Site) {
 			n.point = func(n *node, point string) {
 				if point == "held" {

@@ -102,7 +102,8 @@ func TestApiserverDidNotRun(t *testing.T) {
 func TestPrevious(t *testing.T) {
 	n := newNode(t, three)
 	s := n.site()
-	if _, err := s.Previous(n.file()); !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), "no copy of "+n.path()+" with other servers") {
+	if _, err := s.Previous(n.file()); !errors.Is(err, fail.ErrUsage) ||
+		!strings.Contains(err.Error(), "no copy of "+n.path()+" with a different server list") {
 		t.Errorf("without a copy: %v", err)
 	}
 	original := n.file().Data()

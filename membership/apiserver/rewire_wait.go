@@ -51,7 +51,7 @@ func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) erro
 			return fmt.Errorf("wait for kube-apiserver: %w", ctx.Err())
 		case took >= timeout:
 			return fail.WithHint(fmt.Errorf("kube-apiserver is not ready after %s: %s", timeout, why),
-				"its log says why; --wait allows more time")
+				"check the kube-apiserver log, or raise --wait")
 		}
 		c.Reporter.Waiting(why)
 		_ = c.Sleep(ctx, pause) // it fails when ctx ends
@@ -63,7 +63,7 @@ func ready(took time.Duration, p Process) string {
 }
 
 // ErrOldList means that the apiserver still runs with another list than that of its file.
-var ErrOldList = errors.New("the apiserver runs with another list than that of its file")
+var ErrOldList = errors.New("the apiserver's running server list differs from the list in its file")
 
 // Serving returns an error unless the apiserver of the file runs with the list of the file, and is ready. A process that
 // is shutting down counts too: it uses the servers of its own list until it has ended. If a process has another list, the
@@ -111,7 +111,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 			return p, fmt.Sprintf("process %d from before the change still runs", p.PID)
 		case old && g.staying.After(c.Now()):
 			left := g.staying.Sub(c.Now()).Round(time.Second)
-			return p, fmt.Sprintf("process %d may be about to end: that shows within %s", p.PID, left)
+			return p, fmt.Sprintf("process %d may be about to exit: waiting up to %s", p.PID, left)
 		}
 	}
 	switch {

@@ -175,7 +175,7 @@ func ineligible(m *Member) string {
 	case m.Learner:
 		return "is a learner"
 	case m.Withdrawn:
-		return "is withdrawn, to be removed"
+		return "is withdrawn for removal"
 	}
 	return ""
 }

@@ -25,10 +25,11 @@ func TestChooseByAnswers(t *testing.T) {
 	}{
 		{"names", names, all, members(3), names, ""},
 		{"names, and an addition", names, all, members(4), append(slices.Clone(names), "https://10.0.0.4:2379"), ""},
-		{"a name whose member goes", names, all, members(3, on(2, withdrawn)), []string{names[0], names[2]}, "m2 is withdrawn, to be removed"},
+		{"a name whose member goes", names, all, members(3, on(2, withdrawn)), []string{names[0], names[2]}, "m2 is withdrawn for removal"},
 		{"a name of another cluster's member", names, map[string]uint64{names[0]: 1, names[1]: 2, names[2]: 77}, members(2), names[:2], names[2] + " does not belong to any member"},
 		{"a name that does not answer, as one member", names, without(2), members(3, on(3, down)), names, ""},
-		{"it does not, and is to be removed", names, without(2), members(3, on(3, down), on(3, withdrawn)), names[:2], "m3 is withdrawn, to be removed"},
+		{"it does not, and is to be removed", names, without(2), members(3, on(3, down), on(3, withdrawn)), names[:2],
+			"m3 is withdrawn for removal"},
 		{"it does not, and all members do", names, without(2), members(2), names[:2], names[2] + " does not belong to any member"},
 		{"an address is no name", append(slices.Clone(names[:2]), "https://10.0.9.9:2379"), without(2), members(3, on(3, down)), names[:2],
 			"m3 is not healthy: connection refused; https://10.0.9.9:2379 does not belong to any member"},
@@ -36,7 +37,7 @@ func TestChooseByAnswers(t *testing.T) {
 		{"two that do not answer, and one member", names, map[string]uint64{names[0]: 1}, members(3, on(2, down)), []string{names[0], "https://10.0.0.3:2379"},
 			"m2 is not healthy: connection refused; " + names[1] + " does not belong to any member; " + names[2] + " does not belong to any member"},
 		{"one of them is to be removed, and nobody knows which", names, map[string]uint64{names[0]: 1}, members(3, on(2, down), on(2, withdrawn), on(3, down)), names[:1],
-			"m2 is withdrawn, to be removed; m3 is not healthy: connection refused"},
+			"m2 is withdrawn for removal; m3 is not healthy: connection refused"},
 		{"stacked, behind an address that the host does not know", []string{here}, map[string]uint64{here: 1}, far, []string{here}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -151,11 +151,11 @@ func (t target) unusable(s server, m *Member) string {
 	switch {
 	case s.scheme != "https" && s.scheme != "http",
 		s.loopback() && !t.here(m):
-		return "which is for its own host only"
+		return "which other hosts cannot reach"
 	case s.scheme == "http" && t.Secure:
-		return "and the apiserver speaks TLS to etcd"
+		return "but the apiserver connects to etcd over TLS"
 	case s.scheme == "https" && !t.Secure:
-		return "and the apiserver has no CA or certificate for etcd"
+		return "but the apiserver has no CA or certificate for etcd"
 	}
 	return ""
 }

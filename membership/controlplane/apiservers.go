@@ -80,7 +80,8 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	endpoints, err := a.Registry.Endpoints(ctx)
 	switch {
 	case errors.Is(err, fail.ErrUnsafe):
-		return nil, fail.WithHint(err, "--apiservers none does not ask for them; then see by hand that none uses a member that goes")
+		return nil, fail.WithHint(err,
+			"--apiservers none skips this check. Then verify by hand that no apiserver uses a member that you remove")
 	case err != nil, len(endpoints) > 0, a.noneTold:
 		return endpoints, err
 	}

@@ -121,7 +121,8 @@ func TestRemovalWaitsForApiservers(t *testing.T) {
 	want := []string{
 		"etcdha apiserver rewire --from-members  # on cp-2",
 		"etcdha apiserver rewire --from-members  # on cp-4, whose agent has not reported since 2026-02-28T12:00:00Z",
-		"etcdha apiserver rewire --topology external  # on cp-5; or, if it leaves with its member, repeat this command with --unconfirmed cp-5",
+		"etcdha apiserver rewire --topology external  # on cp-5; or, if that apiserver is being removed too, " +
+			"repeat this command with --unconfirmed cp-5",
 		"etcdha apiserver rewire --from-members  # on 192.0.2.3",
 	}
 	if diff := cmp.Diff(want, used.Type); diff != "" {
@@ -204,7 +205,7 @@ func TestFindWithdrawn(t *testing.T) {
 	_ = r.Withdraw(t.Context(), apiserver.Withdrawal{ID: 3, Who: "alice", Since: began}, apiserver.Withdrawal{ID: 9, Who: "bob"})
 	o := &membership.Observation{HasQuorum: true, Members: []membership.Member{{Listed: m3}}}
 	found := controlplane.FindWithdrawn(t.Context(), r, o)
-	if len(found) != 1 || found[0].Text != "m3 is withdrawn from kube-apiservers by alice since 2026-03-01T12:00:00Z" {
+	if len(found) != 1 || found[0].Text != "m3 was withdrawn from kube-apiservers by alice at 2026-03-01T12:00:00Z" {
 		t.Errorf("%+v", found)
 	}
 	if o.HasQuorum = false; len(controlplane.FindWithdrawn(t.Context(), r, o)) > 0 {

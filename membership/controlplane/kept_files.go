@@ -34,7 +34,8 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 	if slices.ContainsFunc(names, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
 		if own := setup.Owner().Cluster; setup.IsManaged() && own != 0 && own != clusterID {
-			return fail.WithHint(fail.Usagef("the files of this host are those of the etcd cluster %x, and the backup is of %x", own, clusterID), keptHint)
+			return fail.WithHint(fail.Usagef("the files of this host belong to the etcd cluster %x, but the backup is from cluster "+
+				"%x", own, clusterID), keptHint)
 		}
 	}
 	if !slices.ContainsFunc(names, func(name string) bool { return name == kubeadm.Word || strings.HasPrefix(name, ownFiles+"/") }) {
@@ -60,7 +61,8 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			silent = append(silent, err)
 			continue
 		}
-		return fail.WithHint(fail.Usagef("the files of this host are those of another cluster: its kube-apiserver uses the etcd cluster %x at %s, and the backup is of %x",
+		return fail.WithHint(fail.Usagef("the files of this host belong to another cluster: its kube-apiserver uses the etcd cluster "+
+			"%x at %s, but the backup is from cluster %x",
 			answer.ClusterID, server, clusterID), keptHint)
 	}
 	for _, endpoint := range endpoints {
@@ -68,10 +70,11 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			return nil
 		}
 	}
-	return fail.WithHint(fmt.Errorf("it is not known whether the files of this host are those of the cluster, because no etcd server of its kube-apiserver answers: %w", errors.Join(silent...)), keptHint)
+	return fail.WithHint(fmt.Errorf("cannot check that the files of this host belong to the cluster, because no etcd server of its "+
+		"kube-apiserver answers: %w", errors.Join(silent...)), keptHint)
 }
 
-const keptHint = "keep the files of a control plane on one of its own hosts"
+const keptHint = "back up the files of a control plane from one of its own hosts"
 
 // reachable returns the etcd servers of an apiserver. A loopback address is followed by those of the host, because a pod has its own loopback.
 func reachable(f *etcdservers.File) ([]string, error) {

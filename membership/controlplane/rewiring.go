@@ -151,7 +151,7 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 }
 
 // ErrAwaited means that a removal waits for a report that could not be written.
-var ErrAwaited = errors.New("a member that is withdrawn waits for the report of this apiserver")
+var ErrAwaited = errors.New("the removal of a member is waiting for this apiserver's report")
 
 // Report writes to etcd which members the apiserver uses. f is its file as it is now. Report reads the members
 // first, because the report confirms the withdrawals up to that moment.

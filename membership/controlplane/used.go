@@ -112,7 +112,8 @@ func (a *Apiservers) toDo(e *apiserver.Endpoint, all []apiserver.Endpoint, marks
 		slices.ContainsFunc(marks, func(w apiserver.Withdrawal) bool { return slices.Contains(r.Members, w.ID) })
 	switch {
 	case stacked:
-		return fmt.Sprintf("%s --topology external  # on %s; or, if it leaves with its member, repeat this command with --unconfirmed %s", rewire, e.Label(), text.Quote(r.Host))
+		return fmt.Sprintf("%s --topology external  # on %s; or, if that apiserver is being removed too, repeat this command with "+
+			"--unconfirmed %s", rewire, e.Label(), text.Quote(r.Host))
 	case r.Followed(a.Now()):
 		return ""
 	case r.Agent:
@@ -139,7 +140,8 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 		}
 		found = append(found, membership.Finding{
 			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
-			Text:   fmt.Sprintf("%s is withdrawn from kube-apiservers by %s since %s", m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
+			Text: fmt.Sprintf("%s was withdrawn from kube-apiservers by %s at %s", m.Label(), mark.Who,
+				mark.Since.UTC().Format(time.RFC3339)),
 			Remedy: "if that removal no longer runs: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, interrupt the removal while it waits",
 		})
 	}

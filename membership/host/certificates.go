@@ -99,14 +99,14 @@ func CertificateFault(cert *x509.Certificate, urls []string) (fault string, expi
 	isExempt := func(url string) bool { return IsNotHTTPS(url) || etcdclient.OnLoopback(url) }
 	hosts := etcdclient.Hosts(slices.DeleteFunc(slices.Clone(urls), isExempt)...)
 	if len(hosts) > 0 && !slices.ContainsFunc(hosts, func(name string) bool { return cert.VerifyHostname(name) == nil }) {
-		return "is that of another host: " + cert.VerifyHostname(hosts[0]).Error(), false
+		return "was issued for another host: " + cert.VerifyHostname(hosts[0]).Error(), false
 	}
 	switch now := time.Now(); { //nolint:forbidigo // TLS uses this clock
 	case now.After(cert.NotAfter):
 		return "expired on " + cert.NotAfter.Format(time.RFC3339), true
 	case now.Before(cert.NotBefore):
 		from := cert.NotBefore.Format(time.RFC3339)
-		return "is not valid before " + from + ", and the clock says " + now.UTC().Format(time.RFC3339), false
+		return "is not valid before " + from + ", but the current time is " + now.UTC().Format(time.RFC3339), false
 	}
 	return "", false
 }

@@ -33,7 +33,7 @@ func TestCertificatesOfANewMemberAreChecked(t *testing.T) {
 	expect.Contains(t, check(cert+".gone", key, ca.File), "no such file")
 	expect.Contains(t, check(cert, key, ca.File+".gone"), "is missing")
 	expect.Contains(t, check(cert, copiedKey, ca.File), "does not match")
-	expect.Contains(t, check(copiedCert, copiedKey, ca.File), "is that of another host")
+	expect.Contains(t, check(copiedCert, copiedKey, ca.File), "was issued for another host")
 	expect.Contains(t, check(foreignCert, foreignKey, other.File), "is not the CA of the member")
 	expect.Contains(t, check(foreignCert, foreignKey, ca.File), "refuses "+foreignCert)
 }

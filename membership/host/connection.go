@@ -32,7 +32,8 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	if source == "" {
 		return
 	}
-	log.Info("using the connection of this host", "from", source, "endpoints", strings.Join(found.Endpoints, ","), "cert", found.Cert)
+	log.Info("using the etcd connection settings of this host", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
+		"cert", found.Cert)
 	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
 	own := slices.IndexFunc(found.Endpoints, IsLocal)
 	if own < 0 {

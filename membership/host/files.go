@@ -68,8 +68,8 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		}
 		i := etcdflags.OfHost("/").Installer
 		if i == nil || i.Word() != name {
-			err = fail.WithHint(fmt.Errorf("this is not a host of %s", name),
-				"name each file in its place, or write ./%s for a file of that name", name)
+			err = fail.WithHint(fmt.Errorf("this host does not run %s", name),
+				"list the files individually instead, or write ./%s for a file of that name", name)
 			continue
 		}
 		found, skipped := filesearch.OfInstaller("/", i)

@@ -26,7 +26,7 @@ func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
 // The etcd gets only itself as --initial-cluster, as kubeadm writes it. With the others, it would ask them for its old id, and vote as if
 // it still had its data.
 func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err error) {
-	const byHand = "set it there by hand: --initial-cluster-state=existing"
+	const byHand = "edit the etcd configuration by hand: --initial-cluster-state=existing"
 	bootstraps, known := Bootstraps(s)
 	if !known {
 		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which was not read", s.Path), byHand)
@@ -36,7 +36,7 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 			if !bootstraps {
 				return "", "", nil
 			}
-			return "", "", fail.WithHint(fail.Unsafef("%s has --%s, beside which etcd refuses --initial-cluster", s.Path, flag), byHand)
+			return "", "", fail.WithHint(fail.Unsafef("%s has --%s, which cannot be combined with --initial-cluster", s.Path, flag), byHand)
 		}
 	}
 	var own []string

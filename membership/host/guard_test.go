@@ -62,7 +62,7 @@ func TestSetupsThatCannotBeGuarded(t *testing.T) {
 	for _, c := range []struct{ name, file, text, reason string }{
 		{"discovery", unit,
 			start + "--name=m1 --discovery-srv=example.com\n",
-			"--discovery-srv, beside which etcd refuses --initial-cluster"},
+			"--discovery-srv, which cannot be combined with --initial-cluster"},
 		{"a file in a container", manifest, "spec:\n  containers:\n  - command: [etcd, --name=m1, --config-file=/etcd.yml]\n    image: etcd\n", "a configuration file, which was not read"},
 	} {
 		path, _, err := host.Guarded(boot(t, c.file, c.text), &membership.Member{Listed: membership.Listed{Name: "m1"}})

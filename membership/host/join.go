@@ -91,7 +91,8 @@ func withData(s Seen) Decision {
 		}
 		return Decision{Action: Nothing, Why: m.Label() + " is a member, and has its data"}
 	case s.isAhead():
-		return Decision{Action: Start, Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": was that bootstrapped on an empty disk?"}
+		return Decision{Action: Start, Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": " +
+			"was that cluster bootstrapped on an empty disk?"}
 	case !own:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:

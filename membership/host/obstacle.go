@@ -53,7 +53,8 @@ func checkRoom(dir, user string, need uint64) error {
 	}
 	switch free := roomFor(user, &disk); { // a file system without a limit has a total of 0
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
-		return fail.WithHint(fmt.Errorf("the disk of %s is read-only", dir), "see dmesg, mount it for writing, and repeat the command")
+		return fail.WithHint(fmt.Errorf("the disk of %s is read-only", dir),
+			"see dmesg, remount the disk read-write, and repeat the command")
 	case disk.Blocks > 0 && free < need:
 		return fail.WithHint(fmt.Errorf("the disk of %s is full: %s free", dir, humanize.IBytes(free)),
 			"free space on that disk, and repeat the command")
@@ -79,7 +80,7 @@ func checkPorts(flags []string) error {
 					"stop it, and repeat the command; to find it: ss -ltnp sport = :%s", u.Port())
 			case errors.Is(err, unix.EADDRNOTAVAIL):
 				return fail.WithHint(fmt.Errorf("the host does not have the address %s of --%s", u.Hostname(), flag),
-					"give it that address again, and repeat the command")
+					"assign that address to the host again, and repeat the command")
 			}
 		}
 	}

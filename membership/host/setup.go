@@ -30,7 +30,7 @@ func CheckDir(flag, dir string) error {
 	if dir == "" || filepath.IsAbs(dir) && !strings.ContainsAny(dir, "$%") {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("%q does not say where etcd has its data on this host", dir), "give the whole path: --%s", flag)
+	return fail.WithHint(fail.Usagef("%q does not specify the etcd data directory on this host", dir), "give the whole path: --%s", flag)
 }
 
 // OtherClientURLs returns the client URLs of the members that an etcd with these flags was started to join, in the form of its own.
@@ -61,11 +61,11 @@ func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 	case setup.Err != nil:
 		return "", "", setup.Err
 	case setup.Unknown != nil:
-		return "", "", fail.WithHint(UnknownData(setup), "correct that, and repeat the command as root")
+		return "", "", fail.WithHint(UnknownData(setup), "fix the error, and repeat the command as root")
 	case setup.Path == "":
 		return datadir.Default, "", CheckDisk(datadir.Default)
 	case setup.DataDir() == "" || !known:
-		return "", "", fail.WithHint(UnknownData(setup), "write the whole path there, as --data-dir")
+		return "", "", fail.WithHint(UnknownData(setup), "set --data-dir to an absolute path in that file")
 	}
 	return setup.DataDir(), wal, cmp.Or(CheckDisk(setup.DataDir()), CheckDisk(wal))
 }
@@ -73,9 +73,9 @@ func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 // UnknownData returns the [fail.ErrUsage] for a setup whose data directory is not known.
 func UnknownData(setup *etcdflags.Setup) error {
 	if setup.Unknown == nil {
-		return fail.Usagef("%s does not say where etcd has its data on this host", setup.Path)
+		return fail.Usagef("%s does not specify the etcd data directory on this host", setup.Path)
 	}
-	return fail.Usagef("%s does not say where etcd has its data on this host: %v", cmp.Or(setup.Path, "the manifest"), setup.Unknown)
+	return fail.Usagef("%s does not specify the etcd data directory on this host: %v", cmp.Or(setup.Path, "the manifest"), setup.Unknown)
 }
 
 // CheckDisk keeps a disk that is not there from looking empty. dir is a directory of etcd, or "".
@@ -88,7 +88,7 @@ func CheckDisk(dir string) error {
 		_, err := os.Stat(at)
 		if target, notLink := os.Readlink(at); err != nil && notLink == nil {
 			return fail.WithHint(fmt.Errorf("%s is a link to %s, which is missing", at, target),
-				"mount its disk; if that is lost, make the directory")
+				"mount the missing disk. If the disk is lost, create the directory")
 		}
 		if errors.Is(err, fs.ErrPermission) {
 			return fail.WithHint(err, "run it as root")
@@ -109,7 +109,8 @@ func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	}
 	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
 	if len(all) != 1 {
-		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the ports of the endpoints do not choose one"), "give only the client URLs of the members of one cluster")
+		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the ports of the endpoints do not identify one of "+
+			"them"), "give only the client URLs of the members of one cluster")
 	}
 	return all[0], nil
 }

@@ -153,7 +153,7 @@ func (p *staticPod) log(ctx context.Context, lines int) (last []string) {
 // kubeletLines has the error with which kubelet ends, and the two lines of systemd after it.
 const kubeletLines = 3
 
-var errNoRuntime = errors.New("this host shows no socket of a container runtime")
+var errNoRuntime = errors.New("no container runtime socket was found on this host")
 
 // withSandboxes calls fn with the manifest of the pod, and all of its sandboxes.
 func (p *staticPod) withSandboxes(ctx context.Context, fn func(*cri.Runtime, manifest, []cri.Sandbox) error) error {

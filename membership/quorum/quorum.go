@@ -107,7 +107,7 @@ func (c Count) String() string {
 	case t == 0:
 		return s + "can lose none"
 	case c.commits():
-		return s + fmt.Sprintf("no quorum of healthy ones, %d more needed", -t)
+		return s + fmt.Sprintf("too few healthy voters for quorum, %d more needed", -t)
 	default:
 		return s + fmt.Sprintf("quorum is lost, %d more needed", -t)
 	}

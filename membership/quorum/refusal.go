@@ -68,7 +68,8 @@ func (r *Refusal) why() string {
 	case NoQuorum:
 		c := r.State.Count()
 		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 { // the others may see one, and have quorum
-			return fmt.Sprintf("no leader answers, so that none of %s is known to take part, quorum is %d", plural(c.Voters, "voter"), c.Quorum())
+			return fmt.Sprintf("no leader answers, so none of %s is known to take part, quorum is %d", plural(c.Voters, "voter"),
+				c.Quorum())
 		}
 		return fmt.Sprintf("quorum is lost: %d of %s %s, quorum is %d", c.Able+c.Corrupt, plural(c.Voters, "voter"), takePart(c), c.Quorum())
 	case PendingMember:
@@ -77,7 +78,7 @@ func (r *Refusal) why() string {
 		}
 		return r.labels() + " is still a learner"
 	case CorruptLeader:
-		return fmt.Sprintf("the leader %s has corrupt data and would fill the new member with it", r.labels())
+		return fmt.Sprintf("the leader %s has corrupt data and would copy it to the new member", r.labels())
 	case VoterDown:
 		return r.conditions()
 	case LosesQuorum:
@@ -104,7 +105,7 @@ func (r *Refusal) left() string {
 	case r.Step.Kind == Promote:
 		return fmt.Sprintf("there would be %s with %s", voters, healthy)
 	case r.Step.Kind == Update:
-		return fmt.Sprintf("should its new URLs be wrong, there would be %s with %s", voters, healthy)
+		return fmt.Sprintf("if its new URLs are wrong, there would be %s with %s", voters, healthy)
 	case m.Able():
 		return fmt.Sprintf("%s would be left with %s", voters, healthy)
 	default:

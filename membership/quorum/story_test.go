@@ -84,7 +84,7 @@ func TestRefusals(t *testing.T) {
 		{"m1, m2 down, m3 down", remove(3), quorum.NoQuorum,
 			"remove m3: quorum is lost: 1 of 3 voters takes part, quorum is 2", "heal m2"},
 		{"m1 down, m2 down, m3 down", remove(3), quorum.NoQuorum,
-			"remove m3: no leader answers, so that none of 3 voters is known to take part, quorum is 2", "heal m1, heal m2"},
+			"remove m3: no leader answers, so none of 3 voters is known to take part, quorum is 2", "heal m1, heal m2"},
 		{"m1, m2, m3", remove(3), quorum.NoLeader,
 			"remove m3: no leader answers", "nothing"},
 
@@ -102,7 +102,7 @@ func TestRefusals(t *testing.T) {
 		{"m1 leader, m2 learner, m3 learner down", add, quorum.PendingMember,
 			"add a learner: m2, m3 are still learners", "promote m2, remove m3"},
 		{"m1 leader corrupt, m2, m3", add, quorum.CorruptLeader,
-			"add a learner: the leader m1 has corrupt data and would fill the new member with it", "move-leader m2, remove m1"},
+			"add a learner: the leader m1 has corrupt data and would copy it to the new member", "move-leader m2, remove m1"},
 
 		// Promoting: only a learner that has caught up.
 		{"m1 leader, m2 learner unstarted", promote(2), quorum.NotStarted,
@@ -135,9 +135,9 @@ func TestRefusals(t *testing.T) {
 
 		// Other peer URLs: the member counts as failed until it answers there.
 		{"m1 leader, m2, m3 down", update(2), quorum.LosesQuorum,
-			"update m2: should its new URLs be wrong, there would be 3 voters with 1 healthy, quorum is 2", "heal m3"},
+			"update m2: if its new URLs are wrong, there would be 3 voters with 1 healthy, quorum is 2", "heal m3"},
 		{"m1 leader, m2", update(2), quorum.LosesQuorum,
-			"update m2: should its new URLs be wrong, there would be 2 voters with 1 healthy, quorum is 2", "add, heal it, promote it"},
+			"update m2: if its new URLs are wrong, there would be 2 voters with 1 healthy, quorum is 2", "add, heal it, promote it"},
 
 		// Moving the leadership: only to a voter that can lead.
 		{"m1 leader, m2, m3 unstarted", moveLeader(3), quorum.NotStarted,
@@ -176,9 +176,9 @@ func TestStepsThatAreSafe(t *testing.T) {
 		{"one is down, and one comes", "m1 leader, m2, m3 down, m4 learner", promote(4), "3 voters, 2 healthy, quorum 2: can lose none"},
 		{"the dead one goes", "m1 leader, m2, m3 down", remove(3), "3 voters, 2 healthy, quorum 2: can lose none"},
 		{"the dead one goes though another is corrupt", "m1 leader, m2 corrupt, m3 down", remove(3),
-			"3 voters, 1 healthy, 1 corrupt, quorum 2: no quorum of healthy ones, 1 more needed"},
+			"3 voters, 1 healthy, 1 corrupt, quorum 2: too few healthy voters for quorum, 1 more needed"},
 		{"the corrupt one votes for its own removal", "m1 leader, m2 corrupt", remove(2),
-			"2 voters, 1 healthy, 1 corrupt, quorum 2: no quorum of healthy ones, 1 more needed"},
+			"2 voters, 1 healthy, 1 corrupt, quorum 2: too few healthy voters for quorum, 1 more needed"},
 		{"from three to two, knowingly", "m1 leader, m2, m3", remove(3), "2 voters, 2 healthy, quorum 2: can lose none"},
 		{"a healthy learner goes though a voter is down", "m1 leader, m2, m3 down, m4 learner", remove(4), "3 voters, 2 healthy, quorum 2: can lose none"},
 		{"a ghost goes though a voter is down", "m1 leader, m2, m3 down, m4 learner unstarted", remove(4), "3 voters, 2 healthy, quorum 2: can lose none"},
@@ -248,7 +248,8 @@ func TestCountsForPeople(t *testing.T) {
 		{quorum.Count{Voters: 4, Able: 4}, "4 voters, 4 healthy, quorum 3: can lose 1", "4 voters can lose 1, no more than 3 voters can"},
 		{quorum.Count{Voters: 5, Able: 5}, "5 voters, 5 healthy, quorum 3: can lose 2", ""},
 		{quorum.Count{Voters: 3, Able: 1}, "3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed", ""},
-		{quorum.Count{Voters: 3, Able: 1, Corrupt: 1}, "3 voters, 1 healthy, 1 corrupt, quorum 2: no quorum of healthy ones, 1 more needed", ""},
+		{quorum.Count{Voters: 3, Able: 1, Corrupt: 1},
+			"3 voters, 1 healthy, 1 corrupt, quorum 2: too few healthy voters for quorum, 1 more needed", ""},
 		{quorum.Count{}, "0 voters, 0 healthy, quorum 1: quorum is lost, 1 more needed", ""},
 	} {
 		if text := c.count.String(); text != c.text {

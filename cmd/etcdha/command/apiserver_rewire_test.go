@@ -165,5 +165,6 @@ func TestReportFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _, err = w.run("rewire", "--etcd-servers", all)
-	w.wantError(err, controlplane.ErrAwaited, "waits for the report of this apiserver, which could not be written: no process of kube-apiserver runs with this list yet")
+	w.wantError(err, controlplane.ErrAwaited,
+		"waiting for this apiserver's report, which could not be written: no process of kube-apiserver runs with this list yet")
 }

@@ -61,7 +61,7 @@ func onlyList(before, after string, from, to []string) error {
 	for at := 0; ; at++ {
 		i := strings.Index(after[at:], list)
 		if i < 0 {
-			return errors.New("something else would change as well")
+			return errors.New("the edit would change more than the server list")
 		}
 		at += i
 		head, tail := after[:at], after[at+len(list):]

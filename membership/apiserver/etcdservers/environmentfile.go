@@ -34,7 +34,8 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	}
 	f, err := inVariable(src, all[found[0]])
 	if err == nil && len(found) > 1 {
-		err = src.refuse(0, "several variables contain the list", "give the unit that reads the file, which shows which variable is used")
+		err = src.refuse(0, "several variables contain the list",
+			"pass the unit that reads this file: the unit shows which variable is used")
 	}
 	if err == nil {
 		err = refuseOther(src)
@@ -63,7 +64,7 @@ func refuseOther(src *source) error {
 	default:
 		return nil
 	}
-	return src.refuse(line, "is not an environment file of systemd", "give the unit that reads it, or edit it by hand")
+	return src.refuse(line, "is not an environment file of systemd", "pass the unit that reads this file, or edit the file by hand")
 }
 
 // exported removes the "export" of a shell from a name.
@@ -110,7 +111,7 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 	case !isFlag:
 		value = a.Value
 	case shellVariable.MatchString(a.Raw):
-		err = errors.New("it contains a variable, which systemd does not replace")
+		err = errors.New("it contains a variable, which systemd does not expand")
 	}
 	if err != nil {
 		return nil, src.refuse(src.line(a.At), a.Name+": "+err.Error(), "edit the file by hand")
@@ -124,8 +125,8 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 // checkList refuses a list that is empty, or that has something else than URLs in it.
 func checkList(src *source, line int, value string) error {
 	if strings.Contains(value, "$") && !strings.Contains(value, "@") {
-		return src.refuse(line, fmt.Sprintf("the list contains %q, which systemd does not replace", value),
-			"write ${NAME} in ExecStart=, or the list itself")
+		return src.refuse(line, fmt.Sprintf("the list contains %q, which systemd does not expand", value),
+			"write ${NAME} or the server URLs in ExecStart=")
 	}
 	if len(Split(value)) == 0 {
 		return src.refuse(line, "the list is empty", "edit the file by hand")

@@ -23,11 +23,12 @@ func foreign(src *source) error {
 	case isGenerated && looksLikeUnit(src.data):
 		return src.refuse(0, "is a generated unit", generatedInstead)
 	case isGenerated:
-		return src.refuse(0, "is generated, according to its first lines, so a change would be overwritten", "change what it is generated from")
+		return src.refuse(0, "is marked as generated, so a change would be overwritten",
+			"change the source of this file, then generate the file again")
 	}
 	if templateName.MatchString(src.path) || templateLine.MatchString(content) || placeholder.MatchString(content) ||
 		templateMark.MatchString(content) && !looksLikeUnit(src.data) {
-		return src.refuse(0, "is a template", "change the values that it is rendered with, and render it")
+		return src.refuse(0, "is a template", "change the template's values, then render it again")
 	}
 	return nil
 }
@@ -55,7 +56,7 @@ func uncommented(data string) string {
 	return kept.String()
 }
 
-const generatedInstead = "change what generates it, or override ExecStart= in a drop-in in /etc"
+const generatedInstead = "change the source of this unit, or override ExecStart= in a drop-in in /etc"
 
 var (
 	generated    = regexp.MustCompile(`(?i)\bdo not (edit|modify|change)\b|\b(auto)?generated (by|from|with|using)\b|\bautomatically generated\b`)
@@ -105,45 +106,54 @@ var owners = []owner{
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/rke2/|/rke2-(server|agent)\.(service|env)$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/rke2\b|^RKE2_[A-Z_]+=|rancher/hardened-kubernetes|/var/lib/rancher/rke2\b`),
 		reason:  "belongs to RKE2, which writes the manifests of its control plane itself",
-		instead: "let RKE2 do it: the etcd members come and go with its server nodes, and each apiserver uses the one beside it; what can be set is in /etc/rancher/rke2/config.yaml",
+		instead: "add or remove RKE2 server nodes to change the etcd members. Each apiserver uses its local member. The settings are " +
+			"in /etc/rancher/rke2/config.yaml",
 	}, {
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/k3s/|/k3s(-agent)?\.service(\.env)?$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/k3s\b|^K3S_[A-Z_]+=|--datastore-endpoint\b|/k3s($|[\s"'])`),
 		reason:  "belongs to k3s, which runs kube-apiserver within its own process",
-		instead: "for an external etcd set --datastore-endpoint (datastore-endpoint in /etc/rancher/k3s/config.yaml) and restart k3s; the members of its embedded etcd come and go with its server nodes",
+		instead: "for an external etcd, set --datastore-endpoint (datastore-endpoint in /etc/rancher/k3s/config.yaml) and restart k3s. " +
+			"For the embedded etcd, add or remove server nodes",
 	}, {
 		content: topKey(`datastore-endpoint|etcd-arg|kube-apiserver-arg|etcd-snapshot-[a-z-]+`),
 		reason:  "is a configuration of k3s or RKE2",
-		instead: "for an external etcd change datastore-endpoint by hand and restart the service; the members of the embedded etcd come and go with the server nodes",
+		instead: "for an external etcd, change datastore-endpoint by hand and restart the service. For the embedded etcd, add or " +
+			"remove server nodes",
 	}, {
 		path:    regexp.MustCompile(`/var/snap/microk8s/|/snap\.microk8s\.[^/]*$`),
 		content: regexp.MustCompile(`/var/snap/microk8s/|\$\{?SNAP_(DATA|COMMON)\b`),
 		reason:  "belongs to MicroK8s",
-		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then `microk8s stop` and `microk8s start`; with the default datastore, dqlite, nodes come and go by `microk8s join` and `microk8s remove-node`",
+		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then `microk8s stop` and `microk8s start`. With the " +
+			"default datastore (dqlite), add and remove nodes with `microk8s join` and `microk8s remove-node`",
 	}, {
 		path:    regexp.MustCompile(`/var/lib/k0s/|/etc/k0s/|/k0s(controller|worker)\.service$`),
 		content: regexp.MustCompile(`(?m)\bapiVersion["']?:\s*["']?[a-z0-9.]*k0sproject\.io/|^ExecStart=\S*/k0s\b`),
 		reason:  "belongs to k0s, which starts kube-apiserver itself",
-		instead: "for an external etcd change spec.storage.etcd.externalCluster.endpoints in the configuration of k0s and restart it; the members of its own etcd come and go with its controllers (`k0s etcd leave`)",
+		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the configuration of k0s and restart " +
+			"k0s. For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
 	}, {
 		content: regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
 		also:    regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
 		reason:  "is a machine configuration of Talos, which sets the list itself",
-		instead: "let Talos do it: the etcd members come and go with the control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: "let Talos set the list. To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, " +
+			"`talosctl reset`)",
 	}, {
 		content: topKey(`cluster`),
 		also:    regexp.MustCompile(`(?m)^ +apiServer:`),
 		reason:  "is a patch for a machine configuration of Talos, which sets the list itself",
-		instead: "take the list out of the patch, and let Talos set it: the etcd members come and go with the control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: "take the list out of the patch, and let Talos set it. To change the etcd members, add or remove control plane nodes " +
+			"(`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		content: regexp.MustCompile(`\btalos\.dev/config-version\b`),
 		reason:  "belongs to Talos, which writes the manifests of its control plane itself",
-		instead: "let Talos do it: the etcd members come and go with the control plane nodes (`talosctl etcd members`, `talosctl reset`)",
+		instead: "let Talos set the list. To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, " +
+			"`talosctl reset`)",
 	}, {
 		path:    regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
 		content: regexp.MustCompile(`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
 		reason:  "belongs to OpenShift, whose operators write it",
-		instead: "let the etcd and kube-apiserver operators do it: replace the control plane machine or member by OpenShift's procedure, and the operators roll the list out",
+		instead: "follow OpenShift's procedure to replace the control plane machine or member. The etcd and kube-apiserver operators " +
+			"then update the list",
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
 			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // also without DNS records
@@ -152,16 +162,17 @@ var owners = []owner{
 	}, {
 		content: apiGroup(`gardener\.cloud`),
 		reason:  "belongs to Gardener",
-		instead: "let Gardener do it: it runs the control plane of a shoot in its seed cluster, and etcd-druid its etcd",
+		instead: "let Gardener set the list. A shoot's control plane runs in the seed cluster, where etcd-druid manages etcd",
 	}, {
 		content: apiGroup(`cluster\.x-k8s\.io`),
 		reason:  "belongs to Cluster API",
-		instead: "for an external etcd change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the KubeadmControlPlane in the management cluster, which replaces the machines; stacked members come and go with them",
+		instead: "for an external etcd, change spec.kubeadmConfigSpec.clusterConfiguration.etcd.external.endpoints of the " +
+			"KubeadmControlPlane in the management cluster. This replaces the machines. For a stacked etcd, add or remove machines",
 	}, {
 		content: topKey(`services`),
 		also:    regexp.MustCompile(`(?m)^ +kube-api:`),
 		reason:  "is a cluster.yml of RKE",
-		instead: "change nodes, or services.etcd.external_urls, in it by hand and run `rke up`",
+		instead: "edit nodes or services.etcd.external_urls in this file, then run `rke up`",
 	}, {
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
 		content: topKey(`etcd_access_addresses|etcd_deployment_type|etcd_hosts|kube_apiserver_[a-z_]+`),
@@ -175,6 +186,6 @@ var owners = []owner{
 	}, {
 		content: regexp.MustCompile(`(?m)^#cloud-config\b|^variant: *["']?(fcos|flatcar|openshift)\b|^\s*\{?\s*"ignition" *: *\{`),
 		reason:  "configures a machine at its first boot (cloud-init, Butane or Ignition), and is not read again",
-		instead: "change the file on the machine, and this one by hand for new machines",
+		instead: "change the apiserver's file on the machine. For new machines, also edit this file by hand",
 	},
 }

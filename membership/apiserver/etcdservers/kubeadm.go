@@ -82,7 +82,7 @@ func readClusterConfiguration(src *source, docs []any) (*File, error) {
 		}
 		i := slices.IndexFunc(inside, func(doc any) bool { return versionOf(doc) != "" })
 		if i < 0 {
-			return nil, c.refuse(configKey, "its "+configKey+" is not one of kubeadm.k8s.io", "edit it by hand")
+			return nil, c.refuse(configKey, "its "+configKey+" is not in the API group kubeadm.k8s.io", "edit it by hand")
 		}
 		c.doc = inside[i]
 	}
@@ -122,7 +122,7 @@ func (c *configuration) check() error {
 	_, overrides := byName[flag]
 	if overrides || slices.ContainsFunc(listed, func(arg any) bool { return dig(arg, "name") == flag }) {
 		return c.refuse(flag, "apiServer.extraArgs sets etcd-servers, which overrides "+ExternalEndpoints,
-			"remove it there, or change it by hand")
+			"remove etcd-servers from extraArgs, or change it by hand")
 	}
 	if dig(c.doc, "etcd", "external") == nil {
 		refusal := c.refuse(configKey, "etcd is stacked: kubeadm connects each apiserver to the member on its own host, and has no list",

@@ -31,7 +31,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		{"a template", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - https://${IP}:2379\n"), "is a template"},
 		{"separate ports for HTTP", clusterConfiguration("v1beta4", externalEtcd+"    httpEndpoints:\n    - https://10.0.0.11:2381\n"), "has other URLs"},
 		{"a broken ConfigMap", "kind: ConfigMap\ndata:\n  ClusterConfiguration: |\n    a: [\n", "its ClusterConfiguration is not valid YAML"},
-		{"another ConfigMap", "kind: ConfigMap\ndata:\n  ClusterConfiguration: |\n    a: b\n", "not one of kubeadm.k8s.io"},
+		{"another ConfigMap", "kind: ConfigMap\ndata:\n  ClusterConfiguration: |\n    a: b\n", "not in the API group kubeadm.k8s.io"},
 		{"a list in a list", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - - https://a:2379\n"), "has an item that is not a string"},
 		{"an anchor on an item", clusterConfiguration("v1beta3", "etcd:\n  external:\n    endpoints:\n    - &a https://a:2379\n"), "shares its line"},
 		{"HTTP that is no list", clusterConfiguration("v1beta4", externalEtcd+"    httpEndpoints: [[]]\n"), "httpEndpoints has an item that is not a string"},

@@ -91,7 +91,7 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 		return nil, src.refuse(line, fmt.Sprintf("container %s runs %s, not kube-apiserver", with[0].Name, with[0].words[0]),
 			"give the manifest of kube-apiserver")
 	case mentionsFlag(src.data):
-		return nil, src.refuse(0, FlagName+" is not in the command of a container", "write it there, or edit the file by hand")
+		return nil, src.refuse(0, FlagName+" is not in the command of a container", "add the flag to the command, or edit the file by hand")
 	}
 	return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 }
@@ -123,7 +123,8 @@ func (c *container) read(src *source) error {
 		}
 	default:
 		if i := slices.IndexFunc(words, braces.MatchString); i >= 0 {
-			return src.refuse(src.lineWith(braces), "is a template, or meant for a shell: kubelet does not replace "+braces.FindString(words[i]),
+			return src.refuse(src.lineWith(braces),
+				"is a template, or meant for a shell: kubelet does not expand "+braces.FindString(words[i]),
 				"render it, or write $(NAME)")
 		}
 	}

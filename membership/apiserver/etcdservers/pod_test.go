@@ -63,13 +63,14 @@ func TestManifestsThatAreRefused(t *testing.T) {
 		{"other quotes", shell("kube-apiserver --etcd-servers=$'https://a:2379'"), "are not supported"},
 		{"an argument of a script", pod(`command: [sh, -c, 'exec kube-apiserver "$@"', x, --etcd-servers=https://a:2379]`), "an argument of a shell script"},
 		{"variables in other quotes", shell(`kube-apiserver --etcd-servers=$"https://a:2379"`), "are not supported"},
-		{"lines of another system", pod(`command: [sh, -c, "kube-apiserver \r\n --etcd-servers=https://a:2379"]`), "the line endings of Windows"},
+		{"lines of another system", pod(`command: [sh, -c, "kube-apiserver \r\n --etcd-servers=https://a:2379"]`), "Windows line endings"},
 		{"a variable of several words", pod("env:\n- {name: S, value: 'https://a:2379 --v=2'}\ncommand: [sh, -c, 'kube-apiserver --etcd-servers=$S']"), "several words"},
 		{"nothing but exec", shell("exec # --etcd-servers="), "runs no program"},
 		{"a command that is a mapping", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, {a: b}]"), "cannot unmarshal object into Go struct field"},
 		{"a variable that is a mapping", pod("env:\n- {name: S, value: {a: b}}\ncommand: [kube-apiserver, --etcd-servers=https://a:2379]"), "cannot unmarshal object into Go struct field"},
 		{"only a comment", pod("command: [kube-apiserver] # --etcd-servers=https://a:2379"), "not in the command"},
-		{"a variable of a shell", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, '--advertise-address=${IP}']"), "kubelet does not replace ${IP}"},
+		{"a variable of a shell", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, '--advertise-address=${IP}']"),
+			"kubelet does not expand ${IP}"},
 		{"a URL behind the list", pod("command: [sh, -c, 'kube-apiserver --etcd-servers=https://a:2379, https://b:2379 --v=2']"), "a URL follows the list after a space"},
 		{"a URL behind the list in two items", pod("command: [kube-apiserver, --etcd-servers, 'https://a:2379,', 'https://b:2379']"), "a URL follows the list after a space"},
 		{"flow YAML that is no JSON", "{kind: Pod, spec: {containers: [{name: a, command: [kube-apiserver, '--etcd-servers=https://a:2379']}]}}", "reads it as JSON"},
@@ -98,9 +99,12 @@ func refused(t *testing.T, err error, reason string) {
 // A list that depends on text elsewhere can be read, and a change is refused.
 func TestChangesThatAreRefused(t *testing.T) {
 	for _, test := range []struct{ name, data, reason string }{
-		{"an alias", "x: &x [kube-apiserver, --etcd-servers=https://a:2379]\n" + pod("command: *x"), "something else would change as well"},
-		{"a shared word", pod("env:\n- name: A\n  value: &flag --etcd-servers=https://a:2379\ncommand: [kube-apiserver, *flag]"), "something else would change as well"},
-		{"merged", "apiVersion: v1\nkind: Pod\nx: &x\n  command: [kube-apiserver, --etcd-servers=https://a:2379]\nspec:\n  containers:\n  - <<: *x\n    name: a\n", "something else would change as well"},
+		{"an alias", "x: &x [kube-apiserver, --etcd-servers=https://a:2379]\n" + pod("command: *x"),
+			"the edit would change more than the server list"},
+		{"a shared word", pod("env:\n- name: A\n  value: &flag --etcd-servers=https://a:2379\ncommand: [kube-apiserver, *flag]"),
+			"the edit would change more than the server list"},
+		{"merged", "apiVersion: v1\nkind: Pod\nx: &x\n  command: [kube-apiserver, --etcd-servers=https://a:2379]\nspec:\n  " +
+			"containers:\n  - <<: *x\n    name: a\n", "the edit would change more than the server list"},
 		{"a URL of two parts", pod("env:\n- {name: HOST, value: a}\ncommand: [kube-apiserver, --etcd-servers=https://$(HOST):2379]"), "several places"},
 		{"a variable that is used twice", pod("env:\n- {name: S, value: 'https://a:2379'}\ncommand: [kube-apiserver, --etcd-servers=$(S), --external-hostname=$(S)]"), "another part of the command line"},
 		{"half of it in quotes", pod("command: [sh, -c, 'kube-apiserver --etcd-servers=https://a:2379,\"https://b:2379\"']"), "several places"},

@@ -44,7 +44,7 @@ func CheckServers(servers []string) error {
 				"omit it: kube-apiserver authenticates to etcd with its certificate")
 		}
 		if why := flaw(server); why != "" {
-			return fail.WithHint(fail.Usagef("%q is not a valid URL of etcd: %s", server, why), "example: https://10.0.0.1:2379")
+			return fail.WithHint(fail.Usagef("%q is not a valid etcd URL: %s", server, why), "example: https://10.0.0.1:2379")
 		}
 		if slices.ContainsFunc(servers[:i], func(other string) bool { return canonical(other) == canonical(server) }) {
 			return fail.Usagef("%s is in the list twice", server)
@@ -117,11 +117,13 @@ func (s *source) checkServers(line int, servers []string) error {
 			return s.refuse(line, "has a user name or password in a URL of the list, which kube-apiserver does not use",
 				"remove it by hand: kube-apiserver authenticates to etcd with its certificate")
 		case strings.Contains(server, "@"):
-			return s.refuse(line, "is a template: a server of the list has no value yet", "change what it is rendered from")
+			return s.refuse(line, "is a template: a server of the list has no value yet",
+				"change the template's values, then render it again")
 		case mark.MatchString(server) || variableName.MatchString(server):
-			return s.refuse(line, fmt.Sprintf("is a template: %s has no value yet", server), "change what it is rendered from")
+			return s.refuse(line, fmt.Sprintf("is a template: %s has no value yet", server),
+				"change the template's values, then render it again")
 		case strings.Trim(server, plain) != "" || !webURL.MatchString(server):
-			return s.refuse(line, fmt.Sprintf("%q in the list is not a URL of http or https", server), "edit the file by hand")
+			return s.refuse(line, fmt.Sprintf("%q in the list is not an http or https URL", server), "edit the file by hand")
 		}
 	}
 	return nil

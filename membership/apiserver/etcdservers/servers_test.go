@@ -29,7 +29,7 @@ func TestCheckServers(t *testing.T) {
 	for list, want := range map[string]string{
 		"https://10.0.0.1:2379 http://etcd-0.example.net:2379/ https://[fd00::1]:2379 https://etcd_1 https://a.b.": "",
 		"":                                     "is empty",
-		"10.0.0.1:2379":                        "is not a valid URL of etcd",
+		"10.0.0.1:2379":                        "is not a valid etcd URL",
 		"unix:///run/etcd":                     "begin with https://",
 		"HTTPS://10.0.0.1:2379":                "begin with https://",
 		"https://:2379":                        "neither a name nor an address",
@@ -83,10 +83,10 @@ func TestInvalidLists(t *testing.T) {
 		"https://@ETCD@:2379":             "is a template",
 		"https://ETCD_HOST:2379":          "is a template",
 		"https://etcd-placeholder:2379":   "is a template",
-		"etcd-servers":                    "is not a URL",
-		"10.0.0.1:2379":                   "is not a URL",
-		"unix:///run/etcd":                "is not a URL",
-		"https://:2379":                   "is not a URL",
+		"etcd-servers":                    "is not an http or https URL",
+		"10.0.0.1:2379":                   "is not an http or https URL",
+		"unix:///run/etcd":                "is not an http or https URL",
+		"https://:2379":                   "is not an http or https URL",
 		"https://root:secret@10.0.0.1:23": "a user name or password",
 	} {
 		for name, write := range forms {

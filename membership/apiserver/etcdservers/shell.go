@@ -43,7 +43,7 @@ func shellScript(words []string) (script string, rest []string, ok bool) {
 // redirections.
 func readCommandLine(script string, env environment) ([]string, error) {
 	if strings.Contains(script, "\r") {
-		return nil, errors.New("the shell command has the line endings of Windows")
+		return nil, errors.New("the shell command has Windows line endings")
 	}
 	parsed, err := syntax.NewParser(syntax.Variant(syntax.LangBash)).Parse(strings.NewReader(script), "")
 	if err != nil {

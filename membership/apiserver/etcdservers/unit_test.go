@@ -61,7 +61,7 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"variable without braces in a word": {
 			files:  map[string]string{unitPath: serviceWith("Environment=ETCD="+twoServers, "ExecStart=/usr/bin/kube-apiserver --etcd-servers=$ETCD")},
-			reason: `the list contains "$ETCD", which systemd does not replace`,
+			reason: `the list contains "$ETCD", which systemd does not expand`,
 		},
 		"environment file of this host's name": {
 			files:  map[string]string{unitPath: serviceWith("EnvironmentFile=/etc/%H.env", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}")},

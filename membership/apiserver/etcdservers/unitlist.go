@@ -103,7 +103,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 		if len(s.vars.Unset) > 0 {
 			reason += ", because it uses variables that are not set: " + strings.Join(s.vars.Unset, ", ")
 		}
-		return nil, refuse(reason, "set it where the unit reads it")
+		return nil, refuse(reason, "set the server list in the unit or in its environment file")
 	}
 	f := &File{
 		Flag: FlagName, Where: "ExecStart=", Servers: Split(value), Args: args,

@@ -28,7 +28,7 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	// kubelet reads the first document of a file and no other one.
 	if dig(docs[0], "kind") == "Pod" {
 		if strings.HasPrefix(strings.TrimSpace(src.data), "{") && !isJSON(src.data) {
-			return nil, src.refuse(0, "begins with {, so that kubelet reads it as JSON, but is not valid JSON", "repair the file first")
+			return nil, src.refuse(0, "begins with {, so kubelet reads it as JSON, but it is not valid JSON", "repair the file first")
 		}
 		return readPod(src, docs[0])
 	}
@@ -56,7 +56,7 @@ func parseYAML(text string) ([]any, error) {
 			err = json.Unmarshal(data, &value)
 		}
 		if err != nil && strings.Contains(text, `\/`) && isJSON(text) { // the parser does not know it
-			return nil, errors.New(`has slashes with a backslash, which JSON allows and does not need`)
+			return nil, errors.New(`has escaped slashes, which JSON allows but does not require`)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("is not valid YAML: %w", err)

@@ -21,9 +21,9 @@ func TestTheFaultOfACertificateIsNamed(t *testing.T) {
 		"valid":    {"https://cp1.invalid:2380", 2000, 2200, ""},
 		"loopback": {"https://localhost:2380", 2000, 2200, ""},
 		"plain":    {"http://cp2.invalid:2380", 2000, 2200, ""},
-		"copied":   {"https://cp2.invalid:2380", 2000, 2200, "is that of another host"},
+		"copied":   {"https://cp2.invalid:2380", 2000, 2200, "was issued for another host"},
 		"expired":  {"https://cp1.invalid:2380", 2000, 2001, "expired on 2001-01-01T00:00:00Z"},
-		"early":    {"https://cp1.invalid:2380", 2199, 2200, "is not valid before 2199-01-01T00:00:00Z, and the clock says"},
+		"early":    {"https://cp1.invalid:2380", 2199, 2200, "is not valid before 2199-01-01T00:00:00Z, but the current time is"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cert, _ := ca.Issue(t, name, func(cert *x509.Certificate) {
