@@ -56,5 +56,5 @@ func (c *cluster) whyInactive() status.Trouble {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return status.Trouble{Err: cmp.Or(c.observed.Err, "no instance has the lock of the election"), Hint: c.observed.Hint}
+	return status.Trouble{Err: cmp.Or(c.observed.Err, "no instance holds the election lock"), Hint: c.observed.Hint}
 }

@@ -100,7 +100,7 @@ func (c *cluster) run() {
 		if err == nil {
 			return
 		}
-		c.log.Error("the jobs of the cluster do not run", "error", err, "pause", pause)
+		c.log.Error("the cluster's jobs are not running", "error", err, "pause", pause)
 		c.unseen(what, err)
 		c.checkActive()
 		select {

@@ -72,5 +72,6 @@ func (c *cluster) tellLineage(seen status.Cluster) {
 		return
 	}
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(
-		"%s: backup %s begins a new lineage: the cluster was restored or created again, or another one has its name", c.config.Name, now.ID)})
+		"%s: backup %s begins a new lineage: the cluster was restored or created again, or another cluster uses its name",
+		c.config.Name, now.ID)})
 }

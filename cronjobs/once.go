@@ -135,8 +135,8 @@ func whyNot(e Elector, other string, j *job) error {
 
 // forbidden returns the error of a job that needs the lock while an alarm forbids it.
 func (c *cluster) forbidden(job jobname.Name) error {
-	return fail.WithHint(fail.Unsafef("run %s of cluster %s: it needs the lock of the cluster, which an alarm of etcd forbids", job, c.config.Name),
-		"%s; etcdha alarm list says how to end the alarm", status.ByHand(job))
+	return fail.WithHint(fail.Unsafef("run %s of cluster %s: an etcd alarm prevents locking the cluster", job, c.config.Name),
+		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
 }
 
 // find returns a new cluster for the configuration of that name, and a job of it.

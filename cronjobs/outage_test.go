@@ -80,7 +80,7 @@ func TestOutage(t *testing.T) {
 		}
 		w.same("backups", w.saved(), []string{"09:01:00", "10:01:00", "11:01:00"})
 		w.same("told", w.told(), []string{
-			"08:55:10 a failure: c: no instance runs the jobs: no instance has the lock of the election",
+			"08:55:10 a failure: c: no instance runs the jobs: no instance holds the election lock",
 			"09:01:00 a emergency: c: quorum is lost",
 			"09:01:00 a notice: c: saved an emergency backup from m1: e1",
 			"11:31:00 a recovery: c: the outage of member m1 is over"})

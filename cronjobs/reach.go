@@ -74,7 +74,7 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 		if hasChanged && err != nil {
 			c.log.Warn("cannot reach the members or a store", "error", err, "hint", fail.Hint(err))
 		} else if hasChanged {
-			c.log.Info("reaches the members and the stores again")
+			c.log.Info("the members and the stores are reachable again")
 			if c.mayRetry() {
 				signal(c.look)
 			}

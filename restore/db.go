@@ -115,8 +115,8 @@ func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest b
 		}
 	}
 	if err == nil && !hasDigest && !p.SkipHashCheck {
-		err = fail.WithHint(fail.Verificationf("the snapshot has %w, so its bytes cannot be proven", dbfile.ErrNoDigest),
-			"its pages and records are whole: if it is a copy of a data directory's db, --skip-hash-check restores it")
+		err = fail.WithHint(fail.Verificationf("the snapshot has %w, so its integrity cannot be verified", dbfile.ErrNoDigest),
+			"its pages and records are intact: if it is a copy of a data directory's db, --skip-hash-check restores it")
 	}
 	return report, err
 }

@@ -151,7 +151,7 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 func newPlan(o Options) (*plan, error) {
 	if (o.BumpRevision > 0) != o.MarkCompacted {
 		return nil, fail.WithHint(fail.Usagef("--bump-revision and --mark-compacted go together"),
-			"watchers have to start again after a bump, and --mark-compacted makes them; --kubernetes sets both")
+			"--mark-compacted forces watchers to restart after a bump; --kubernetes sets both")
 	}
 	if o.Name == "" {
 		return nil, fail.Usagef("a member needs a --name")

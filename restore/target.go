@@ -50,8 +50,9 @@ func openTarget(o Options, in Input) (*target, error) {
 		t.owner = ownerOf(t.dataDir)
 	}
 	if uid := os.Getuid(); uid != 0 && t.owner.UID != uid {
-		return nil, fail.WithHint(fmt.Errorf("data directory %s belongs to uid %d, and only root can give files away", t.dataDir, t.owner.UID),
-			"run as root, or with --owner of yourself")
+		return nil, fail.WithHint(fmt.Errorf("data directory %s belongs to uid %d, and only root can change the owner of files",
+			t.dataDir, t.owner.UID),
+			"run as root, or set --owner to your own user")
 	}
 	if err := t.makeDirs(); err != nil {
 		t.abort()
@@ -182,7 +183,8 @@ func (t *target) mkdirAll(dir string) error {
 		return err
 	}
 	if err := os.Mkdir(dir, dirMode); err != nil {
-		return fail.WithHint(fmt.Errorf("directory %s does not exist and cannot be made: %w", dir, err), "make it by hand, or name one that exists")
+		return fail.WithHint(fmt.Errorf("directory %s does not exist and cannot be made: %w", dir, err),
+			"create the directory, or specify an existing one")
 	}
 	t.created = append(t.created, dir)
 	return nil

@@ -40,11 +40,11 @@ func keep(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, d
 		}
 		name := strings.TrimPrefix(string(r.Key), "/")
 		if !filepath.IsLocal(name) || filepath.Clean(name) != name {
-			return fail.Usagef("key %q cannot be left out: it cannot be the name of a file", r.Key)
+			return fail.Usagef("key %q cannot be left out: it is not a valid file name", r.Key)
 		}
 		file := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(file), dirMode); err != nil {
-			return fmt.Errorf("keep what is left out: %w", err)
+			return fmt.Errorf("save the omitted keys: %w", err)
 		}
 		return os.WriteFile(file, r.Value, atomicfile.Mode)
 	})

@@ -30,8 +30,9 @@ func (r *reader) checkAudits(all []Cluster) {
 		switch {
 		case !c.Has(jobname.Audit) || c.Audit.Kubeconfig != "":
 		case first != "":
-			r.fail(c.Line, fmt.Sprintf("the audits of %s and %s would look at the same Kubernetes, in which the daemon runs", first, c.Name),
-				"set audit.kubeconfigFile, or the schedule of the job audit to off")
+			r.fail(c.Line,
+				fmt.Sprintf("the audits of %s and %s would both check the Kubernetes cluster in which the daemon runs", first, c.Name),
+				"set audit.kubeconfigFile, or set the audit job's schedule to off")
 		default:
 			first = c.Name
 		}

@@ -46,7 +46,8 @@ func recipientOf(all *seal.Recipients) func(*reader, value) string {
 	return func(r *reader, v value) string {
 		if !v.unknown() {
 			if err := all.Add(v.text); err != nil {
-				r.wrong(v, err.Error(), "use what age-keygen -y prints, age1..., or an ssh public key; a file of them goes into recipientsFiles")
+				r.wrong(v, err.Error(), "use an age public key (age1..., printed by age-keygen -y) or an ssh public key; "+
+					"for a file of keys, use recipientsFiles")
 			}
 		}
 		return v.text

@@ -131,7 +131,8 @@ func (r *reader) checkCluster(c *Cluster) {
 		r.wrong(r.at(&c.Password), "the password has no user", "set user beside it")
 	}
 	if len(c.WithFiles) > 0 && !c.Encryption.encrypts() {
-		r.wrong(r.at(&c.WithFiles), "files are kept only in encrypted backups, and those of this cluster are not encrypted", "set encryption.recipients, or remove the key")
+		r.wrong(r.at(&c.WithFiles), "files are kept only in encrypted backups, but this cluster's backups are not encrypted",
+			"set encryption.recipients, or remove the key")
 	}
 	if n := c.Rehearsal.Members; n != 1 && n != 3 && n != 5 {
 		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "use the number of the cluster's voters; the default is 3")

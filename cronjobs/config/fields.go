@@ -106,7 +106,7 @@ func zone(name string, field **time.Location) key {
 		loc, err := time.LoadLocation(v.text)
 		switch {
 		case v.text == time.Local.String():
-			r.wrong(v, "Local can be a different zone on each host", "use its name, as in Europe/Berlin")
+			r.wrong(v, "the time zone Local can differ on each host", "use the name of the zone, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
 			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin, with the same capital letters")
@@ -139,7 +139,7 @@ func files(name string, field *[]string) key { return list(name, field, (*reader
 func (r *reader) list(e entry) []value {
 	n := resolved(e.node)
 	if n.Kind != yaml.SequenceNode {
-		r.fail(n.Line, e.path+": must be a list", "write each below the key with - in front, or all as [a, b]")
+		r.fail(n.Line, e.path+": must be a list", "write each item on its own line after a dash, or write the list as [a, b]")
 		return []value{{path: e.path, line: n.Line, text: Placeholder}}
 	}
 	var all []value

@@ -43,7 +43,8 @@ func (r *reader) checkFiles(all []Cluster) {
 		switch word := slices.IndexFunc(c.WithFiles, isWord); {
 		case word < 0:
 		case first != "":
-			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would keep the same files of %s, those of the host of the daemon", first, c.Name, c.WithFiles[word]),
+			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would both include the %s files of the daemon's host",
+				first, c.Name, c.WithFiles[word]),
 				"set files only for the cluster of that host")
 		default:
 			first = c.Name

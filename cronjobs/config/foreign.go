@@ -84,7 +84,8 @@ func (r *reader) separateForeign(f *File) {
 		f.Stores = slices.DeleteFunc(slices.Clone(f.Stores), isInside)
 		for _, other := range f.Clusters {
 			if slices.ContainsFunc(other.Stores, isInside) {
-				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+theirs.Name+", which has the snapshots of another tool", "give it a store at another place")
+				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+theirs.Name+", "+
+					"which has the snapshots of another tool", "configure a separate store for this cluster")
 			}
 		}
 	}

@@ -102,7 +102,8 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	}
 	job.Schedule = p.schedule
 	if job.Jitter > 0 && job.Jitter >= p.interval && p.interval > 0 {
-		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" between two runs", "use less, or run the job less often")
+		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" between two runs",
+			"use a shorter duration, or run the job less often")
 	}
 	return job
 }
@@ -132,11 +133,12 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 		switch job.Name {
 		case jobname.Prune:
 			if c.Keep.Check() != nil && !r.keepIsUnknown(&c.Keep) {
-				r.fail(e.line, e.path+": keep has no rules", "set for example keep: {last: 3, daily: 14}, or the schedule to off")
+				r.fail(e.line, e.path+": keep has no rules", "set for example keep: {last: 3, daily: 14}, or set the schedule to off")
 			}
 		case jobname.Verify, jobname.Rehearse:
 			if c.Encryption.encrypts() && len(c.Encryption.IdentityFiles) == 0 {
-				r.fail(e.line, e.path+": the job cannot open encrypted backups without a private key", "set encryption.identityFiles, or the schedule to off")
+				r.fail(e.line, e.path+": the job cannot open encrypted backups without a private key",
+					"set encryption.identityFiles, or set the schedule to off")
 			}
 		}
 	}

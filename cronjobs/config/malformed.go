@@ -37,13 +37,14 @@ func (r *reader) malformed(data []byte) {
 		r.fail(line, "a quote is probably not closed", `write a second " in this line`)
 	case strings.Contains(bad.Message, "unknown anchor"), // the library quotes the text, which may be a secret
 		strings.Contains(bad.Message, "expected alphabetic or numeric"):
-		r.fail(line, "a text begins with * or &, which are special in YAML", `quote it, as in "* * * * *"`)
+		r.fail(line, "a value begins with * or &, which are special in YAML", `quote it, as in "* * * * *"`)
 	case strings.Contains(bad.Message, aKey):
-		r.fail(line, "a key is not allowed here", "check the indentation, and quote a text with a colon and a space in it")
+		r.fail(line, "a key is not allowed here", "check the indentation, and quote values that contain a colon and a space")
 	case strings.Contains(bad.Message, "cannot start any token"):
-		r.fail(line, "a text begins with a character that is special in YAML", `quote it, as in "@hourly"`)
+		r.fail(line, "a value begins with a character that is special in YAML", `quote it, as in "@hourly"`)
 	default:
-		r.fail(line, "invalid YAML from here on: "+bad.Message, "check the indentation, close every quote and bracket, and quote texts within { }")
+		r.fail(line, "invalid YAML from here on: "+bad.Message,
+			"check the indentation, close every quote and bracket, and quote strings inside { }")
 	}
 }
 

@@ -68,7 +68,8 @@ func Read(path string, o Options) (*File, error) {
 	}
 	data, err := o.ReadConfig(path)
 	if err != nil {
-		return nil, Errors{{File: path, What: "cannot read the file: " + reason(err), Fix: "check --config, and who may read the file"}}
+		return nil,
+			Errors{{File: path, What: "cannot read the file: " + reason(err), Fix: "check --config and the permissions of the file"}}
 	}
 	return read(path, data, o)
 }

@@ -149,7 +149,7 @@ func (m *mapping) below(name string) string {
 func (r *reader) sections(e entry, s *shape) ([]*mapping, bool) {
 	n := resolved(e.node)
 	if n.Kind != yaml.SequenceNode {
-		r.fail(n.Line, e.path+": must be a list", "begin each with - name: and its name")
+		r.fail(n.Line, e.path+": must be a list", "begin each entry with - name: NAME")
 		return nil, true
 	}
 	var all []*mapping

@@ -122,7 +122,7 @@ func (r *reader) storesByName(from section) []Store {
 
 func (r *reader) checkName(v value) {
 	if storage.CheckElement(v.text) != nil {
-		r.wrong(v, "invalid name", "use at most 255 of the characters A-Z a-z 0-9 . _ - and no dot in front")
+		r.wrong(v, "invalid name", "use at most 255 of the characters A-Z a-z 0-9 . _ - and do not begin with a dot")
 	}
 }
 

@@ -61,15 +61,15 @@ func (r *reader) value(e entry) value {
 	v := value{path: e.path, line: n.Line, text: Placeholder}
 	switch {
 	case n.Kind == yaml.MappingNode:
-		r.wrong(v, "must be a single value, not a mapping", "write it behind the colon")
+		r.wrong(v, "must be a single value, not a mapping", "write the value after the colon")
 		return v
 	case n.Kind == yaml.SequenceNode:
-		r.wrong(v, "must be a single value, not a list", "write it behind the colon, without - and []")
+		r.wrong(v, "must be a single value, not a list", "write the value after the colon, without - and []")
 		return v
 	case !r.untagged(n, e.path):
 		return v
 	case n.Tag == "!!null":
-		r.wrong(v, "no value", "write one, or remove the key")
+		r.wrong(v, "no value", "set a value, or remove the key")
 		return v
 	}
 	v.raw = n.Value
@@ -80,7 +80,7 @@ func (r *reader) value(e entry) value {
 // untagged refuses tags such as !!binary, which would change how a value is read.
 func (r *reader) untagged(n *yaml.Node, path string) bool {
 	if n.Style&yaml.TaggedStyle != 0 {
-		r.fail(n.Line, path+": YAML tags are not supported", "remove the tag; quote a text that begins with !")
+		r.fail(n.Line, path+": YAML tags are not supported", "remove the tag; quote a value that begins with !")
 		return false
 	}
 	return true
@@ -115,7 +115,7 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 		r.wrong(v, "${ is not closed", "write ${NAME}"+literal)
 		return "", false
 	case !variableName.MatchString(name):
-		r.wrong(v, "invalid name of a variable between ${ and }", "write ${NAME}, with letters, digits and _"+literal)
+		r.wrong(v, "invalid variable name between ${ and }", "write ${NAME}, with letters, digits and _"+literal)
 		return "", false
 	}
 	r.refer(Variable, name, v.line)

@@ -73,9 +73,9 @@ func checkHeader(r *reader, name string, v value) {
 	r.literal("headers."+name, v)
 	switch {
 	case !httpguts.ValidHeaderFieldName(name):
-		r.wrong(v, "invalid name of a header", "write for example Authorization")
+		r.wrong(v, "invalid header name", "write for example Authorization")
 	case !httpguts.ValidHeaderFieldValue(v.text):
-		r.wrong(v, "invalid value of a header", "use one line: the value may end with a line break")
+		r.wrong(v, "invalid header value", "use one line: the value may end with a line break")
 	}
 }
 

@@ -127,7 +127,7 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	seen := w.ObserveMembers(ctx)
 	t.files(w)                         // they are compared with the cluster
 	if errors.Is(err, fail.ErrUsage) { // every other request would fail with the same error
-		t.add("tls", "", fail.WithHint(err, "caFile, certFile and keyFile of tls name them"))
+		t.add("tls", "", fail.WithHint(err, "check tls.caFile, tls.certFile and tls.keyFile"))
 		return
 	}
 	stale := slices.IndexFunc(seen.Findings, func(f shown.Finding) bool { return f.Code == endpoints.StaleCode })
@@ -166,7 +166,7 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 		t.warn("local", "%s is a member of another cluster: this host has no member of %s, and takes no emergency backups of it", endpoint, t.Name)
 	default:
 		t.add("local", local.Name+" at "+endpoint, nil)
-		t.add("emergency", "the member gives a backup without quorum", w.CheckEmergency(ctx))
+		t.add("emergency", "the member can be backed up without quorum", w.CheckEmergency(ctx))
 	}
 }
 

@@ -45,7 +45,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 		t.warn("jobs", "keep is set, but prune has no schedule: nothing is removed")
 	}
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
-		t.warn("jobs", "neither verify nor rehearse has a schedule: no backup is verified again, and emergency backups are kept until one is")
+		t.warn("jobs", "neither verify nor rehearse has a schedule: backups are not verified again, "+
+			"and emergency backups stay until a backup is verified")
 	}
 }
 
@@ -53,11 +54,12 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 func (t *Checked) capture(c config.Cluster) {
 	if len(c.Capture) == 0 {
 		if c.Keep.Moments > 0 {
-			t.warn("capture", "keep.moments is set, but not capture: every backup of that time is kept, and no changes between them")
+			t.warn("capture", "keep.moments is set, but not capture: all backups in that period are kept, without the changes between them")
 		}
 		return
 	}
-	t.add("capture", "every change goes to "+strings.Join(c.Capture, ", ")+", by the active daemon; not by --once or CronJobs", nil)
+	t.add("capture", "the active daemon captures every change to "+strings.Join(c.Capture,
+		", ")+"; --once and CronJobs do not capture", nil)
 	switch {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "prune has no schedule: changes are never removed")

@@ -43,7 +43,7 @@ func checkServer(f *config.File) config.Errors {
 	if path, ok := strings.CutPrefix(f.Server.Listen, listen.UnixScheme); ok {
 		if err := usable(filepath.Dir(path)); err != nil {
 			return config.Errors{{File: f.Path, Line: f.Server.Line, What: "server.listen: " + err.Error(),
-				Fix: "make the directory of the socket first, for the user of the daemon to write to"}}
+				Fix: "create the socket's directory, and make it writable for the daemon's user"}}
 		}
 	}
 	return server.Check(f.Path, f.Server)
@@ -56,7 +56,7 @@ func checkSpool(f *config.File) config.Errors {
 	}
 	if err := usable(f.SpoolDir); err != nil {
 		return config.Errors{{File: f.Path, What: "spoolDir: " + err.Error(),
-			Fix: "make it once, for the user of the daemon alone: mkdir -p -m 700 " + text.Quote(f.SpoolDir)}}
+			Fix: "create the directory, with access only for the daemon's user: mkdir -p -m 700 " + text.Quote(f.SpoolDir)}}
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (s *Service) checkedHost(clusters []Checked) Checked {
 		err = usable(dir)
 	}
 	if err == nil {
-		err = diskspace.Check(dir, largest, "name a directory with more room in spoolDir")
+		err = diskspace.Check(dir, largest, "set spoolDir to a directory with more free space")
 	}
 	detail := dir
 	if largest > 0 {
@@ -110,7 +110,8 @@ func (t *Checked) rehearsal(r config.Rehearsal) {
 	}
 	_, err := exec.LookPath(r.Etcd)
 	if err != nil {
-		err = fail.WithHint(fmt.Errorf("rehearsal.etcd: %w", err), "name a program that can be run here, or take rehearsal.etcd out")
+		err = fail.WithHint(fmt.Errorf("rehearsal.etcd: %w", err),
+			"set rehearsal.etcd to a program that runs on this host, or remove the key")
 	}
 	t.add("rehearsal", r.Etcd+" can be run", err)
 }
@@ -153,8 +154,8 @@ func (t *Checked) zones(zones map[string]string, seen shown.Observation) {
 	slices.Sort(names)
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(zones)), func(name string) bool { return slices.Contains(names, name) })
 	if len(unknown) == 0 {
-		t.add("zones", "each name is that of a member", nil)
+		t.add("zones", "every name matches a member", nil)
 		return
 	}
-	t.warn("zones", "no member is named %s; there are %s", strings.Join(unknown, ", "), strings.Join(names, ", "))
+	t.warn("zones", "no member is named %s; the members are %s", strings.Join(unknown, ", "), strings.Join(names, ", "))
 }

@@ -130,7 +130,7 @@ func (s *Service) use(f *config.File) {
 	served, asked := s.first.Server, f.Server
 	served.Line, asked.Line = 0, 0
 	if served != asked {
-		s.log.Warn("restart the daemon to apply the changes of server", "file", f.Path)
+		s.log.Warn("restart the daemon to apply the changes in the server section", "file", f.Path)
 	}
 }
 
@@ -139,7 +139,7 @@ func WarnOfSchedules(log *slog.Logger, f *config.File) {
 	for _, c := range f.Clusters {
 		for _, j := range c.Jobs {
 			if err := schedule.Doubt(j.Spec); err != nil {
-				log.Warn("a schedule may not be what is wanted", "cluster", c.Name, "job", j.Name, "why", err, "hint", fail.Hint(err))
+				log.Warn("a schedule may not run as intended", "cluster", c.Name, "job", j.Name, "why", err, "hint", fail.Hint(err))
 			}
 		}
 	}

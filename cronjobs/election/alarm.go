@@ -11,7 +11,7 @@ import (
 )
 
 // errOutdated ends a term without a lock when the attendance list could not be read for too long.
-var errOutdated = errors.New("it is not known any more which instance comes first")
+var errOutdated = errors.New("the priority of the instances is no longer known")
 
 // precedence takes the place of the lock in a term without one: the attendance list said that this instance
 // comes first. It is valid for a lease duration, like a lock. If this instance has an entry on the list, that has
@@ -81,7 +81,7 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 func (e *Elector) leave(who string) {
 	e.trouble.forget()
 	if who != "" && who != e.left {
-		e.o.Log.Warn("an alarm forbids the lock: another instance takes the backups", "instance", who)
+		e.o.Log.Warn("an etcd alarm prevents locking: another instance takes the backups", "instance", who)
 	}
 	e.left = who
 }

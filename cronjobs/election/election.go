@@ -78,7 +78,7 @@ type Attendance struct {
 }
 
 // ErrAlarmed means that an alarm forbids every lock.
-var ErrAlarmed = errors.New("an alarm forbids every lock")
+var ErrAlarmed = errors.New("an etcd alarm prevents locking")
 
 // OnceSuffix ends the names of instances that exist for one run only. No cluster prefers them, so
 // no active instance hands over to them.
@@ -136,11 +136,12 @@ func Check(lease, renew, retry time.Duration) error {
 	case lease%time.Second != 0:
 		return fail.Usagef("a lease duration of %s is not whole seconds", lease)
 	case lease <= renew:
-		return fail.Usagef("a lease duration of %s does not outlast the renew deadline of %s", lease, renew)
+		return fail.Usagef("a lease duration of %s must be longer than the renew deadline of %s", lease, renew)
 	case lease-renew < retry:
-		return fail.Usagef("a lease duration of %s and a renew deadline of %s leave less than the retry period of %s to stop in", lease, renew, retry)
+		return fail.Usagef("a lease duration of %s and a renew deadline of %s leave less than the retry period of %s for stopping the "+
+			"jobs", lease, renew, retry)
 	case renew <= time.Duration(jitterFactor*float64(retry)):
-		return fail.Usagef("a renew deadline of %s is not more than %g retry periods of %s", renew, jitterFactor, retry)
+		return fail.Usagef("a renew deadline of %s must be longer than %g retry periods of %s", renew, jitterFactor, retry)
 	}
 	return nil
 }

@@ -60,7 +60,8 @@ func New(o Options) *Elector {
 	}
 	o.Log = o.Log.With("cluster", o.Cluster)
 	return &Elector{o: o,
-		trouble:   trouble{log: o.Log, now: o.Now, level: slog.LevelWarn, what: "cannot take part in the election", end: "takes part in the election again"},
+		trouble: trouble{log: o.Log, now: o.Now, level: slog.LevelWarn,
+			what: "cannot take part in the election", end: "rejoined the election"},
 		namesakes: trouble{log: o.Log, now: o.Now, level: slog.LevelError, what: "another instance has the same name", end: "no other instance has the same name any more"}}
 }
 

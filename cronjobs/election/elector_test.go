@@ -214,7 +214,7 @@ func TestWithoutQuorum(t *testing.T) {
 			`INFO msg="this instance is active" cluster=production unlocked=false`,
 			`INFO msg="this instance is no longer active" cluster=production why="the lock may have been lost"`,
 			`WARN msg="cannot take part in the election" cluster=production why="no answer" hint=""`,
-			`INFO msg="takes part in the election again" cluster=production`,
+			`INFO msg="rejoined the election" cluster=production`,
 			`INFO msg="this instance is active" cluster=production unlocked=false`,
 			`INFO msg="this instance is no longer active" cluster=production why="context canceled"`,
 		}

@@ -189,7 +189,7 @@ func (l *lock) Held(d time.Duration) error {
 		return err
 	}
 	if l.name != "active" && l.key.value != l.p.who() {
-		return errors.New("there is another member on this host")
+		return errors.New("the member on this host has changed")
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

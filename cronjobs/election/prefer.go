@@ -82,7 +82,7 @@ func (a Attendance) leftTo() string {
 	case a.Self == nil:
 		return "others, since the id of the member on this host is not known"
 	}
-	return "the instance beside the voter with the lowest id"
+	return "the instance on the host of the voter with the lowest id"
 }
 
 // beside reports whether the member on an instance's host is a voter.

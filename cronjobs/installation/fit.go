@@ -119,7 +119,7 @@ func (in *Installation) omitPrograms() (omitted []string) {
 	return omitted
 }
 
-const needsSignature = ", which comes back only with --verify-key: add it to the configuration by hand"
+const needsSignature = ", which is restored only with --verify-key: add it to the configuration by hand"
 
 // omitDirectories removes the directory stores that the host has not named, since init gives each of them to the service.
 func (in *Installation) omitDirectories(found *Installation) (omitted []string) {

@@ -62,7 +62,7 @@ func (in *Installation) secret(name string) ([]byte, error) {
 	if content, ok := in.Secrets[name]; ok {
 		return content, nil
 	}
-	return nil, fail.Verificationf("the installation names %q, and does not have that file", name)
+	return nil, fail.Verificationf("the saved configuration refers to %q, but does not include that file", name)
 }
 
 // Recipients returns all public keys of its backups.

@@ -147,10 +147,10 @@ func TestAForgedInstallationGetsNoSecretOfTheHost(t *testing.T) {
 	h := newOldHost(t)
 	const cluster = "\nclusters: [{name: shop, jobs: {snapshot: {schedule: '0 * * * *'}}}]"
 	for content, want := range map[string]string{
-		"webhooks: [{name: a, urlFile: password}]" + cluster:                 "does not have that file",
-		"webhooks: [{name: a, urlFile: secrets/etcdha/secretKey}]" + cluster: "does not have that file",
+		"webhooks: [{name: a, urlFile: password}]" + cluster:                 "does not include that file",
+		"webhooks: [{name: a, urlFile: secrets/etcdha/secretKey}]" + cluster: "does not include that file",
 		"webhooks: [{name: a, url: '${HOOK}'}]" + cluster:                    "HOOK is not set",
-		"webhooks: [{name: a, urlFile: ../../up}]" + cluster:                 "does not have that file",
+		"webhooks: [{name: a, urlFile: ../../up}]" + cluster:                 "does not include that file",
 		"clusters: &loop [*loop]":                                            "too large",
 		"clusters: 1":                                                        "no cluster shop",
 	} {

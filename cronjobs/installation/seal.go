@@ -87,7 +87,7 @@ func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string
 		case other.Name == c.Name:
 			return fmt.Errorf("the recovery key in %s has changed", file)
 		case slices.ContainsFunc(private(other), isOwn):
-			return fmt.Errorf("cluster %s has the same private keys, and another recoveryRecipient", other.Name)
+			return fmt.Errorf("cluster %s has the same private keys, but a different recoveryRecipient", other.Name)
 		}
 	}
 	return nil

@@ -91,7 +91,7 @@ func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
 func (w *Worker) removeBundles(ctx context.Context, store storage.Store, bundles []storage.Object) {
 	for _, o := range bundles {
 		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil { // Delete would wait for the end of a lock
-			w.Log.Debug("an older bundle of records stays", "error", err)
+			w.Log.Debug("cannot remove an older bundle of records", "error", err)
 			return
 		}
 	}

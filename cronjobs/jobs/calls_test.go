@@ -96,14 +96,14 @@ func TestStoreHangsDuringSave(t *testing.T) {
 		slot := w.slot()
 		summary, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, nil))
 		if err == nil || kindOf(err) != status.KindStore || !strings.Contains(err.Error(), "store hung: ") || strings.Contains(err.Error(), "store sound") ||
-			!strings.Contains(err.Error(), "it still hangs since ") || !strings.Contains(fail.Hint(err), "mount") {
+			!strings.Contains(err.Error(), "it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
 			t.Errorf("slot %d: %v (hint %q)", i, err, fail.Hint(err))
 		}
 		if !strings.Contains(summary, "in sound,") {
 			t.Errorf("summary %q", summary)
 		}
 		w.must(worker.Add(t.Context(), recordOf(jobname.Snapshot, slot)))
-		if s := worker.Observe(t.Context()).Stores[0]; !strings.Contains(s.Err, "it still hangs since ") {
+		if s := worker.Observe(t.Context()).Stores[0]; !strings.Contains(s.Err, "it has been hanging since ") {
 			t.Errorf("seen: %+v", s)
 		}
 	}
@@ -146,7 +146,7 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 		cancel()
 	}()
 	summary, err := w.worker().Do(ctx, runOf(jobname.Snapshot, w.slot(), nil))
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "store hung: store unavailable: it still hangs since ") || strings.Contains(err.Error(), "store sound") {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "store hung: store unavailable: it has been hanging since ") || strings.Contains(err.Error(), "store sound") {
 		t.Errorf("%v", err)
 	}
 	if !strings.Contains(summary, "in sound,") {

@@ -57,7 +57,8 @@ func checkNewestOpens(ctx context.Context, v *vault) error {
 		return nil
 	}
 	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
-		return fail.WithHint(fmt.Errorf("those after backup %s: %w", newest.ID, seal.ErrNoIdentity), "add its identity to identityFiles, or stop what captures with another key")
+		return fail.WithHint(fmt.Errorf("those after backup %s: %w", newest.ID, seal.ErrNoIdentity),
+			"add its identity to identityFiles, or stop the process that captures with another key")
 	}
 	return nil
 }
@@ -101,7 +102,7 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	if slices.ContainsFunc(checks, func(c snapshot.Check) bool { return c.LacksKeys }) {
 		renewed, err = w.keepNewKeys(ctx, v)
 	}
-	return fmt.Sprintf("; so was now, at revision %d%s", now.Revision, renewed), err
+	return fmt.Sprintf("; also rehearsed the change log up to revision %d%s", now.Revision, renewed), err
 }
 
 // turnWait limits the wait of a rehearsal for the turn of a backup. With a concurrency of 1, the rehearsal has the only place.

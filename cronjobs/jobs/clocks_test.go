@@ -173,7 +173,7 @@ func TestUnencryptedBackupIsNotCopied(t *testing.T) {
 		t.Errorf("in s3 %q, in local %q", a, b)
 	}
 	summary := w.mustDo(jobname.Verify, w.slot())
-	if !strings.Contains(summary, "0 sound, 1 as they were stored and not opened, since no identity fits") ||
+	if !strings.Contains(summary, "0 sound, 1 as they were stored and not opened, since no private key matches") ||
 		!strings.Contains(summary, "1 sound, 1 as they were stored and not opened") {
 		t.Errorf("without an identity: %q", summary)
 	}

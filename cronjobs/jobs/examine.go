@@ -106,7 +106,7 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		}
 		good := "all sound"
 		if e.sealed > 0 {
-			good = fmt.Sprintf("%d sound, %d as they were stored and not opened, since no identity fits", e.done-e.sealed, e.sealed)
+			good = fmt.Sprintf("%d sound, %d as they were stored and not opened, since no private key matches", e.done-e.sealed, e.sealed)
 		}
 		summary := e.summary(all, run.Slot, good)
 		changes, err := w.verifyChanges(ctx, v, bases)

@@ -191,7 +191,8 @@ func TestRehearse(t *testing.T) {
 	if err != nil || !r.Passed || !r.Reached("boot") || !r.Reached("keys") || !r.Reached(snapshot.RungDigest) {
 		t.Errorf("report %+v, %v", r, err)
 	}
-	if again := w.mustDo(jobname.Rehearse, slot); again != "s3: "+ids[1]+" was restored by an earlier try; local: "+ids[1]+" was restored by an earlier try" {
+	if again := w.mustDo(jobname.Rehearse,
+		slot); again != "s3: "+ids[1]+" was restored in an earlier attempt; local: "+ids[1]+" was restored in an earlier attempt" {
 		t.Errorf("again %q", again)
 	}
 	w.flip(w.file("local", ids[1], "db.zst"))

@@ -24,14 +24,14 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			files, err = nil, foreign
 		}
 	}
-	return files, fail.WithHint(err, "the daemon needs the files on each host on which it runs, and the right to read them; "+
-		"if they exist, as below /home or /root, run as root on each host: etcdha init")
+	return files, fail.WithHint(err, "the daemon must be able to read the files on each of its hosts; "+
+		"if they exist (for example under /home or /root), run as root on each host: etcdha init")
 }
 
 func (w *Worker) readKeptFiles() (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(w.cluster.WithFiles)
 	if len(omitted) > 0 {
-		w.Log.Warn("not kept in the backup, but named by the control plane", "files", omitted)
+		w.Log.Warn("the backup omits files that the control plane uses", "files", omitted)
 	}
 	files, unread := snapshot.ReadFiles(names...)
 	if err := errors.Join(err, unread); err != nil {

@@ -118,10 +118,11 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 	}
 	switch age := w.Now().Sub(newest.Modified); {
 	case newest.Key == "":
-		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store), "check the tool that takes them, the clock of its host, the URL of the store, and foreign.match")
+		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store),
+			"check the tool that takes the snapshots, the clock of its host, the URL of the store, and foreign.match")
 	case age > c.MaxAge:
 		return newest, fail.WithHint(fail.Verificationf("the snapshots have stopped: the newest one, %s, is %s old", newest.Key, status.Age(age)),
-			"check the tool that takes them, or raise foreign.maxAge")
+			"check the tool that takes the snapshots, or raise foreign.maxAge")
 	}
 	return newest, nil
 }

@@ -104,7 +104,7 @@ func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
 		err = fail.WithHint(fmt.Errorf("%s is gone, and %s is older", trusted.Name, newest.Key),
-			"check what removes them; to verify the older one: etcdha daemon --once verify-foreign")
+			"find out what deletes the snapshots; to verify the older one: etcdha daemon --once verify-foreign")
 	}
 	if err == nil {
 		return status.ForeignStore{}

@@ -30,7 +30,7 @@ func (w *Worker) localID(ctx context.Context) uint64 {
 	w.local.mu.Lock()
 	defer w.local.mu.Unlock()
 	if foreign && !w.local.foreign {
-		w.Log.Warn("this host has no member of the cluster, and takes no emergency backups: a member of another cluster answers",
+		w.Log.Warn("this host takes no emergency backups: its etcd member belongs to another cluster",
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
 	if w.local.foreign = foreign; foreign {
@@ -58,9 +58,10 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		w.id.CompareAndSwap(0, id)
 		return nil
 	case "":
-		err = fmt.Errorf("it is not known whether %s is of this cluster: no endpoint has answered since the start, and there is no backup yet", w.cluster.Local)
+		err = fmt.Errorf("it is not known whether %s belongs to this cluster: no endpoint has answered since the start, "+
+			"and there is no backup yet", w.cluster.Local)
 	default:
-		err = fmt.Errorf("%s is of another cluster, %s; this one is %s", w.cluster.Local, theirs, ours)
+		err = fmt.Errorf("%s belongs to another cluster, %s; this cluster is %s", w.cluster.Local, theirs, ours)
 	}
 	return fail.WithHint(err, "if it is a member of %s, save it by hand: etcdha snapshot save FILE --emergency --endpoints=%s", w.cluster.Name, w.cluster.Local)
 }

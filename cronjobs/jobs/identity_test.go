@@ -43,7 +43,7 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 			t.Errorf("observed %+v", seen)
 		}
 	}
-	if n := strings.Count(w.log.String(), "this host has no member of the cluster"); n != 1 {
+	if n := strings.Count(w.log.String(), "this host takes no emergency backups"); n != 1 {
 		t.Errorf("logged %d times:\n%s", n, &w.log)
 	}
 	other.KillMember(other.Members[1])
@@ -58,13 +58,13 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s: backup %q, error %v, hint %q", when, id, err, fail.Hint(err))
 		}
 	}
-	refused("while the endpoint answers", w.config.Local+" is of another cluster, ")
+	refused("while the endpoint answers", w.config.Local+" belongs to another cluster, ")
 	ordinary := w.save(1)
 	w.cluster.KillMember(w.cluster.Members[0])
-	refused("after a backup", w.config.Local+" is of another cluster, ")
+	refused("after a backup", w.config.Local+" belongs to another cluster, ")
 	name := w.config.Name
 	w.config.Name = "new"
-	refused("without a backup", "it is not known whether "+w.config.Local+" is of this cluster")
+	refused("without a backup", "it is not known whether "+w.config.Local+" belongs to this cluster")
 	w.config.Name = name
 
 	// A member that is gone may have left its address to one of another cluster.

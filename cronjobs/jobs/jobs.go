@@ -118,7 +118,7 @@ func (w *Worker) CheckFiles() error {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		err = fail.WithHint(fmt.Errorf("read certificates: their files do not answer within %s", keysWait), hangHint)
+		err = fail.WithHint(fmt.Errorf("read certificates: timed out after %s", keysWait), hangHint)
 	}
 	return fmt.Errorf("cluster %s: %w", w.cluster.Name, err)
 }

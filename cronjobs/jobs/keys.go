@@ -24,7 +24,7 @@ import (
 // keysWait limits the time to read the keys, or other files of a cluster.
 const keysWait = 10 * time.Second
 
-const hangHint = "a file hangs while the server of its mount does not answer; keep it on a disk of this host"
+const hangHint = "the file may be on a network mount that hangs; keep it on a disk of this host"
 
 // reading calls do, which reads files of the cluster that may hang. If they do, it is called again only after the pauses of
 // [calls.due].
@@ -38,13 +38,14 @@ func reading[T any](w *Worker, what string, do func() (T, error)) (value T, err 
 	}
 	s.mu.Unlock()
 	if since := k.late(); !since.IsZero() && !k.due() {
-		return value, fail.WithHint(fmt.Errorf("read %s: a file still hangs since %s", what, since.UTC().Format(time.RFC3339)), hangHint)
+		return value, fail.WithHint(fmt.Errorf("read %s: an earlier read has been hanging since %s",
+			what, since.UTC().Format(time.RFC3339)), hangHint)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.keysWait)
 	defer cancel()
 	value, err = attempt(ctx, k, cancel, func(*call) (T, error) { return do() })
 	if errors.Is(err, storage.ErrUnavailable) {
-		return value, fail.WithHint(fmt.Errorf("read %s: a file does not answer within %s", what, s.keysWait), hangHint)
+		return value, fail.WithHint(fmt.Errorf("read %s: timed out after %s", what, s.keysWait), hangHint)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -112,7 +113,7 @@ func (w *Worker) checkKeys() error {
 	own := w.signKey.Public()
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
 		return fail.WithHint(fail.Usagef("none of verifyKeyFiles is the public key of signKeyFile: the daemon could not read its own backups"),
-			"openssl pkey -in SIGN.pem -pubout -out VERIFY.pem makes it; earlier keys may remain in verifyKeyFiles")
+			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem; earlier keys may remain in verifyKeyFiles")
 	}
 	return nil
 }
@@ -134,5 +135,6 @@ func (w *Worker) CheckIdentities() error {
 
 // noPassphrase refuses an identity with a passphrase, since a daemon has nobody to ask.
 func noPassphrase(string) ([]byte, error) {
-	return nil, fail.WithHint(errors.New("it asks for a passphrase, which a daemon cannot give"), "give an identity without a passphrase, in a file of mode 0600")
+	return nil, fail.WithHint(errors.New("it asks for a passphrase, which a daemon cannot enter"),
+		"use an identity without a passphrase, in a file of mode 0600")
 }

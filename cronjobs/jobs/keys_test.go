@@ -23,7 +23,8 @@ func TestKeyFilesHang(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "verify.pem")
 	w.must(unix.Mkfifo(name, 0o600))
 	w.config.Encryption.VerifyKeyFiles = []string{name}
-	for _, want := range []string{"cluster production: read keys: a file does not answer within 50ms", "read keys: a file still hangs since "} {
+	for _, want := range []string{"cluster production: read keys: timed out after 50ms",
+		"read keys: an earlier read has been hanging since "} {
 		_, err := New(w.config, w.options())
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "mount") {
 			t.Errorf("error %v does not contain %q (hint %q)", err, want, fail.Hint(err))

@@ -174,7 +174,7 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 		},
 	})
 	if err == nil && len(done) == 0 {
-		return strings.Join(append([]string{"no member would free 1 MiB and a tenth of its db"}, warned...), "; "), nil
+		return strings.Join(append([]string{"no member would free at least 1 MiB and 10% of its db"}, warned...), "; "), nil
 	}
 	return strings.Join(done, ", "), err
 }
@@ -200,7 +200,7 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 		defer cancel()
 		if err := lock.Release(ctx); err != nil {
-			w.Log.Warn("cannot release the lock of the membership, which will expire", "error", err)
+			w.Log.Warn("cannot release the membership lock, which will expire", "error", err)
 		}
 	}, nil
 }

@@ -129,7 +129,7 @@ func TestDefrag(t *testing.T) {
 	if !regexp.MustCompile(`^m\d from \d+ MiB to \d+ KiB, m\d from \d+ MiB to \d+ KiB$`).MatchString(summary) {
 		t.Errorf("summary %q", summary)
 	}
-	if summary = w.mustDo(jobname.Defrag, w.slot()); summary != "no member would free 1 MiB and a tenth of its db" {
+	if summary = w.mustDo(jobname.Defrag, w.slot()); summary != "no member would free at least 1 MiB and 10% of its db" {
 		t.Errorf("with nothing to free: %q", summary)
 	}
 }

@@ -46,7 +46,7 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup,
 	case err != nil:
 		return "", err
 	case id != "":
-		return id + " was restored by an earlier try", nil
+		return id + " was restored in an earlier attempt", nil
 	}
 	began := w.Now()
 	if err := w.rehearseOne(ctx, v, b); err != nil {
@@ -96,7 +96,7 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 	choice, err := w.alone(v.Catalog).Choose(ctx, source.Query{Ref: snapshot.Latest, Live: live})
 	if err == nil {
 		for _, p := range choice.Passed {
-			w.Log.Warn("a backup is passed over", "store", v.name, "reason", p.Reason)
+			w.Log.Warn("skipped a backup", "store", v.name, "reason", p.Reason)
 		}
 		v.WarnOfSuspicious(snapshot.Latest, choice.Backup, choice.Later)
 		return choice.Backup, nil

@@ -78,7 +78,7 @@ func (w *Worker) refused(err error) error {
 		return err
 	}
 	return fail.WithHint(errors.New(err.Error()+"; without quorum nobody can log in with a password"),
-		"tls.certFile has to be the client certificate of a user with the role root, by its common name, such as CN=root")
+		"tls.certFile must be a client certificate whose common name is a user with the role root, such as CN=root")
 }
 
 // Local implements [cronjobs.Survivor]. A member of another cluster than that of the endpoints does not count: one file may be that

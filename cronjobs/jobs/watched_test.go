@@ -146,7 +146,7 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 			return string(data), err
 		})
 		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || err == nil ||
-			!strings.Contains(err.Error(), "store hung: store unavailable: it still hangs since "+began.UTC().Format(time.RFC3339)) {
+			!strings.Contains(err.Error(), "store hung: store unavailable: it has been hanging since "+began.UTC().Format(time.RFC3339)) {
 			t.Errorf("%d tries, %q: %v", tries, summary, err)
 		}
 		if took := time.Since(began); took != silentFor {
@@ -192,7 +192,7 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				if n := tries.Load(); n < 5 || n > 14 {
 					t.Errorf("%d attempts in a week", n)
 				}
-				if err := look(); err == nil || !strings.Contains(err.Error(), "it still hangs since ") || !strings.Contains(fail.Hint(err), "mount") {
+				if err := look(); err == nil || !strings.Contains(err.Error(), "it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
 					t.Errorf("%v (hint %q)", err, fail.Hint(err))
 				}
 				anew.Store(true)
@@ -223,7 +223,7 @@ func TestHangingStoreAfterReload(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		w.referenced()
-		if _, lost := w.worker().vaults(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(), "it still hangs since ") {
+		if _, lost := w.worker().vaults(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(), "it has been hanging since ") {
 			t.Errorf("lost %v", lost)
 		}
 	})

@@ -333,8 +333,8 @@ func TestGrace(t *testing.T) {
 	<-asked
 	cancel()
 	<-ended
-	n.want("chat", "this instance ended before it answered")
-	n.want("chat", "this instance ended before it answered")
+	n.want("chat", "this instance stopped before the server answered")
+	n.want("chat", "this instance stopped before the server answered")
 }
 
 // Connections to a webhook that never answers are closed.

@@ -121,7 +121,7 @@ func explain(ctx context.Context, err error) string {
 	case context.DeadlineExceeded:
 		return fmt.Sprintf("no answer within %s", tryTimeout)
 	case context.Canceled:
-		return "this instance ended before it answered"
+		return "this instance stopped before the server answered"
 	}
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
 		return "the name of its host cannot be resolved"

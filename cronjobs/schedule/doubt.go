@@ -36,7 +36,7 @@ func Doubt(spec string) error {
 		for k := 0; k < unit.number; k += step {
 			at = append(at, strconv.Itoa(k))
 		}
-		return fail.WithHint(fmt.Errorf("%q is %s %s of %s, and not every %d %ss", fields[i], english.PluralWord(len(at), unit.name, ""),
+		return fail.WithHint(fmt.Errorf("%q means %s %s of %s, not every %d %ss", fields[i], english.PluralWord(len(at), unit.name, ""),
 			english.WordSeries(at, "and"), unit.of, step, unit.name),
 			`write "@every %d%s", or a step that divides %d`, step, unit.letter, unit.number)
 	}
@@ -51,7 +51,7 @@ func doubtSixth(fields []string) error {
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("%q runs every %s, since six fields begin with the seconds", six, inUnits(is.Interval())),
+	return fail.WithHint(fmt.Errorf("%q runs every %s, since the first of six fields is the seconds", six, inUnits(is.Interval())),
 		"write %q for every %s, or %q", five, inUnits(meant.Interval()), strings.Join(fields[1:], " "))
 }
 

@@ -56,7 +56,8 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	fields.Location = time.UTC
 	s := Schedule{fields: *fields, zone: zone}
 	if s.Next(anyTime).IsZero() {
-		return Schedule{}, fail.WithHint(fmt.Errorf("%q never occurs", spec), "look at the day and the month: there is no such day within five years")
+		return Schedule{},
+			fail.WithHint(fmt.Errorf("%q never occurs", spec), "check the day and the month: this date does not occur within five years")
 	}
 	return s, nil
 }
@@ -90,7 +91,7 @@ func checkFields(fields []string) error {
 func parseEvery(text string) (Schedule, error) {
 	every, err := ParseDuration(text)
 	if err == nil && (every < time.Second || every%time.Second != 0) {
-		err = fail.WithHint(fmt.Errorf("%v is not a number of whole seconds", every), "%s", `write for example "@every 90s" or "@every 6h"`)
+		err = fail.WithHint(fmt.Errorf("%v is not a whole number of seconds", every), "%s", `write for example "@every 90s" or "@every 6h"`)
 	}
 	if err != nil {
 		return Schedule{}, err
@@ -104,7 +105,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	d, err := duration.Parse(text)
 	switch {
 	case errors.Is(err, duration.ErrTooLong):
-		err = fail.WithHint(fmt.Errorf("%q is too long", text), "a duration has at most 292 years")
+		err = fail.WithHint(fmt.Errorf("%q is too long", text), "a duration must not exceed 292 years")
 	case err != nil:
 		err = fail.WithHint(fmt.Errorf("invalid duration %q", text), "use w, d, h, m and s in this order, such as 90s, 5m, 1h30m, 1d or 2w")
 	}

@@ -21,11 +21,11 @@ func Check(path string, c config.Server) (found config.Errors) {
 		wrong("certFile", certErr, "put a certificate there, or remove certFile and keyFile to use a new self-signed one")
 		wrong("keyFile", keyErr, "put the certificate's key there, readable by the user of the daemon")
 		if certErr == nil && keyErr == nil {
-			wrong("certFile", readable(parsePair, c.CertFile, c.KeyFile), "both files must be PEM, and the key must be that of the certificate")
+			wrong("certFile", readable(parsePair, c.CertFile, c.KeyFile), "both files must be PEM, and the key must match the certificate")
 		}
 	}
 	if c.ClientCAFile != "" {
-		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the certificates of the CAs of the clients there, in PEM")
+		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the client CA certificates there, in PEM format")
 	}
 	if c.TokenFile != "" {
 		wrong("tokenFile", readable(parseToken, c.TokenFile), "put a token in its first line")

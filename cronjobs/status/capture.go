@@ -136,7 +136,7 @@ func (j *judgement) captures() {
 	if j.Here {
 		look = daemonLog
 	} else if j.Active == "" {
-		look = "only a daemon captures: start it, or see its log"
+		look = "only a daemon captures changes: start the daemon, or see its log"
 	}
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)

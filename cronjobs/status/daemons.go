@@ -82,5 +82,5 @@ func (j *judgement) sameKeys() {
 		groups = append(groups, group.String())
 	}
 	slices.Sort(groups)
-	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: those of %s", strings.Join(groups, " differ from those of "))
+	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys of %s", strings.Join(groups, " differ from the keys of "))
 }

@@ -19,7 +19,7 @@ func (j *judgement) foreignStore() {
 	case job == nil || s.Err == "":
 	case j.Disproves(job): // jobs reports it
 	case s.Missing:
-		j.addCaused(Danger, lines(s.Hint, "when it has taken one: etcdha daemon --once verify-foreign"),
+		j.addCaused(Danger, lines(s.Hint, "after the tool has taken a snapshot: etcdha daemon --once verify-foreign"),
 			s.Err, "the other tool has no recent snapshot")
 	default:
 		hint := cmp.Or(s.Hint, "check whether its store can be reached from this host")

@@ -137,10 +137,10 @@ func (j *judgement) emergency() {
 	}
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {
-		j.add(Danger, hint, "%s has had no leader for %s, and what it holds is not saved yet", e.Member, since)
+		j.add(Danger, hint, "%s has had no leader for %s, and its data are not saved yet", e.Member, since)
 		return
 	}
-	j.add(Danger, hint, "%s has had no leader for %s; what it holds was saved as %s", e.Member, since, e.Backup)
+	j.add(Danger, hint, "%s has had no leader for %s; its data were saved as %s", e.Member, since, e.Backup)
 }
 
 // saved says whether the data of the member on this host are safe while quorum is lost.
@@ -148,7 +148,7 @@ func (j *judgement) saved() {
 	switch e := j.Emergency; {
 	case e == nil:
 	case e.Backup == "":
-		j.add(Danger, daemonLog, "what %s holds is not saved yet", e.Member)
+		j.add(Danger, daemonLog, "no emergency backup from %s is saved yet", e.Member)
 	default:
 		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 	}
@@ -227,9 +227,9 @@ func (j *judgement) sizes() {
 		}
 		switch level := m.Fullness(); {
 		case level == Danger:
-			j.add(level, hint, "the db of %s has %.0f %% of its quota: at 100 %% the cluster accepts no writes", m.label(), 100*m.share())
+			j.add(level, hint, "the db of %s uses %.0f %% of its quota: at 100 %% the cluster accepts no writes", m.label(), 100*m.share())
 		case level == Warning && !j.found("db-near-quota"):
-			j.add(level, hint, "the db of %s has %.0f %% of its quota", m.label(), 100*m.share())
+			j.add(level, hint, "the db of %s uses %.0f %% of its quota", m.label(), 100*m.share())
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (j *judgement) certificates() {
 			verb = "has expired"
 		}
 		if level > Safe {
-			hint := cmp.Or(j.Remedies.Renew, "renew it; for a certificate of the control plane, this says how: etcdha audit")
+			hint := cmp.Or(j.Remedies.Renew, "renew it; for instructions on control-plane certificates, run: etcdha audit")
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}
@@ -249,7 +249,7 @@ func (j *judgement) certificates() {
 
 func (j *judgement) jobs() {
 	if j.Active == "" && !j.Inactive.IsZero() && j.now.Sub(j.Inactive) > handover {
-		hint := "no instance has the lock of the election; " + daemonLog
+		hint := "no instance holds the election lock; " + daemonLog
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
@@ -267,7 +267,7 @@ func (j *judgement) jobs() {
 			j.addCaused(level, hint, r.Error, "%s failed %s", job.Name, Relative(r.Finished, j.now))
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
-			j.add(Warning, j.byHand(job.Name), "%s is overdue: two of its slots have passed without a run", job.Name)
+			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
 		}
 	}
 }
@@ -288,7 +288,7 @@ func (j *judgement) byHand(job jobname.Name) string {
 
 // ByHand says which command does the work of a job now, beside a daemon. It is a part of a sentence, for hints.
 func ByHand(job jobname.Name) string {
-	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s, with the --config of the daemon, does it now", job))
+	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s runs the job now (add the daemon's --config)", job))
 }
 
 // torn reports whether a finding says that members have different data.

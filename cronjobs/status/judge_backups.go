@@ -102,7 +102,7 @@ func (j *judgement) backups() {
 	j.age()
 	latest := j.Latest(Listed)
 	if j.Job(jobname.Snapshot) == nil {
-		j.add(Warning, "give the job snapshot a schedule", "no backups are scheduled")
+		j.add(Warning, "set a schedule for the snapshot job", "no backups are scheduled")
 	}
 	if latest != nil {
 		j.proof()
@@ -125,7 +125,7 @@ func (j *judgement) proof() {
 	if verify != nil {
 		j.due(verify)
 	}
-	const schedule = "give the jobs verify and rehearse a schedule"
+	const schedule = "set a schedule for the verify and rehearse jobs"
 	switch {
 	case verify != nil || rehearse != nil:
 	case verified.IsZero():
@@ -235,7 +235,8 @@ func (j *judgement) stores() {
 			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
 		}
 		if s.Unread > 0 {
-			j.add(Warning, "etcdha snapshot list --store URL names them", "%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
+			j.add(Warning, "to list the entries: etcdha snapshot list --store URL",
+				"%s in the store %s cannot be read", english.Plural(s.Unread, "entry", "entries"), s.Name)
 		}
 		if behind {
 			j.add(Danger, j.byHand(jobname.Snapshot), "the newest backups are not in the store %s", s.Name)

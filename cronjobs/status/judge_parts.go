@@ -56,9 +56,9 @@ func (j *judgement) age() {
 		j.add(Warning, now, "there is no backup yet")
 	case j.Lost != nil: // lost reports it
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
-		j.add(Danger, now, "the newest backup was found damaged, and all sound backups are of an earlier cluster")
+		j.add(Danger, now, "the newest backup was found damaged, and all sound backups belong to an earlier cluster")
 	case j.Unsaved():
-		j.add(Danger, now, "this cluster has no backup yet: all backups are of an earlier cluster with the same name")
+		j.add(Danger, now, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
 	case j.overdue():
 		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
 	}

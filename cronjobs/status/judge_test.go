@@ -63,7 +63,7 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 // Quorum and emergencies are judged even without a finding about them.
 func TestQuorumAndEmergencyByThemselves(t *testing.T) {
 	for want, happens := range map[string]func(*status.Cluster){
-		"danger: m1 has had no leader for 2 minutes, and what it holds is not saved yet": func(c *status.Cluster) {
+		"danger: m1 has had no leader for 2 minutes, and its data are not saved yet": func(c *status.Cluster) {
 			c.Emergency = &status.Emergency{Member: "m1", Since: statustest.Now.Add(-2 * time.Minute)}
 		},
 		"danger: quorum is lost: the cluster accepts no writes":                func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },

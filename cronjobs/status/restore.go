@@ -35,11 +35,11 @@ func (j *judgement) restore() {
 	case j.KeyErr != "":
 		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
 	case r.Unknown:
-		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "it is not known what a restore would give")
+		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 	case r.Asks && j.hasNamesake(): // that has its own reason
 	case r.Asks:
 		j.addCaused(Warning, "if no other cluster uses this name any more: etcdha snapshot accept latest",
-			r.Err, "a restore would ask which backups are meant")
+			r.Err, "a restore would ask which backups to use")
 	case r.Err != "":
 		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
@@ -62,7 +62,8 @@ func (j *judgement) recoveryKey() {
 	switch {
 	case key == "":
 		if first := j.firstWithOtherKeys(); first != nil {
-			j.add(Warning, hint, "the recovery key may be missing: backup %s has a key that does not open new backups", first.ID)
+			j.add(Warning, hint,
+				"the recovery key may be missing: backup %s was encrypted to a key that does not open new backups", first.ID)
 		}
 	case !slices.Contains(j.Keys.Recipients, key):
 		j.add(Danger, hint, "the recovery key is not a recipient: it does not open new backups")

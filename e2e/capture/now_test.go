@@ -208,7 +208,7 @@ func TestSomebodyWatchesTheLog_long(t *testing.T) {
 	}
 	follower := e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", dir, "--listen", "unix://"+probe)...)
 	once("verify", true, "1 revision replayed")
-	once("rehearse", true, fmt.Sprint("so was now, at revision ", last))
+	once("rehearse", true, fmt.Sprint("also rehearsed the change log up to revision ", last))
 	wait.Until(t, "the follower has reported", func(context.Context) error {
 		reports, _ := filepath.Glob(filepath.Join(c.Store, "default", "jobs", "follow", "*.json"))
 		return wait.That(len(reports) == 1, "reports: %v", reports)

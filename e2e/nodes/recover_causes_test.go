@@ -24,7 +24,7 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w1.issue(s.ca, "server", w1.address, x509.ExtKeyUsageServerAuth)
 	w1.recovers("", "with 2 voters")
 	w1.issue(s.ca, "peer", w1.address, x509.ExtKeyUsageServerAuth)
-	w1.prints(line, 1, "runs, and refuses the client", "tls: ")
+	w1.prints(line, 1, "runs, but refuses the client", "tls: ")
 	w1.issue(s.ca, "peer", w1.address)
 
 	s.logf("a certificate of another host, a wrong flag, and a disk that is not mounted")

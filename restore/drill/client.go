@@ -81,7 +81,7 @@ func newClient(ctx context.Context, cluster *throwaway.Cluster, name string, now
 	case <-c.wrote:
 		return c, nil
 	case <-time.After(patience):
-		err = fmt.Errorf("the cluster has taken no write within %s", patience)
+		err = fmt.Errorf("the cluster accepted no write within %s", patience)
 	case <-ctx.Done():
 		err = ctx.Err()
 	}

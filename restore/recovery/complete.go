@@ -14,11 +14,12 @@ import (
 // complete returns the next step for a cluster that serves. The API comes back first, and then the other members.
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
-		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm, under which nothing is written", h.Etcd.Alarm),
+		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm blocks writes", h.Etcd.Alarm),
 			"etcdha member status says what to do")
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
-		return nil, fail.WithHint(fail.Unsafef("etcd serves on %s, and its files are not in %s: if they were deleted, it ends within 30 seconds", names(bare), bare[0].Etcd.DataDir),
+		return nil, fail.WithHint(fail.Unsafef("etcd serves on %s, but its files are not in %s: if they were deleted, "+
+			"etcd exits within 30 seconds", names(bare), bare[0].Etcd.DataDir),
 			"run there at once: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
 	if step := v.secure(s); step != nil {

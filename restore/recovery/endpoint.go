@@ -111,7 +111,7 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 		return ctx.Err()
 	}
 	return fail.WithHint(fmt.Errorf("the cluster serves, but the step %q needs its address. %s", step.Kind, e),
-		"let the controlPlaneEndpoint lead only to %s, and repeat the command", names(v.readyAPIServers()))
+		"point the controlPlaneEndpoint only at %s, and repeat the command", names(v.readyAPIServers()))
 }
 
 // EndpointTasks returns what to do about an endpoint whose failure is not an error. People often move it to the hosts of a target only
@@ -134,7 +134,7 @@ func (v *View) EndpointErr(e Endpoint) error {
 		return nil
 	}
 	return fail.WithHint(fmt.Errorf("the cluster serves, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
-		"the data need no further recovery: let the load balancer or the DNS name lead only to %s\n"+
+		"the data need no further recovery: point the load balancer or the DNS name only at %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
 			"then check it: %s", names(v.readyAPIServers()), v.checkAgain())
 }

@@ -21,8 +21,8 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
-		"repeat the command; if ConfigMaps are encrypted or have another prefix, run it with kubeadm out of the PATH of the hosts,\n"+
-			"and then set up each node with the file of: etcdha restore kubeadm-config --now --etcd-servers URLS")
+		"repeat the command; if ConfigMaps are encrypted or have another prefix, first remove kubeadm from the PATH of the hosts,\n"+
+			"and then set up each node with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }
 
 // etcdHasOwnHosts reports whether a kube-apiserver runs apart from etcd. The hosts of a target are then only members.

@@ -19,12 +19,14 @@ func (v *View) checkIdentity() error { return cmp.Or(v.checkHosts(), v.CheckStor
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {
 		if a.Etcd.Manager != "" { // a new host of the same cluster does not show that
-			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, and etcdha does not change its cluster", a.Etcd.Manager, a.Name), "docs/hosts.md leads to its own way")
+			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, and etcdha does not change its cluster", a.Etcd.Manager, a.Name),
+				"see docs/hosts.md for that installer's recovery procedure")
 		}
 		for _, b := range v.Hosts[i+1:] {
 			if why := v.difference(a, b); why != "" {
 				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters, with %s:\n  %s\n  %s", why, a.identity(), b.identity()),
-					"name the hosts of only one with --hosts; if the address of a member now belongs to the other cluster: --gone ADDRESS")
+					"name the hosts of only one cluster with --hosts; if the address of a member now belongs to the other cluster: "+
+						"--gone ADDRESS")
 			}
 		}
 	}
@@ -95,7 +97,8 @@ func (v *View) CheckStore() error {
 		return v.checkBackup()
 	}
 	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters, with %s:\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
-		"give the --store and the --cluster of these hosts, or no store and --config /dev/null; to bring that backup to new hosts: --target FILE")
+		"use the --store and --cluster of these hosts, or use --config /dev/null without a store; "+
+			"to restore that backup on new hosts: --target FILE")
 }
 
 // strangerToBackup returns a host that shows that the backup is of another cluster, and how.
@@ -155,7 +158,7 @@ func (v *View) checkRebuiltCAs() error {
 	if len(rebuilt) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the CAs on %s are those of the rebuilt cluster, and the backup keeps the old ones", names(rebuilt)),
+	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the rebuilt cluster, but the backup contains the old CAs", names(rebuilt)),
 		"run there, and repeat the command: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 

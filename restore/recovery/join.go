@@ -101,9 +101,11 @@ func (v *View) checkRemovable(m dbfile.Member, s *source) error {
 	case h != nil && h.hasLostData(s.state), u != nil && v.isDeclaredGone(u) && !u.runsEtcd(), m.IsLearner && meantToVote:
 		return nil
 	case m.IsLearner:
-		return fail.WithHint(fmt.Errorf("etcd allows one learner, and %s is one", m.Name), "promote it, or remove it: etcdha member remove %x", m.ID)
+		return fail.WithHint(fmt.Errorf("etcd allows only one learner, and %s is already a learner", m.Name),
+			"promote it, or remove it: etcdha member remove %x", m.ID)
 	case h != nil:
-		return fmt.Errorf("etcd adds no member while %s is down", m.Name)
+		return fmt.Errorf("etcd cannot add a member while %s is down", m.Name)
 	}
-	return fail.WithHint(fmt.Errorf("etcd adds no member while %s is down", m.Name), "bring it back or, if it will never start again: --gone %s", text.Quote(m.Name))
+	return fail.WithHint(fmt.Errorf("etcd cannot add a member while %s is down", m.Name),
+		"bring it back or, if it will never start again: --gone %s", text.Quote(m.Name))
 }

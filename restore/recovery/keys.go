@@ -20,7 +20,7 @@ func (v *View) checkKeys(s *source) error {
 	if !isUp || lacking == nil {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("going back could take the API down: %v", lacking),
+	return fail.WithHint(fail.Unsafef("the rollback could take the API down: %v", lacking),
 		"%s\nthen repeat the command; to go back without the key, first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }
 
@@ -70,10 +70,10 @@ func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
 	if u.File == "" {
 		return add + inOtherBackup + text.Quote(cmp.Or(file, "FILE"))
 	}
-	return add + "this prints it: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
+	return add + "to print the key: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
 }
 
-const inOtherBackup = "a backup from the time of the key may have it: etcdha restore files ID --print "
+const inOtherBackup = "a backup taken while the key was in use may contain it: etcdha restore files ID --print "
 
 // keysLackedByBackup names the keys that a new host does not get from the kept files. c may be nil.
 func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
@@ -95,5 +95,6 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 	if isTrial {
 		return fail.WithHint(err, installer.KeepKeys)
 	}
-	return fail.WithHint(err, "each new host needs it in the file of --encryption-provider-config, at the old path\n%sFILE", inOtherBackup)
+	return fail.WithHint(err,
+		"each new host needs the key in its --encryption-provider-config file, at the old path\n%sFILE", inOtherBackup)
 }

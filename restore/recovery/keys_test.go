@@ -21,9 +21,9 @@ func TestPlanComparesKeys(t *testing.T) {
 		keys     kubernetes.Keyring
 		want     string
 	}{
-		"rotated out":     {up, true, kept, rotated, "^going back .* m2 lacks the key aescbc:k1 .*files backup --print /old.yaml"},
-		"not kept either": {up, true, unkept, rotated, "^going back .*files ID --print /keys.yaml"},
-		"name reused":     {up, true, kept, other, "^going back .* another key under the name aescbc:k1"},
+		"rotated out":     {up, true, kept, rotated, "^the rollback .* m2 lacks the key aescbc:k1 .*files backup --print /old.yaml"},
+		"not kept either": {up, true, unkept, rotated, "^the rollback .*files ID --print /keys.yaml"},
+		"name reused":     {up, true, kept, other, "^the rollback .* another key under the name aescbc:k1"},
 		"key added":       {up, true, kept, same, fine},
 		"unknown host":    {up, true, kept, nil, fine},
 		"unknown key":     {up, true, unkept, other, fine},

@@ -40,7 +40,7 @@ func (h *Host) linkErr(to *Host) error {
 	switch {
 	case h == to:
 	case link.State == Blocked, link.State == Closed && to.Links[url].State == Answers:
-		return fail.WithHint(err, "mend the network or the firewall between them")
+		return fail.WithHint(err, "fix the network or the firewall between the hosts")
 	case (link.State == Rejected || link.State == OtherCA) && !h.canRenew() && !to.canRenew():
 		return fail.WithHint(err, "compare the peer certificates and the clocks of both hosts")
 	}

@@ -43,7 +43,8 @@ func (v *View) Tasks() (all []Task) {
 		}
 	}
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
-		all = append(all, Task{Why: "The etcd of " + h.Name + " serves, and its files are not in " + h.Etcd.DataDir + ". When it has ended", Command: "etcdha recover"})
+		all = append(all, Task{Why: "The etcd of " + h.Name + " serves, but its files are not in " + h.Etcd.DataDir + ". " +
+			"After etcd has exited", Command: "etcdha recover"})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
 		all = append(all, Task{Why: h.Name + " is not a node of the control plane. To make it one, as in docs/control-plane-nodes.md", Command: "kubeadm join --control-plane ..."})

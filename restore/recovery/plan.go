@@ -50,11 +50,11 @@ var ErrNoData = errors.New("no backup is known")
 
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
-		return fail.WithHint(fail.Verificationf("the data of %s give no exact state, and %w", names(s.hosts), ErrNoData),
-			"give the store of the backups: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
+		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s, and %w", names(s.hosts), ErrNoData),
+			"specify the backup store: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no host that was reached has data of the cluster, and %w", ErrNoData),
-		"give the store of the backups: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
+		"specify the backup store: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
 }
 
 // takeWhatIsLeft is the hint for data that give no exact state.
@@ -116,7 +116,7 @@ func (v *View) restore(s *source) (*Step, error) {
 
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
-		return fail.WithHint(errors.New("the restored data are lost again"), "see what the hosts have now: etcdha recover --dry-run")
+		return fail.WithHint(errors.New("the restored data were lost again"), "see what the hosts have now: etcdha recover --dry-run")
 	}
 	err := v.checkAllSeen()
 	for _, h := range v.where(func(h *Host) bool { return h.Unprepared != nil }) {
@@ -146,9 +146,10 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 	}
 	if err == nil && len(group) > 0 {
 		return nil, fail.WithHint(fail.Usagef("no host of etcd can read backup %s: %s", v.Backup.ID, cmp.Or(group[0].BackupErr, "they have older ones")),
-			"a directory has to be on one of the hosts: copy it there")
+			"a directory store must be on one of the hosts: copy the directory there")
 	}
-	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host of a voter was reached"), "name them: --hosts cp1,cp2,cp3; or name new hosts: --target FILE"))
+	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member was reached"),
+		"name them: --hosts cp1,cp2,cp3; or name new hosts: --target FILE"))
 }
 
 // stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.

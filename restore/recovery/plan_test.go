@@ -56,7 +56,8 @@ func TestSituations(t *testing.T) {
 		"a client that is refused":       {"whole, empty, empty", func(v *View) { v.Hosts[1].Etcd.ClientErr = &remote.Failure{Message: "bad certificate"} }, "m2: bad certificate"},
 		"a member that runs is not gone": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Answers); v.Gone = []string{"m1"} }, "the etcd of m1 runs"},
 		"one round of questions":         {"whole, empty, empty", func(v *View) { v.loseLogin(0, Blocked); v.LoseAfter = time.Time{} }, "add: --gone m1 --lose-after 2026-02-02T00:00:00Z"},
-		"a join while a voter is off":    {"whole, whole, whole, empty, whole", func(v *View) { v.loseLogin(4, Blocked) }, "m4 cannot join: etcd adds no member while m5 is down"},
+		"a join while a voter is off": {"whole, whole, whole, empty, whole",
+			func(v *View) { v.loseLogin(4, Blocked) }, "m4 cannot join: etcd cannot add a member while m5 is down"},
 		"a host that is only off": {"whole off, whole off, whole off", func(v *View) {
 			v.loseLogin(2, Blocked)
 			v.loseLogin(1, Blocked)
@@ -96,7 +97,7 @@ func TestSituations(t *testing.T) {
 		"an unavailable backup": {"empty", func(v *View) {
 			v.Backup.Unavailable = "503"
 		}, "is unavailable: 503: repeat the command; if the store does not recover, --rev 500"},
-		"a missing key":                       {"empty", (*View).loseKey, "no given key opens it"},
+		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys opens it"},
 		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "etcdha host start apiserver\netcdha restore check backup\n"},
 		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
 		"a copy of the store without the log": {"empty, empty", func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 }, "--rev 700 --set-aside --name=m2"},
@@ -159,7 +160,7 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{"empty", whole, 650, "etcdha restore backup --rev 650 .*--lose-after 2026-02-02T"},
 		{"empty", whole, 701, "have the revisions from 500 to 700"},
 		{"empty", whole, 499, "have the revisions from 500 to 700"},
-		{"empty", damaged, 0, "segment 9 is missing: the newest moment that can be proven, of 2026-03-03 00:00:00 UTC: --rev 700"},
+		{"empty", damaged, 0, "segment 9 is missing: the newest moment that can be proven is 2026-03-03 00:00:00 UTC: --rev 700"},
 		{"empty", damaged, 700, "etcdha restore backup --rev 700 "},
 		{"empty", damaged, 500, "etcdha restore backup --set-aside"},
 		{"empty", unread, 0, "read the changes after backup backup: 503: repeat the command;"},
@@ -204,7 +205,7 @@ func TestDamagedDataAreSalvaged(t *testing.T) {
 		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$":        {Verdict: salvage.Complete, Revision: 600},
 		"restore salvaged.db .*writes after revision 550 .none before 2026-02-02": {Verdict: salvage.Prefix, Revision: 550},
 		"restore backup .*writes after revision 500":                              {Verdict: salvage.Prefix, Revision: 450},
-		"give no exact state.*restore backup ":                                    {Err: fail.ErrVerification},
+		"No exact state.*restore backup ":                                         {Err: fail.ErrVerification},
 		"^salvage on m1: no room":                                                 {Err: errors.New("no room")},
 	} {
 		v := world("whole damaged off, whole off, empty")

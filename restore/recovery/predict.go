@@ -47,7 +47,7 @@ func (v *View) Plan() (*Plan, error) {
 		}
 		now = now.after(step)
 	}
-	return nil, fail.WithHint(errors.New("no plan leads from what the hosts report to a cluster that serves"), "see docs/disasters.md#by-hand")
+	return nil, fail.WithHint(errors.New("found no recovery plan for the state that the hosts report"), "see docs/disasters.md#by-hand")
 }
 
 // checkKeepsVoters refuses a rollback at whose end a healthy voter is left out. A rollback that has already stopped etcd goes on.
@@ -68,7 +68,7 @@ func (v *View) checkKeepsVoters(end *View) error {
 	if all == nil {
 		return nil
 	}
-	return fail.As(fail.ErrUnsafe, fmt.Errorf("going back would leave out healthy voters: %w", all))
+	return fail.As(fail.ErrUnsafe, fmt.Errorf("the rollback would leave out healthy voters: %w", all))
 }
 
 func (v *View) clone() *View {

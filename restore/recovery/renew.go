@@ -16,7 +16,8 @@ func (h *Host) certificateErr() error {
 	for _, c := range h.Certificates {
 		canSign := h.Kubeadm.Authorities || h.Kubeadm.CA && !c.OfEtcd
 		if !c.Expired || !canSign {
-			return fail.WithHint(fail.Unsafef("the certificate %s %s", c.File, c.Fault), "make it again for this host, unless its clock is wrong")
+			return fail.WithHint(fail.Unsafef("the certificate %s %s", c.File, c.Fault),
+				"check this host's clock; if it is correct, issue a new certificate for the host")
 		}
 	}
 	return nil

@@ -46,16 +46,16 @@ func (v *View) Faults() (all []error) {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
 		}
 		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
-			all = append(all, fail.WithHint(fmt.Errorf("%s: data that were set aside do not count: %s", h.Name, strings.Join(old, ", ")),
-				"if they are the newest, stop etcd, and give them their old name again"))
+			all = append(all, fail.WithHint(fmt.Errorf("%s: data that were set aside are ignored: %s", h.Name, strings.Join(old, ", ")),
+				"if these are the newest data, stop etcd and rename the directory back"))
 		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
 		}
 	}
 	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
-		all = append(all, fail.WithHint(fmt.Errorf("%s: writes that the store lacks may be left here", names(s.hosts)),
-			"in place of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
+		all = append(all, fail.WithHint(fmt.Errorf("%s: may still have writes that are missing from the store", names(s.hosts)),
+			"instead of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
 	}
 	for _, u := range v.shownUnreachable() {
 		if !v.isDeclaredGone(u) {
@@ -70,7 +70,7 @@ func (h *Host) describeEtcd() string {
 	case e.Serving != nil:
 		return "serves, " + e.Serving.describe()
 	case e.ClientErr != nil:
-		return "runs, and refuses the client"
+		return "runs, but refuses the client"
 	case e.PathErr != nil:
 		return "directory not found"
 	case e.Data == nil && e.Name == "":
@@ -128,13 +128,14 @@ func (v *View) Diagnosis() string {
 		return v.describeServing(&s)
 	case s.way == starts:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
-		return fmt.Sprintf("No quorum: the data of %d of %s are sound, and nothing is lost when they run again.", len(voters), text.Count(len(s.state.voters()), "member")) + store
+		return fmt.Sprintf("No quorum: the data of %d of %s are sound, and nothing is lost when these members restart.",
+			len(voters), text.Count(len(s.state.voters()), "member")) + store
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:
 		return fmt.Sprintf("No majority with sound data was found. What is left is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
-		return fmt.Sprintf("The data of %s give no exact state. The store has %s.", names(s.hosts), v.Stored())
+		return fmt.Sprintf("No exact state can be recovered from %s. The store has %s.", names(s.hosts), v.Stored())
 	case len(s.hosts) > 0:
 		return fmt.Sprintf("The store has newer data than %s: %s.", names(s.hosts), v.Stored())
 	case len(v.missing(&s)) > 0:

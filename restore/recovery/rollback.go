@@ -146,7 +146,7 @@ func (v *View) checkCanSave() error {
 	if !v.lacksSaveKey() {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("--at takes new backups, and lacks a key that protects the old ones"),
+	return fail.WithHint(fail.Usagef("--at takes new backups, but a key that protects the existing backups is missing"),
 		"give --encrypt-to and --sign-key as for a backup, or run this on a host with the configuration and its keys")
 }
 
@@ -173,8 +173,8 @@ func (v *View) checkNoRollback(s *source) error {
 	if r.awaitsBackup() {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the cluster was going back to %s, and that has not ended", r.At),
-		"to go on, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
+	return fail.WithHint(fail.Unsafef("the rollback to %s has not finished", r.At),
+		"to continue, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
 }
 
 // checkNotReplaced refuses the data that a rollback has replaced, as from a store that lacks the backups since.
@@ -183,7 +183,7 @@ func (v *View) checkNotReplaced(s *source) error {
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
-			return fail.WithHint(fail.Unsafef("the newest data that were found were replaced when the cluster went back to %s", last.At),
+			return fail.WithHint(fail.Unsafef("the newest available data were superseded by the rollback to %s", last.At),
 				"give the store with the backups since %s; or go back again: --at %s\nto use these data, remove %s on each host",
 				clock(last.Ended), last.At, RollbackFile)
 		}
@@ -210,7 +210,7 @@ func (v *View) goBack(s *source) (*Step, error) {
 		if v.checkNoRollback(s) != nil {
 			hint = "remove " + RosterFile + " on each host; then run this command without --at, and then with it"
 		}
-		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so no backup of the present can be taken"), "%s", hint)
+		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so the current state cannot be backed up"), "%s", hint)
 	}
 	past := source{way: s.way, state: new(*s.state)}
 	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
@@ -230,7 +230,7 @@ func (v *View) isPresentSaved(s *source) bool {
 func (v *View) savePresent(s *source) (*Step, error) {
 	on := v.savers(s)
 	if len(on) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("no host with a serving etcd reads the store, so no backup of the present can be taken"),
+		return nil, fail.WithHint(fail.Unsafef("no host with a serving etcd reads the store, so the current state cannot be backed up"),
 			"first run this command without --at, and then with it")
 	}
 	return newStep(SavePresent, on[:1], func(h *Host) []remote.Command {
@@ -255,7 +255,7 @@ func (v *View) withSaved(saved *Saved) *Roster {
 func (v *View) describeRollback(s *source) string {
 	what := "The cluster goes back to " + v.Stored() + "."
 	if s.way == restores {
-		return what + " No host has its present data, so no backup of them is taken."
+		return what + " No host has the cluster's current data, so the current state is not backed up."
 	}
 	return what
 }

@@ -37,7 +37,7 @@ func TestRollbackPlans(t *testing.T) {
 	}{
 		"it serves":          {"whole", nil, "stop apiserver\netcdha recover save \\S+\netcdha host stop etcd\netcdha restore backup .*<nil>"},
 		"it is down":         {"whole off", nil, "stop apiserver\netcdha host start etcd\netcdha recover save"},
-		"its data are lost":  {"empty", nil, "no backup of them is taken.*stop etcd\netcdha restore backup "},
+		"its data are lost":  {"empty", nil, "current state is not backed up.*stop etcd\netcdha restore backup "},
 		"a lost majority":    {"whole off, empty, empty", nil, "first run this command without --at"},
 		"a rebuilt cluster":  {"founded used", nil, "objects of its own"},
 		"an alarm":           {"whole", func(v *View) { v.Hosts[0].Etcd.Alarm = "NOSPACE" }, "etcdha restore backup "},
@@ -145,10 +145,10 @@ func TestPlainRecoveryAfterAnInterruptedRollback(t *testing.T) {
 		want string
 	}{
 		"etcd still serves":          {SavePresent, 0, "with 3 voters.\netcdha host start apiserver\n<nil>"},
-		"etcd is stopped":            {Restore, 0, "to go on, add: --at noon"},
+		"etcd is stopped":            {Restore, 0, "to continue, add: --at noon"},
 		"the data are restored":      {Join, 0, "The cluster serves without m2, m3."},
-		"the restored disk is lost":  {Join, 1, "to go on, add: --at noon"},
-		"all is lost, and not saved": {Save, 3, "to go on, add: --at noon"},
+		"the restored disk is lost":  {Join, 1, "to continue, add: --at noon"},
+		"all is lost, and not saved": {Save, 3, "to continue, add: --at noon"},
 	} {
 		m := &model{view: world("whole, whole, whole"), during: interruptAt(c.at)}
 		_, _ = m.goBack(t.Context(), Rollback{At: "noon"})

@@ -248,7 +248,7 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
 		if r.attempts[key]++; r.attempts[key] > maxStarts {
-			errs[i] = r.withLogs(ctx, fmt.Errorf("it was done %d times, and has not lasted", maxStarts), step.Kind, h)
+			errs[i] = r.withLogs(ctx, fmt.Errorf("the step is still needed after %d attempts", maxStarts), step.Kind, h)
 			continue
 		}
 		running.Go(func() { printed[i], errs[i] = r.Executor.Run(ctx, step, h, limit) })
@@ -278,9 +278,9 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 
 // withLogs adds the end of the logs of the program that a step is about.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
-	program, hint := "etcd", "the data of an etcd that runs are not checked: run etcdha host stop etcd on its host, and repeat the command"
+	program, hint := "etcd", "the data of a running etcd are not checked: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
-		program, hint = "apiserver", "for more of a log, run on its host: etcdha host log apiserver"
+		program, hint = "apiserver", "to see more of the log, run on its host: etcdha host log apiserver"
 	}
 	for _, h := range hosts {
 		log, _ := r.Executor.Run(ctx, &Step{Kind: k, Commands: always(etcdha("host log", "--lines=3", program))}, h, time.Minute) // err says more

@@ -66,12 +66,12 @@ func (v *View) certify(s *source) (*Step, error) {
 			return nil, fail.WithHint(fail.Unsafef("nothing on %s starts etcd, and kubeadm does not set up an external etcd", h.Name),
 				"install etcd there as on the old hosts, with the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
-			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and reads no backup with the settings of kubeadm", h.Name),
+			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and cannot read a backup with kubeadm's settings", h.Name),
 				"give a --store that it can read; or leave it out with --gone %s, and add it later with kubeadm join", h.Name)
 		case !v.Backup.mayKeepCAs() && !hasCAs:
-			return nil, fail.WithHint(fail.Unsafef("%s has no CAs of the cluster, and the backup does not keep them", h.Name),
+			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
 				"copy the old certificatesDir to the same path there: with new CAs, all nodes and service accounts are refused\n"+
-					"if that is not %s, make this a link to it", host.KubeadmPKI)
+					"if %s is not the certificatesDir, make it a link to that directory", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
 		}

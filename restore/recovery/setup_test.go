@@ -119,7 +119,7 @@ func TestAnUnreadConfigurationIsNotTakenForStacked(t *testing.T) {
 func TestAdviceForMissingCAsFitsAnyCertificatesDir(t *testing.T) {
 	v := externalWorld()
 	v.Backup.Files = false
-	if got := v.describe(); !strings.Contains(got, "/etc/kubernetes/pki, make this a link") {
+	if got := v.describe(); !strings.Contains(got, "/etc/kubernetes/pki is not the certificatesDir, make it a link") {
 		t.Error(got)
 	}
 }

@@ -21,7 +21,8 @@ func TestPlanComparesVersions(t *testing.T) {
 		"any etcd starts":     {"empty", "", "3.6.0", false, "<nil>: $"},
 		"no restore":          {"whole off", "3.6.5", "3.7.0", false, "start etcd.*<nil>: $"},
 		"a rollback":          {"whole", "3.6.5", "3.7.0", true, "^m1: " + refusal},
-		"it loses a voter":    {"whole, whole", "3.7.0,3.6.5", "3.7.0", true, "^going back would leave out healthy voters: m2: " + refusal},
+		"it loses a voter": {"whole, whole", "3.7.0,3.6.5", "3.7.0",
+			true, "^the rollback would leave out healthy voters: m2: " + refusal},
 	} {
 		v := world(c.hosts)
 		v.Backup.Content.Storage = c.storage

@@ -131,7 +131,7 @@ func byName(t, u objects.Type) int { return cmp.Compare(t.String(), u.String()) 
 func (a *kubeAPI) checkUnserved(ctx context.Context, t objects.Type) error {
 	err := a.get(ctx, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"+url.PathEscape(t.String()), new(struct{}))
 	if err == nil {
-		return fmt.Errorf("%s: the API does not serve them, and the snapshot has their definition", t)
+		return fmt.Errorf("%s: the API does not serve them, although the snapshot has their definition", t)
 	}
 	if isNotFound(err) {
 		return nil

@@ -98,7 +98,8 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 		s := newStage(t, 1)
 		without["/apis/apiextensions.k8s.io/v1/customresourcedefinitions/leases.coordination.k8s.io"] = struct{}{}
 		s.serves(without)
-		if detail, _ := s.mustFailAt(snap, "objects"); detail != "leases.coordination.k8s.io: the API does not serve them, and the snapshot has their definition" {
+		if detail, _ := s.mustFailAt(snap,
+			"objects"); detail != "leases.coordination.k8s.io: the API does not serve them, although the snapshot has their definition" {
 			t.Errorf("detail %q", detail)
 		}
 	})

@@ -229,7 +229,7 @@ func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client
 		}
 	}
 	if resp.Hash != want {
-		return fmt.Errorf("HashKV of %s at revision %d is %08x, of the snapshot %08x", name, revision, resp.Hash, want)
+		return fmt.Errorf("HashKV of %s at revision %d is %08x, but the snapshot has %08x", name, revision, resp.Hash, want)
 	}
 	return nil
 }
@@ -275,7 +275,7 @@ func (s *stages) write(ctx context.Context) (string, error) {
 		return "", s.explain(last, err)
 	}
 	if len(get.Kvs) != 1 || string(get.Kvs[0].Value) != s.token {
-		return "", errors.New("what was written does not read back")
+		return "", errors.New("the written value could not be read back")
 	}
 	return fmt.Sprintf("committed at revision %d", put.Header.Revision), nil
 }

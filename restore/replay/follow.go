@@ -53,7 +53,8 @@ var ErrRestored = errors.New("a member was restored")
 func Follow(ctx context.Context, o FollowOptions) error {
 	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[copyOf]error)}
 	if f.restored() {
-		return fail.WithHint(fail.Unsafef("data directory %s already has a member", o.DataDir), "give the directory in which a restore will make one")
+		return fail.WithHint(fail.Unsafef("data directory %s already has a member", o.DataDir),
+			"specify the data directory that a later restore will use")
 	}
 	if err := os.MkdirAll(string(f.dir), 0o700); err != nil {
 		return err
@@ -68,7 +69,7 @@ func Follow(ctx context.Context, o FollowOptions) error {
 	defer lock.Close()
 	defer f.close()
 	if err := f.reopen(ctx); err != nil && !errors.Is(err, fs.ErrNotExist) && ctx.Err() == nil {
-		f.Log.Warn("the standby is made anew", "error", err)
+		f.Log.Warn("rebuilding the standby", "error", err)
 	}
 	return f.run(ctx)
 }

@@ -53,9 +53,10 @@ func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, 
 func (s State) Problem(now time.Time) error {
 	switch {
 	case s.Revision == 0:
-		return errors.New("the standby is not made yet")
+		return errors.New("the standby is not built yet")
 	case now.Sub(s.Complete) > staleAfter:
-		return fmt.Errorf("the change log ends at revision %d, at %s: is the cluster still captured?", s.Revision, s.Time.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the change log ends at revision %d, at %s: is the capture still running?",
+			s.Revision, s.Time.UTC().Format(time.RFC3339))
 	}
 	return s.check()
 }
@@ -73,7 +74,7 @@ func (f *follower) report(ctx context.Context, failure error) {
 	case failure == nil:
 		f.Log.Info("the standby follows again", "revision", s.Revision)
 	default:
-		f.Log.Warn("the standby is not up to date and proven", "error", failure, "hint", fail.Hint(failure))
+		f.Log.Warn("the standby is not up to date, or is not proven", "error", failure, "hint", fail.Hint(failure))
 	}
 	f.warned = problem
 	if !f.hasBackup || f.Now().Before(f.reportAfter) || errors.Is(failure, storage.ErrUnavailable) {

@@ -42,7 +42,7 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	case err != nil:
 		return nil, err
 	case s.isAheadOf(n) && hasFailed:
-		return nil, fmt.Errorf("%s has less than the standby, which was made from %s", n.Catalog.Store, s.Store)
+		return nil, fmt.Errorf("%s is behind the standby, which was built from %s", n.Catalog.Store, s.Store)
 	case s.isAheadOf(n), !hasFailed && s.keepsUpWith(n):
 		return nil, nil
 	default:

@@ -54,7 +54,7 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		return m.buildFromBackup(ctx, path)
 	}
 	if m.Standby != nil && (errors.Is(err, seal.ErrNoIdentity) || errors.Is(err, fail.ErrVerification)) {
-		err = fail.ReplaceHint(err, "%s\nwith --config /dev/null, and without --store and ETCDHA_STORE, now is the standby, at revision %d",
+		err = fail.ReplaceHint(err, "%s\nto use only the standby, at revision %d, add --config /dev/null and omit --store and ETCDHA_STORE",
 			fail.Hint(err), m.Standby.Revision)
 	}
 	return state, err
@@ -71,7 +71,7 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 		return State{}, err
 	}
 	if !m.fits(d.state) {
-		return State{}, errors.Join(fmt.Errorf("it has gone on to revision %d", d.state.Revision), d.close())
+		return State{}, errors.Join(fmt.Errorf("it has advanced to revision %d", d.state.Revision), d.close())
 	}
 	return m.replay(ctx, d)
 }

@@ -187,7 +187,8 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 			d.state.Hashes, d.state.Proven = d.state.Hashes+1, want.Revision
 		}
 	default:
-		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, and the cluster had %08x, as segment %d says", want.Revision, hash, want.Hash, d.state.Next.Number-1)
+		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to segment %d",
+			want.Revision, hash, want.Hash, d.state.Next.Number-1)
 	}
 	if err := cmp.Or(d.begin(), d.commit()); err != nil || d.lenient { // a standby stores its state
 		return err
@@ -201,7 +202,7 @@ func (s *State) check() error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
-		"if that member was damaged, and not the change log, restore --skip-hash-check goes on. From the store, "+provenHint, s.Proven)
+		"if the damage is in that member rather than the change log, use restore --skip-hash-check. From the store, "+provenHint, s.Proven)
 }
 
 const provenHint = "the newest moment that can be proven: --rev %d"

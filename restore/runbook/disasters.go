@@ -30,7 +30,8 @@ func (c *Cluster) Disasters() []Disaster {
 }
 
 func (c *Cluster) stopped() Disaster {
-	when := "Start every etcd. As soon as a majority runs, the cluster is back, and nothing is lost. If etcdha member status names a certificate that has expired, renew that first, as it says. " +
+	when := "Start every etcd. As soon as a majority runs, the cluster is back, and nothing is lost. " +
+		"If etcdha member status names a certificate that has expired, first follow its instructions to renew the certificate. " +
 		"If a member does not start, its log says why"
 	if len(c.Members) > 2 {
 		when += ": fix that cause. Replace it as a lost member only if its data are damaged"
@@ -48,7 +49,7 @@ func (c *Cluster) stopped() Disaster {
 func (c *Cluster) memberLost() Disaster {
 	return Disaster{
 		Title: "A member is lost, and the others serve",
-		When:  "Its data are gone or damaged. It gets them from the others. What is left of its own is kept beside them.",
+		When:  "The member's data are gone or damaged. It gets a new copy from the other members. Its old data are moved aside.",
 		Steps: c.rejoin(LostMember),
 	}
 }
@@ -85,7 +86,7 @@ func (c *Cluster) corrupt() Disaster {
 }
 
 func (c *Cluster) quorumLost() Disaster {
-	when := "The members that are left have newer data than any backup. One of them becomes a cluster of its own, which the others join."
+	when := "The members that are left have newer data than any backup. One of them starts a new cluster, which the others join."
 	if len(c.Members) == 1 {
 		when = "It has newer data than any backup."
 	}
@@ -95,7 +96,7 @@ func (c *Cluster) quorumLost() Disaster {
 		Steps: slices.Concat(c.stopAll(), []Step{
 			{On: LeftMembers, Commands: []string{c.judge()}},
 			{
-				Note: "The newest data have the highest TERM and, where that is equal, the highest LAST ENTRY.",
+				Note: "Choose the member with the highest TERM. If several are equal, choose the highest LAST ENTRY.",
 				On:   NewestMember, Commands: c.restoreOver(text.Quote(c.DataDir)),
 			},
 		}, c.comeBack(NewestMember)),
@@ -139,7 +140,8 @@ func (c *Cluster) quorumLostTitle() string {
 func (c *Cluster) dataLost() Disaster {
 	return Disaster{
 		Title: "No data directory is left",
-		When:  "The newest backup comes back, with the changes that were captured after it. What was written after that is lost. " + ifDamaged,
+		When: "These steps restore the newest backup, with the changes that were captured after it. " +
+			"Later writes are lost. " + ifDamaged,
 		Steps: slices.Concat(
 			c.chooseLineage(),
 			[]Step{c.tryRestore(newest)},
@@ -154,7 +156,8 @@ func (c *Cluster) dataLost() Disaster {
 const (
 	// newest names the end of the log, or the newest backup if nothing was captured. Only one host restores it, so that all get the same moment.
 	newest    = `now --cluster="$LINEAGE"`
-	ifDamaged = "If the log of these changes is damaged, the restore prints the newest moment that can be proven: add that --rev after each now."
+	ifDamaged = "If the log of these changes is damaged, the restore prints the newest moment that can be proven: " +
+		"add that --rev to each command with the argument now."
 )
 
 // lineage sets the lineage for the commands that follow. If the store has several, no live cluster is there to choose one.
@@ -172,7 +175,8 @@ func untilServes(flags string) string {
 func (c *Cluster) namespaceDeleted() Disaster {
 	return Disaster{
 		Title: "A namespace was deleted",
-		When:  "Put in your NAMESPACE. Within five minutes, no backup is needed. For an older deletion, " + fromStore + " " + encrypted,
+		When: "Set NAMESPACE. Within five minutes of the deletion, no backup is needed. " +
+			"For an older deletion, " + fromStore + " " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"` + c.storeFlags}},
 			{Note: "Take the revision from the line that says deleted.", On: OneAPIServer, Commands: c.withKubectl(
@@ -194,8 +198,9 @@ const (
 	// Not into the store, where it would not be encrypted.
 	saveNow      = "ETCDHA_STORE= etcdha snapshot save now.db"
 	aRevision    = "REVISION=48213100"
-	jobBeforeLog = "If the job began before the log, " + fromStore
-	encrypted    = "If kube-apiserver encrypts Secrets, first set ETCDHA_ENCRYPTION_CONFIG to the file of its --encryption-provider-config, with export."
+	jobBeforeLog = "If the log does not reach back to the start of the job, " + fromStore
+	encrypted    = "If kube-apiserver encrypts Secrets, " +
+		"first export ETCDHA_ENCRYPTION_CONFIG with the path of its --encryption-provider-config file."
 
 	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
 		"Without a capture, @2026-11-20T02:40:00Z takes the last backup before that time."
@@ -213,16 +218,17 @@ func (c *Cluster) withKubectl(commands ...string) []string {
 func (c *Cluster) changed() Disaster {
 	return Disaster{
 		Title: "A batch job has changed or deleted many objects",
-		When:  "Stop the job first. What it has created stays. " + encrypted,
+		When:  "Stop the job first. Objects that the job created are kept. " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{saveNow, "etcdha snapshot log now.db --since 15m"}},
-			{Note: "Take the revision from its first change. Good changes after that are undone, too. " + jobBeforeLog, On: OneAPIServer, Commands: c.withKubectl(
-				aRevision,
-			)},
+			{Note: "Take the revision from the job's first change. Good changes after that are undone, too. " + jobBeforeLog,
+				On: OneAPIServer, Commands: c.withKubectl(
+					aRevision,
+				)},
 			{Note: "Skip this if the job has deleted nothing.", On: OneAPIServer, Commands: []string{
 				`etcdha snapshot extract now.db --before "$REVISION" --missing` + c.storeFlags + ` | kubectl apply --server-side -f -`,
 			}},
-			{Note: "This puts back what it has changed.", On: OneAPIServer, Commands: []string{
+			{Note: "This restores the objects that the job changed.", On: OneAPIServer, Commands: []string{
 				`etcdha snapshot extract now.db --before "$REVISION" --changed` + c.storeFlags + ` | kubectl replace -f -`,
 			}},
 			removeNow,
@@ -232,7 +238,8 @@ func (c *Cluster) changed() Disaster {
 
 func (c *Cluster) overwritten() Disaster {
 	when := "The whole cluster goes back to the last good minute. Put that minute into AT, in UTC. " +
-		"The command needs ssh to the other hosts. It shows what will change, asks, and prints the line that undoes it. " +
+		"The command needs ssh to the other hosts. It shows what will change, asks for confirmation, " +
+		"and prints a command that undoes the rollback. " +
 		"Without ssh, take a backup, and follow docs/restore.md of etcdha with restore --at."
 	commands, seal := []string{"AT=2026-11-20T23:52:11Z"}, c.sealFlags
 	if len(c.Backup.Recipients) > 0 && seal == "" {

@@ -15,9 +15,11 @@ import (
 func (c *Cluster) hostsLost() Disaster {
 	d := Disaster{
 		Title: "All hosts of etcd are lost, and there are new ones",
-		When: "The newest backup comes back on the first new host, with the changes that were captured after it, and the others join it. " + ifDamaged +
-			" etcdha snapshot list has the newest BACKUP and, if there are several, its LINEAGE as a heading. Each host needs etcdha, and the settings for the store from above. " +
-			"Put in the address of the first one as ADDRESS and FIRST.",
+		When: "These steps restore the newest backup on the first new host, with the changes that were captured after it. " +
+			"The other hosts then join. " + ifDamaged +
+			" etcdha snapshot list shows the newest BACKUP and, if there are several lineages, its LINEAGE as a heading. " +
+			"Each host needs etcdha, and the settings for the store from above. " +
+			"Set ADDRESS and FIRST to the address of the first host.",
 	}
 	firstAddress := "10.0.0.11"
 	if strings.Contains(hostOf(c.Members[0]), ":") {
@@ -35,24 +37,27 @@ func (c *Cluster) hostsLost() Disaster {
 		if !c.Backup.Files {
 			d.When += " The backup has no keys of the cluster. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
 				"(by default " + kubeadm.PKI + ") of the first new host, and the configuration of encryption at rest " +
-				"to its place. With new ones, nodes and service accounts are refused, and encrypted Secrets cannot be read."
+				"to its place. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
 		d.Steps = []Step{
 			{On: FirstNew, Commands: append(first, c.restore(newest))},
 			{
-				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, also that of etcd. It keeps the data, and changes no restored object. " +
-					"Its settings come from the data: their controlPlaneEndpoint has to lead to this host.", On: FirstNew,
+				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, including etcd's manifest. " +
+					"It keeps the data, and changes no restored object. " +
+					"Its settings come from the restored data, so the old controlPlaneEndpoint must point at this host.", On: FirstNew,
 				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
 			{Note: "This prints the line with which the other hosts join.", On: FirstNew, Commands: []string{printJoin}},
 			{
-				Note: "Each brings a member of etcd. Add --apiserver-bind-port and --patches, if kubeadm.yaml has another bindPort than 6443, or patches.", On: OtherNew,
+				Note: "Each host adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
+					"Add --patches if that file has patches.", On: OtherNew,
 				Commands: []string{"kubeadm join --control-plane ..."},
 			},
 		}
 		return d
 	}
-	d.When += " Each also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd, also with another certificatesDir: " +
+	d.When += " Each host also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd, " +
+		"even if certificatesDir differs: " +
 		"the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them there as " +
 		"ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {

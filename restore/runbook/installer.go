@@ -12,7 +12,8 @@ import (
 func (c *Cluster) installerDisasters() []Disaster {
 	r := c.Installer.Recovery
 	if r == nil {
-		return []Disaster{{Title: "Members or data are lost", When: c.Installer.Name + " has its own way: see " + c.Installer.Page + " of etcdha."}}
+		return []Disaster{{Title: "Members or data are lost",
+			When: c.Installer.Name + " has its own procedure: see " + c.Installer.Page + " of etcdha."}}
 	}
 	all := []Disaster{{
 		Title: "No member answers, and the data directories are there", When: "As soon as a majority runs, the cluster is back, and nothing is lost.",
@@ -65,7 +66,7 @@ func (c *Cluster) installerFiles(flags string) Step {
 	}
 	return Step{
 		Note: "Skip this step if the host still has all its old files. If " + c.Installer.Name + " has started on a new host, " +
-			"it has made other keys: these lines replace them.",
+			"it has generated new keys: these lines replace them.",
 		On: OneMember, Commands: append(commands, restore+" --apply"+flags),
 	}
 }

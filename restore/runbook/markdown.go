@@ -24,7 +24,7 @@ func (c *Cluster) Write(to io.Writer) error {
 	disasters := c.Disasters()
 	if c.Installer == nil {
 		fmt.Fprint(w, "\nIf members, the quorum or all data are lost, first run `etcdha recover` as root on a host of the cluster. "+
-			"It shows its plan, and asks. The steps below do the same without ssh between the hosts.\n")
+			"It shows its plan and asks for confirmation. The steps below do the same without ssh between the hosts.\n")
 	}
 	fmt.Fprint(w, "\nExport the [settings](#settings) first. Paste one block at a time. **A block stops at a command that fails**: "+
 		"fix the error, and go on from that command. Take the first case that fits:\n\n")
@@ -52,7 +52,7 @@ func (c *Cluster) writeFacts(w io.Writer) {
 		fmt.Fprintf(w, "- WAL directories: %s\n", plain(c.WALDir))
 	}
 	if len(c.Assumed) > 0 {
-		fmt.Fprintf(w, "- **not seen from where this was written, only assumed**: %s\n", strings.Join(c.Assumed, ", and "))
+		fmt.Fprintf(w, "- **assumed, because etcdha could not check it**: %s\n", strings.Join(c.Assumed, ", and "))
 	}
 	if c.Certificate != "" {
 		fmt.Fprintf(w, "- client certificate: %s\n", plain(c.Certificate))
@@ -83,10 +83,10 @@ func (c *Cluster) writeFacts(w io.Writer) {
 func (c *Cluster) writeSettings(w io.Writer) {
 	fmt.Fprint(w, "\n## Settings\n\n")
 	if slices.ContainsFunc(slices.Concat(c.Connection, c.Store), isPath) {
-		fmt.Fprint(w, "The files and directories in these settings have to be on each host: copy or mount those that are not.\n\n")
+		fmt.Fprint(w, "The files and directories in these settings have to be on each host: copy or mount any that are missing.\n\n")
 	}
 	if len(c.valuesOf("IDENTITY")) > 0 {
-		fmt.Fprint(w, "On a host that lacks the file of `ETCDHA_IDENTITY`, such as a new one, set it to the file of the recovery key.\n\n")
+		fmt.Fprint(w, "If a host, such as a new one, lacks the file in `ETCDHA_IDENTITY`, set the variable to the recovery key file.\n\n")
 	}
 	fmt.Fprint(w, "On each host, as root:\n\n")
 	for _, setting := range slices.Concat(c.Connection, c.Store) {

@@ -135,7 +135,7 @@ func (c *checker) checkVersion(r dbfile.Record) {
 		fits = exists && version == versionDigest(r.CreateRevision, r.Version-1)
 	}
 	if !fits {
-		c.contradiction(max(before, 1), max(r.Main, c.CompactRevision), "revision %d does not fit the earlier records of its key", r.Main)
+		c.contradiction(max(before, 1), max(r.Main, c.CompactRevision), "revision %d contradicts the earlier records of its key", r.Main)
 	}
 }
 

@@ -82,7 +82,7 @@ func (c *checker) compareWithLog(ctx context.Context) error {
 	last, end := c.anchorsAround(noEnd)
 	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
 	if c.wrongIndex = isAhead || c.history.contradicts(c.applied()); c.wrongIndex {
-		c.note("it does not fit entry %d of the raft log", c.RaftIndex)
+		c.note("it does not match entry %d of the raft log", c.RaftIndex)
 	}
 	if isAhead {
 		return nil

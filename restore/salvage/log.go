@@ -57,7 +57,7 @@ func readLog(dir string, from uint64) *log {
 		}
 	}
 	if l.last.Index < l.commit {
-		l.lose(Damage{File: dir, Err: fmt.Errorf("it ends at entry %d, and %d was committed", l.last.Index, l.commit), Fatal: true})
+		l.lose(Damage{File: dir, Err: fmt.Errorf("it ends at entry %d, but entry %d was committed", l.last.Index, l.commit), Fatal: true})
 	}
 	return l
 }

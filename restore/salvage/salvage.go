@@ -96,7 +96,8 @@ func Open(ctx context.Context, dirs ...string) (*Plan, error) {
 // or belongs to another cluster is. Until the plan is closed, no etcd can start with one of the dbs.
 func OpenWith(ctx context.Context, o Options) (*Plan, error) {
 	if len(o.Dirs) == 0 {
-		return nil, fail.WithHint(fail.Usagef("no data directory given"), "name those of all members that are left, such as /var/lib/etcd")
+		return nil, fail.WithHint(fail.Usagef("no data directory given"),
+			"specify the data directories of all remaining members, such as /var/lib/etcd")
 	}
 	p := &Plan{acceptsPartial: o.AcceptPartial}
 	err := p.readLogs(ctx, o)
@@ -156,8 +157,8 @@ func (p *Plan) checkOwner(m *Member) error {
 		case m.Cluster != other.Cluster:
 			return fail.Usagef("%s belongs to cluster %x, and %s to cluster %x", other.Dir, other.Cluster, m.Dir, m.Cluster)
 		case m.Member == other.Member:
-			return fail.WithHint(fail.Usagef("%s and %s are of the same member, %x", other.Dir, m.Dir, m.Member),
-				"name the newer directory, and of the older one only the file member/snap/db")
+			return fail.WithHint(fail.Usagef("%s and %s belong to the same member, %x", other.Dir, m.Dir, m.Member),
+				"specify the newer directory, and only the file member/snap/db from the older directory")
 		}
 	}
 	return nil

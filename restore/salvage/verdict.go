@@ -184,11 +184,11 @@ func (p *Plan) Err() error {
 			dirs += " " + text.Quote(m.Dir)
 		}
 		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s: %w", p.Members[0].Dir, p.doubtErr()),
-			"another member or a backup may have a sound copy; to make a snapshot without what looks damaged:\n"+
+			"another member or a backup may have a sound copy; to make a snapshot without the data that look damaged:\n"+
 				"etcdha restore salvage%s --accept-missing --out salvaged.db", dirs)
 	case p.Verdict == Partial && !p.acceptsPartial:
 		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s", p.Members[0].Dir),
-			"give etcdha restore salvage the directories of more members, a snapshot file or a store; or take what is left with its flag --accept-missing")
+			"run etcdha restore salvage with more data directories, a snapshot file or a store; or accept the loss with --accept-missing")
 	}
 	return nil
 }

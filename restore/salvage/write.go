@@ -44,7 +44,7 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	if err := cmp.Or(p.Err(), p.checkOutside(dir)); err != nil {
 		return nil, err
 	}
-	if err := diskspace.Check(dir, 2*p.size()+p.size()/4, "choose a disk with more room, by --out or --spool-dir"); err != nil {
+	if err := diskspace.Check(dir, 2*p.size()+p.size()/4, "set --out or --spool-dir to a disk with more room"); err != nil {
 		return nil, err
 	}
 	out, err := atomicfile.Create(file)
@@ -108,7 +108,8 @@ func (p *Plan) checkOutside(dir string) error {
 			return err
 		}
 		if inside, err := filepath.Rel(source, target); err == nil && filepath.IsLocal(inside) {
-			return fail.WithHint(fail.Usagef("the snapshot would be written into %s, which is only read", m.Dir), "name a file in another directory")
+			return fail.WithHint(fail.Usagef("the snapshot would be written into %s, which a salvage must not change", m.Dir),
+				"name a file in another directory")
 		}
 	}
 	return nil

@@ -77,7 +77,7 @@ func (s *Source) DescribeChanges() string {
 		return text + "; NOT PROVEN: " + r.Mismatch
 	}
 	if r.Hashes == 0 {
-		return text + "; the change log has no HashKV of them"
+		return text + "; the change log has no HashKV to verify them"
 	}
 	return fmt.Sprintf("%s; HashKV of the cluster matched %s, last at %d", text, english.Plural(r.Hashes, "time", ""), r.Proven)
 }

@@ -122,7 +122,7 @@ var Situations = []Situation{
 		c.Troubles = append([]status.Trouble{{Time: Now.Add(-11 * time.Minute), What: "emergency",
 			Err: "m1 reports no leader for 60 s: its state was saved", Hint: "bring members back until a majority runs"}}, c.Troubles...)
 	}},
-	{"cut off", status.Danger, "m1 has had no leader for 12 minutes, and what it holds is not saved yet", func(c *status.Cluster) {
+	{"cut off", status.Danger, "m1 has had no leader for 12 minutes, and its data are not saved yet", func(c *status.Cluster) {
 		c.Emergency = &status.Emergency{Member: "m1", Since: Now.Add(-12 * time.Minute)}
 	}},
 	{"two clusters", status.Danger, "https://10.0.0.13:2379 is of another cluster", func(c *status.Cluster) {
@@ -192,8 +192,10 @@ var Situations = []Situation{
 	{"certificate near", status.Warning, `the certificate "server of m1" expires in 20 days`, func(c *status.Cluster) { c.Certificates[1].Expires = Now.Add(20 * day) }},
 	{"certificate nearer", status.Danger, `the certificate "client" expires in 3 days`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(3 * day) }},
 	{"certificate expired", status.Danger, `the certificate "client" has expired 5 hours ago`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(-5 * time.Hour) }},
-	{"near quota", status.Warning, "the db of m3 has 85 % of its quota", func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 85 / 100 }},
-	{"at quota", status.Danger, "the db of m3 has 97 % of its quota", func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 97 / 100 }},
+	{"near quota", status.Warning, "the db of m3 uses 85 % of its quota",
+		func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 85 / 100 }},
+	{"at quota", status.Danger, "the db of m3 uses 97 % of its quota",
+		func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 97 / 100 }},
 	{"alarm", status.Danger, "there is an alarm: NOSPACE on m1", func(c *status.Cluster) { c.Alarms = []string{"NOSPACE on m1"} }},
 	{"job failing", status.Warning, "prune failed 10 hours ago: list s3: access denied", func(c *status.Cluster) {
 		failed(c.Job(jobname.Prune), "store", "list s3: access denied", "the key needs s3:ListBucket")

@@ -76,8 +76,10 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 		case l.connected != nil:
 			f.hosts = append(f.hosts, l.connected)
 		case !l.holder.IsOf(f.Holder):
-			locked = fail.WithHint(fail.Unsafef("another recovery has locked %s: that of %s, since %s", l.Destination, l.holder.Operator, l.holder.Since.UTC().Format(time.TimeOnly+" MST")),
-				"wait for its end, and repeat the command; a lost connection frees its hosts within 20 seconds")
+			locked = fail.WithHint(fail.Unsafef("another recovery has locked %s: started by %s at %s",
+				l.Destination, l.holder.Operator, l.holder.Since.UTC().Format(time.TimeOnly+" MST")),
+				"wait for that recovery to finish, and repeat the command; if it loses its connection, "+
+					"the locks are released within 20 seconds")
 		}
 	}
 	for _, l := range logins { // a host that this process has locked under another name

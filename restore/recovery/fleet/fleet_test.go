@@ -51,7 +51,7 @@ func TestAnotherRecoveryKeepsItsHost(t *testing.T) {
 	expect.NoError(t, s.connect("192.0.2.1"))
 	_, err := s.Observe(t.Context())
 	equal(t, "unsafe", errors.Is(err, fail.ErrUnsafe), true)
-	expect.Contains(t, err, "another recovery has locked 192.0.2.2: that of bob, since 11:59:00 UTC")
+	expect.Contains(t, err, "another recovery has locked 192.0.2.2: started by bob at 11:59:00 UTC")
 	equal(t, "commands on cp2", s.ran(s.nodes[1], ""), nil)
 }
 

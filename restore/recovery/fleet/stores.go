@@ -54,7 +54,7 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	c := f.connection(on)
 	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name), c, f.allStores()...)
 	if _, err := c.Run(ctx, r, progress); err != nil {
-		f.Log.Warn("the new backup is not in all stores", "error", err, "hint", "when they work again: etcdha snapshot save")
+		f.Log.Warn("the new backup is not in all stores", "error", err, "hint", "when the stores work again: etcdha snapshot save")
 	}
 	return context.Cause(ctx)
 }

@@ -133,8 +133,9 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 		}
 	})
 	if err != nil {
-		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("its etcd runs, and a connection to %s with %s fails: %w", endpoint, cmp.Or(config.Cert, "no certificate"), err),
-			"nothing is known to be lost; this has to work there: etcdha member status"))
+		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("its etcd runs, but a connection to %s with %s fails: %w",
+			endpoint, cmp.Or(config.Cert, "no certificate"), err),
+			"nothing is known to be lost; check that this command works on that host: etcdha member status"))
 	}
 }
 

@@ -103,7 +103,7 @@ func (f *Failure) Err() (err error) {
 func (s *server) Run(r Request, result *Result) error {
 	s.running.Lock()
 	defer s.running.Unlock()
-	ctx, cancel := context.WithTimeoutCause(s.ctx, r.Limit, fmt.Errorf("it has not ended after %s", r.Limit))
+	ctx, cancel := context.WithTimeoutCause(s.ctx, r.Limit, fmt.Errorf("it did not finish within %s", r.Limit))
 	defer cancel()
 	dir, err := os.MkdirTemp(inMemory(), "etcdha-")
 	if err != nil {

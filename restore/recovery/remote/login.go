@@ -137,7 +137,7 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the login has not ended after %s", limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the login did not finish within %s", limit))
 	defer cancel()
 	defer context.AfterFunc(ctx, p.hangUp)()
 	if input != nil {
@@ -165,7 +165,7 @@ func (d Destination) explain(status, said string) error {
 			"install this version there")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login has ended without a message")),
-		"if the host is off, start it\nthis has to work without a question: ssh %s true; for another user or port: --hosts USER@%s:PORT",
+		"if the host is off, start it\nthis must work without a prompt: ssh %s true; for another user or port: --hosts USER@%s:PORT",
 		strings.Join(d.arguments(), " "), d.Host)
 }
 

@@ -72,7 +72,7 @@ func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 	}
 	r = scripts("sleep 1000")
 	r.Limit = 100 * time.Millisecond
-	if _, err := c.Run(t.Context(), r, nil); err == nil || !strings.Contains(err.Error(), "has not ended after 100ms") {
+	if _, err := c.Run(t.Context(), r, nil); err == nil || !strings.Contains(err.Error(), "did not finish within 100ms") {
 		t.Error(err)
 	}
 }
