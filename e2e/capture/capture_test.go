@@ -56,13 +56,13 @@ func TestAllDisksBurn(t *testing.T) {
 	rev := fmt.Sprint(before)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "extract", "--rev", rev, "--prefix=/shop/price")...), `put -- "/shop/price" "12"`)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "rehearse", "latest", "--rev", rev, "--members=1")...), "ok    changes", "Restored and compared", "--rev "+rev)
-	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the change log does not have it either")
+	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(last + 100)}, "the change log does not cover that moment")
 	if periods := c.Periods(); len(periods) != 1 || periods[0].Last < last {
 		t.Errorf("periods: %+v", periods)
 	}
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...), "A restore of now would lose at most the last")
 	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("restore", "latest", "--data-dir", filepath.Join(t.TempDir(), "data"))...)
-	e2etest.ExpectAll(t, stderr, "give now in place of the backup")
+	e2etest.ExpectAll(t, stderr, "use 'now' instead of the backup id")
 }
 
 // A lease that has long expired when it is replayed loses nothing: its keys are there until the revision at which they went.

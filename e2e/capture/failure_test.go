@@ -160,7 +160,7 @@ func TestAGapIsAHole(t *testing.T) {
 	if p := c.Periods(); len(p) != 2 || p[0].Last != before || p[1].First != compacted || p[1].Last != last {
 		t.Errorf("periods: %+v", p)
 	}
-	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the change log does not have it either")
+	c.ExpectFailure(2, []string{"snapshot", "verify", "--rev", fmt.Sprint(lost)}, "the change log does not cover that moment")
 	if got := c.At(before).Value(t, "/a"); got != "captured" {
 		t.Errorf("before the hole: %q", got)
 	}

@@ -34,8 +34,9 @@ func TestAFork_long(t *testing.T) {
 	c.Start()
 
 	fork := c.Periods()[1].Lineage
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...), "fork", fork+" (suspicious)", "now means the one before it")
-	c.ExpectFailure(0, []string{"snapshot", "verify", "now"}, "now is NOT the newest state", "--cluster default/"+fork)
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...),
+		"fork", fork+" (suspicious)", "selects the previous lineage")
+	c.ExpectFailure(0, []string{"snapshot", "verify", "now"}, "'now' is NOT the newest state", "--cluster default/"+fork)
 	e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "accept", e2etest.BackupIDs(t, c.Store)[2])...)
 	shared := c.PutStored("/a", "new")
 	for want, moment := range map[string][]string{"good": {"--at", before}, "worse": {"--rev", fmt.Sprint(abandoned)}, "new": {"--rev", fmt.Sprint(shared)}} {

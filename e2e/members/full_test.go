@@ -49,7 +49,8 @@ func TestFullCluster(t *testing.T) {
 		}
 		return stderr
 	}
-	if stderr := frees(); !strings.Contains(stderr, "next  etcdha member defrag") || !strings.Contains(stderr, "m3 is down: if its db is full, the alarm comes back with it") {
+	if stderr := frees(); !strings.Contains(stderr, "next  etcdha member defrag") ||
+		!strings.Contains(stderr, "m3 is down: if its db is full, the alarm will return") {
 		t.Errorf("neither the next command nor m3 is named:\n%s", stderr)
 	}
 	if full(1) == nil {

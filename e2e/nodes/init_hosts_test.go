@@ -43,7 +43,7 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	cp1.prints("echo '# edited' >>/etc/etcdha/config.yaml; etcdha init --hosts cp2", 1, "cp2: as the service", "old content again")
 	cp2.must("! grep -r -e edited -e 'Proof of' /etc/etcdha /run/systemd/system")
 	cp2.must("echo '# edited later' >>/etc/etcdha/config.yaml")
-	cp1.prints("etcdha init --hosts cp2", 11, "cp2: it has newer files", "touch /etc/etcdha/config.yaml")
+	cp1.prints("etcdha init --hosts cp2", 11, "cp2: that host has newer files", "touch /etc/etcdha/config.yaml")
 	cp1.prints("etcdha member add cp4 --peer-urls http://192.0.2.4:2380", 0, "etcdha init --hosts 192.0.2.4")
 }
 

@@ -158,7 +158,7 @@ func TestReportFails(t *testing.T) {
 	w := newWired(t)
 	all := strings.Join(w.servers, ",")
 	stdout, stderr, err := w.run("rewire", "--etcd-servers", all)
-	if err != nil || !strings.Contains(stdout, "nothing to do") || !strings.Contains(stderr, "cannot write the report to etcd") {
+	if err != nil || !strings.Contains(stdout, "nothing to do") || !strings.Contains(stderr, "cannot report the new list to etcd") {
 		t.Errorf("%v\n%s%s", err, stdout, stderr)
 	}
 	if err := w.cluster.Registry.Withdraw(t.Context(), apiserver.Withdrawal{ID: w.members.Members[0].ID, Who: "test"}); err != nil {

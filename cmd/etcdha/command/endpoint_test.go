@@ -61,7 +61,7 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 	app := newApp("test")
 	app.Writer, app.ErrWriter = &stdout, &stderr
 	err := runApp(t.Context(), app, []string{"etcdha", "endpoint", "hashkv", "--command-timeout=3s", "--endpoints=" + strings.Join(endpoints, ",")})
-	if err == nil || err.Error() != "no hash of 2 of 4 endpoints" {
+	if err == nil || err.Error() != "no hash from 2 of 4 endpoints" {
 		t.Errorf("error %v", err)
 	}
 	if want := endpoints[0] + ", 0, 0\n" + endpoints[1] + ", 0, 0\n"; stdout.String() != want {

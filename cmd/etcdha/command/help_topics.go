@@ -19,10 +19,11 @@ func helpTopics() []*cli.Command {
 			UsageText: `etcdha member status
 etcdha member status --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \
   --cacert=ca.crt --cert=client.crt --key=client.key`,
-			Description: `On a host of a control plane, root needs none of these flags: etcdha connects as the apiserver of
-the host does, or else to the etcd that runs there.
+			Description: `On a host of a control plane, root needs none of these flags. etcdha uses the settings of
+the local apiserver, or else connects to the local etcd.
 
-Each flag has two variables: --cacert has ETCDHA_CACERT, and ETCDCTL_CACERT as in etcdctl.`,
+Each flag has two variables, such as ETCDHA_CACERT and etcdctl's ETCDCTL_CACERT for
+--cacert.`,
 			Flags: option.WithoutSettings(new(option.Connection).Flags()),
 		},
 		{
@@ -31,11 +32,12 @@ Each flag has two variables: --cacert has ETCDHA_CACERT, and ETCDCTL_CACERT as i
 			UsageText: `age-keygen -o key.txt
 etcdha snapshot save --store /var/backups/etcd --encrypt-to age1...
 etcdha snapshot verify latest --store /var/backups/etcd --identity key.txt`,
-			Description: `A snapshot has every Secret of the cluster. Commands that store backups take --encrypt-to, with the
-public key that age-keygen prints, --recipients-file and --sign-key. Commands that read backups take
---identity and --verify-key. Keep the private key where a disaster of the cluster does not reach it.
+			Description: `A snapshot contains every Secret of the cluster. Commands that store backups take
+--encrypt-to (the public key that age-keygen prints), --recipients-file and --sign-key.
+Commands that read backups take --identity and --verify-key. Keep the private key in a safe
+place outside the cluster.
 
-Each flag has a variable: --identity has ETCDHA_IDENTITY.`,
+Each flag has a variable, such as ETCDHA_IDENTITY for --identity.`,
 			Flags: slices.Concat(option.WithoutSettings(new(option.Seal).KeyFlags()), new(option.Store).KeyFlags()),
 		},
 	}

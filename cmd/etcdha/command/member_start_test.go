@@ -67,7 +67,7 @@ func TestOutStartsANewMember(t *testing.T) {
 		if err := yaml.UnmarshalStrict(written, &pod); err != nil || len(pod.Spec.Containers) != 1 || !slices.Contains(pod.Spec.Containers[0].Command, "--initial-cluster-state=existing") {
 			t.Errorf("%v: no pod of m2:\n%s\n%s", err, written, told)
 		}
-		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml has how m2 is started") {
+		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml contains the configuration that starts m2") {
 			t.Errorf("stdout has the manifest, or nothing says where it is:\n%s", told)
 		}
 		if err := os.Remove("etcd.yaml"); err != nil {
@@ -77,7 +77,8 @@ func TestOutStartsANewMember(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if told := tell.tell("| m1 leader\n\n$ etcdha member add m2 --peer-urls=https://192.0.2.2:2380 --out=etcd.yaml"); !strings.Contains(told, "--out goes with --render") {
+	told := tell.tell("| m1 leader\n\n$ etcdha member add m2 --peer-urls=https://192.0.2.2:2380 --out=etcd.yaml")
+	if !strings.Contains(told, "--out requires --render") {
 		t.Error(told)
 	}
 }

@@ -102,7 +102,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 			Destination: &o.timeout,
 			Value:       apiserver.DefaultTimeout,
 			Action:      cmdline.Positive("wait"),
-			Usage:       "`TIME` in which the apiserver must become ready; after it, the old file is restored",
+			Usage:       "`TIME` to wait for the apiserver to become ready before the old file is restored",
 		},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
 		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},

@@ -33,10 +33,10 @@ func followCommand() *cli.Command {
 		Name:      "follow",
 		Usage:     "run an agent that keeps the apiserver of this host up to date with the members",
 		UsageText: "etcdha apiserver follow",
-		Description: `Run one agent on each control-plane node. It changes the list when the members have
-required the same new one for the time --settle. One node restarts at a time. If a
-member is about to be removed, the agent removes it from the list at once, and
-reports that in etcd. Without quorum it changes nothing. SIGTERM stops it.`,
+		Description: `Run one agent on each control-plane node. When the members change, the agent waits for the
+--settle time, then updates --etcd-servers. One node restarts at a time. If a member is
+about to be removed, the agent removes it from the list at once, and reports that in etcd.
+Without quorum it changes nothing. SIGTERM stops it.`,
 		Flags:  o.site.flags(append(o.agentFlags(), fileFlag(&o.site.file))...),
 		Action: cmdline.Action(follow, o),
 	}
@@ -54,7 +54,13 @@ func (o *followOptions) agentFlags() []cli.Flag {
 			Action:      cmdline.Positive("interval"),
 			Usage:       "`TIME` between two checks",
 		},
-		&cli.DurationFlag{Name: "settle", Destination: &o.settle, Value: apiserver.DefaultSettle, Action: cmdline.Positive("settle"), Usage: "`TIME` for which the members must require the same list"},
+		&cli.DurationFlag{
+			Name:        "settle",
+			Destination: &o.settle,
+			Value:       apiserver.DefaultSettle,
+			Action:      cmdline.Positive("settle"),
+			Usage:       "`TIME` for which a new server list must be stable before it is applied",
+		},
 	}
 }
 
@@ -161,8 +167,8 @@ func installCommand() *cli.Command {
 		Name:      "install",
 		Usage:     "print a static pod or a systemd unit that runs the agent on this host",
 		UsageText: "etcdha apiserver install --render systemd > etcdha-follow.service",
-		Description: `The output fits the apiserver of this host and the files that it names. The command
-only prints to stdout and installs nothing.`,
+		Description: `The output is based on the flags and files of the apiserver on this host. The command only
+prints to stdout and installs nothing.`,
 		// It has no connection flags, because the agent connects to etcd like the apiserver.
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", renderPod, renderUnit), Usage: "`static-pod` or systemd"},

@@ -27,7 +27,7 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, form etcdservers.Form, 
 	}
 	if client == nil {
 		if form == etcdservers.StaticPod { // kubeadm has apiservers in no other form
-			tell("no kubeconfig was found: if kubeadm manages this cluster, its configuration keeps the old list, and kubeadm upgrade would restore that", "--kubeconfig FILE")
+			tell("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list", "--kubeconfig FILE")
 		}
 		return nil
 	}

@@ -49,9 +49,18 @@ With --offline, only the file is changed.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "from-members", Destination: &o.fromMembers, Usage: "take the list from the live members"},
-			&cli.StringSliceFlag{Name: "etcd-servers", Destination: &o.servers, Action: cmdline.NoneEmpty("etcd-servers"), Usage: "the new list, `URL`s with commas between"},
+			&cli.StringSliceFlag{
+				Name:        "etcd-servers",
+				Destination: &o.servers,
+				Action:      cmdline.NoneEmpty("etcd-servers"),
+				Usage:       "`URL`s of the new etcd servers, comma separated",
+			},
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (all members) or stacked (the member on this host); default: unchanged"},
-			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "only change the file, without cluster, lock and restart"},
+			&cli.BoolFlag{
+				Name:        "offline",
+				Destination: &o.offline,
+				Usage:       "only change the file; do not contact the cluster or restart the apiserver",
+			},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the new servers, but change nothing"},
 			cmdline.YesFlag(&o.yes),
 			o.format.Flag(),
@@ -66,9 +75,9 @@ func rollbackCommand() *cli.Command {
 		Name:      "rollback",
 		Usage:     "restore the list of etcd servers from before the last change",
 		UsageText: "etcdha apiserver rollback",
-		Description: `The command restores the list of the newest copy whose list differs, with the same checks
-as rewire: the servers must answer, and one apiserver restarts at a time. If the apiserver
-does not become ready, it gets its present list again.`,
+		Description: `The previous list comes from the saved copies of the file. The checks are the same as for
+rewire: the servers must answer, and one apiserver restarts at a time. If the apiserver does
+not become ready, the rollback is undone.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the servers, but change nothing"},
@@ -283,7 +292,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	if err := r.Report(ctx, site, f); errors.Is(err, controlplane.ErrAwaited) && same {
 		return err
 	} else if err != nil {
-		console.Printf(r.Stderr, "cannot write the report to etcd, which the removal of a member waits for: %v\n", err)
+		console.Printf(r.Stderr, "cannot report the new list to etcd (member remove waits for this report): %v\n", err)
 	}
 	err = r.updateConfig(ctx, f)
 	if isUnreachable(err) && !same {

@@ -85,7 +85,7 @@ func toExternal(f *etcdservers.File) (configChange, error) {
 	for _, server := range f.Servers {
 		if apiserver.TopologyOf([]string{server}, own) == apiserver.Stacked {
 			return nil, fail.WithHint(fail.Unsafef("the apiserver still uses the etcd on this host, %s", server),
-				"give it the external members first: etcdha apiserver rewire --etcd-servers LIST")
+				"switch it to the external members first: etcdha apiserver rewire --etcd-servers LIST")
 		}
 	}
 	external := host.ExternalEtcd{Endpoints: f.Servers}

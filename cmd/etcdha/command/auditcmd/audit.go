@@ -36,13 +36,18 @@ func Command() *cli.Command {
 		UsageText: `etcdha audit
 etcdha audit --fail-on warn
 etcdha audit --skip nodes-zones=one-rack`,
-		Description: `It looks at the Kubernetes API, at etcd, at the processes and kubeconfigs of this host,
-and at the backups, and changes nothing. A check that cannot see its facts does not pass:
-it says what it needs. Then it says what stops if a node fails.`,
+		Description: `The audit inspects the Kubernetes API, etcd, the backups, and the processes and kubeconfigs
+of this host. It changes nothing. A check that lacks information does not pass, and reports
+what is missing. The audit also shows what stops if a node fails.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringSliceFlag{Name: "only", Destination: &o.only, Usage: "make only the check `ID`; may be repeated"},
+			&cli.StringSliceFlag{Name: "only", Destination: &o.only, Usage: "run only the check `ID`; may be repeated"},
 			&cli.StringSliceFlag{Name: "skip", Destination: &o.skip, Usage: "`ID=REASON`: skip a check; may be repeated"},
-			&cli.StringFlag{Name: "fail-on", Destination: &o.failOn, Action: cmdline.OneOf("fail-on", audit.Warning.String(), audit.Failed.String()), Usage: "exit with 13 if a check has this `VERDICT` or a worse one, warn or fail, or if no check could be made"},
+			&cli.StringFlag{
+				Name:        "fail-on",
+				Destination: &o.failOn,
+				Action:      cmdline.OneOf("fail-on", audit.Warning.String(), audit.Failed.String()),
+				Usage:       "exit with 13 if a check reaches this `VERDICT` (warn or fail), or if no check could run",
+			},
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "show the checks that passed, too"},
 			o.form.FlagOf("`FORM` of the output: simple, json, yaml, markdown, junit", option.Simple, option.Table, option.JSON, option.YAML, formMarkdown, formJUnit),
 		}, o.sources.flags()),
@@ -121,7 +126,7 @@ func (o *auditOptions) judge(report *audit.Report) error {
 func explainCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "explain",
-		Usage: "say what a check is for, or list all checks",
+		Usage: "explain a check, or list all checks",
 		UsageText: `etcdha audit explain
 etcdha audit explain backup-rehearsed`,
 		ArgsUsage: "[ID]",

@@ -43,7 +43,12 @@ func LoadBalancerCommand() *cli.Command {
 installs nothing. The comments in the file say what else it needs.`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy, loadbalancer.NGINX), Usage: "`PROGRAM`: haproxy, or nginx, which cannot check whether an apiserver is ready"},
-			&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: fmt.Sprintf(":%d", loadbalancer.Port), Usage: "`[IP]:PORT` for clients; another port than that of the apiservers if they run on the same host"},
+			&cli.StringFlag{
+				Name:        "listen",
+				Destination: &o.listen,
+				Value:       fmt.Sprintf(":%d", loadbalancer.Port),
+				Usage:       "`[IP]:PORT` for clients; must not be the port of an apiserver on the same host",
+			},
 			&cli.StringSliceFlag{
 				Name:        "apiserver",
 				Aliases:     []string{"server"},
@@ -85,7 +90,8 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 		return err
 	}
 	if o.render == loadbalancer.HAProxy && front.Anonymous == loadbalancer.Unknown {
-		c.Log.Warn("no apiserver answered: if they refuse anonymous clients, haproxy will leave out all of them", "hint", `do what the file says at "TO DO", or run this command on a host that reaches the apiservers`)
+		c.Log.Warn("no apiserver answered: if they refuse anonymous clients, haproxy will leave out all of them",
+			"hint", `follow the "TO DO" comment in the file, or run this command on a host that reaches the apiservers`)
 	}
 	warnOfCollision(c, front)
 	_, err = console.DataWriter(c.Stdout).Write(rendered)
@@ -116,7 +122,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 	for _, s := range found {
 		address, err := loadbalancer.ParseServer(s.Address)
 		if err != nil {
-			c.Log.Warn("the address of an apiserver is not known, and the file is without it", "node", s.Node,
+			c.Log.Warn("the address of an apiserver is not known, so the file omits that apiserver", "node", s.Node,
 				"hint", "name each apiserver: --apiserver IP:PORT")
 			continue
 		}
@@ -124,7 +130,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 		names = append(names, cmp.Or(s.Node, s.Address))
 	}
 	if len(names) == 0 {
-		return nil, fail.WithHint(errors.New("the Kubernetes API knows no address of an apiserver"),
+		return nil, fail.WithHint(errors.New("the Kubernetes API lists no apiserver addresses"),
 			"name each apiserver: --apiserver IP:PORT")
 	}
 	// The API does not know an apiserver that is down and has no Node.

@@ -25,7 +25,7 @@ func loadbalancerCheckCommand() *cli.Command {
 	form := new(option.Format)
 	return &cli.Command{
 		Name:      "check",
-		Usage:     "say which apiservers answer at an address, and whether they are ready",
+		Usage:     "show which apiservers answer at an address, and whether they are ready",
 		UsageText: "etcdha loadbalancer check 10.0.0.100:6443",
 		ArgsUsage: "ADDRESS",
 		Description: `ADDRESS is HOST[:PORT], or the server in a kubeconfig. The command makes several connections
@@ -137,6 +137,7 @@ func printFront(c *cmdline.Call, f checkedFront) {
 		row(audit.Failed, "nobody", f.Unanswered, f.Error)
 	}
 	if len(f.Servers) == 1 {
-		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate. Other apiservers with the same one, or behind a load balancer\nthat ends TLS, cannot be told apart.")
+		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate. "+
+			"Apiservers cannot be told apart if they share a certificate,\nor if the load balancer terminates TLS.")
 	}
 }

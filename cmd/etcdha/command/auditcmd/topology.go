@@ -24,7 +24,7 @@ func TopologyCommand() *cli.Command {
 	o := new(topologyOptions)
 	return &cli.Command{
 		Name:  "topology",
-		Usage: "show where the parts of the control plane run, and what the failure of each host costs",
+		Usage: "show where the parts of the control plane run, and what happens if a host fails",
 		UsageText: `etcdha topology
 etcdha topology -w svg > topology.svg`,
 		Description: `It shows nodes, apiservers, members of etcd, their leader, the holders of the leases and

@@ -51,7 +51,7 @@ func SetConfigured(c *cli.Context, configured Configured) { c.App.Metadata[confi
 
 // DryRunFlag returns --dry-run for a command that calls [Call.Would].
 func DryRunFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "dry-run", Usage: "only say what would be changed"}
+	return &cli.BoolFlag{Name: "dry-run", Usage: "only show what would be changed"}
 }
 
 // YesFlag returns --yes for a command that asks before it changes something.

@@ -74,7 +74,7 @@ func checkDaemon(ctx context.Context, c *cmdline.Call, o *daemonCheckOptions) er
 		printChecked(c.Stdout, s.File(), things)
 	}
 	if !passed {
-		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "each line that says FAIL has its reason"))
+		return errors.Join(err, fail.WithHint(fail.Verificationf("%s is not ready to be used", file), "see the lines marked FAIL"))
 	}
 	if !done && o.offline {
 		console.PrintNext(c.Stdout, "etcdha daemon check --config %s", text.Quote(file))

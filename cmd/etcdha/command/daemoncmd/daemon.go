@@ -70,7 +70,7 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 			&cli.StringFlag{
 				Name:        "accept",
 				Destination: &o.accept,
-				Usage:       "with --once verify-foreign: `NAME` of a snapshot that has lost data on purpose",
+				Usage:       "with --once verify-foreign: `NAME` of a snapshot to accept, because its data were deleted on purpose",
 			},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
 			o.service.instanceFlag(), cmdline.DryRunFlag(), o.format.ResultFlag(),
@@ -118,14 +118,34 @@ func NewService(c *cmdline.Call, file string, single *config.Run) (*daemon.Servi
 }
 
 func (o *serviceOptions) instanceFlag() cli.Flag {
-	return &cli.StringFlag{Name: "instance", Destination: &o.instance, Usage: "`NAME` of this daemon among those with the same configuration (default: host name)", EnvVars: []string{"ETCDHA_INSTANCE"}}
+	return &cli.StringFlag{
+		Name:        "instance",
+		Destination: &o.instance,
+		Usage:       "unique `NAME` of this daemon instance (default: host name)",
+		EnvVars:     []string{"ETCDHA_INSTANCE"},
+	}
 }
 
 func (o *serviceOptions) electionFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.DurationFlag{Name: "leader-elect-lease-duration", Destination: &o.election.Lease, Value: election.DefaultLeaseDuration, Usage: "`TIME` after the last renewal until another instance may lead; whole seconds"},
-		&cli.DurationFlag{Name: "leader-elect-renew-deadline", Destination: &o.election.Renew, Value: election.DefaultRenewDeadline, Usage: "`TIME` without renewal after which a leader stops its jobs"},
-		&cli.DurationFlag{Name: "leader-elect-retry-period", Destination: &o.election.Retry, Value: election.DefaultRetryPeriod, Usage: "`TIME` between two tries to lead, or to renew"},
+		&cli.DurationFlag{
+			Name:        "leader-elect-lease-duration",
+			Destination: &o.election.Lease,
+			Value:       election.DefaultLeaseDuration,
+			Usage:       "`TIME` after which a lease that is not renewed expires, in whole seconds",
+		},
+		&cli.DurationFlag{
+			Name:        "leader-elect-renew-deadline",
+			Destination: &o.election.Renew,
+			Value:       election.DefaultRenewDeadline,
+			Usage:       "`TIME` after which a leader that cannot renew its lease stops its jobs",
+		},
+		&cli.DurationFlag{
+			Name:        "leader-elect-retry-period",
+			Destination: &o.election.Retry,
+			Value:       election.DefaultRetryPeriod,
+			Usage:       "`TIME` between attempts to acquire or renew the lease",
+		},
 	}
 }
 
@@ -166,7 +186,7 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return err
 	}
 	if o.accept != "" && o.once != string(jobname.VerifyForeign) {
-		return fail.WithHint(fail.Usagef("--accept is for --once verify-foreign"), "for a backup of etcdha: etcdha snapshot accept ID")
+		return fail.WithHint(fail.Usagef("--accept requires --once verify-foreign"), "for a backup of etcdha: etcdha snapshot accept ID")
 	}
 	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)
@@ -184,7 +204,8 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return runOnce(ctx, c, s, &o.result)
 	}
 	if c.IsTyped("cluster") {
-		return fail.WithHint(fail.Usagef("--cluster is for --once"), "the daemon runs what the file says for every cluster in it")
+		return fail.WithHint(fail.Usagef("--cluster requires --once"),
+			"without --once, the daemon runs the jobs of all configured clusters")
 	}
 	return s.Run(ctx, reload)
 }

@@ -37,13 +37,22 @@ func daemonManifestCommand() *cli.Command {
 		Name:      "manifest",
 		Usage:     "print Kubernetes objects that run the daemon of a configuration",
 		UsageText: "etcdha daemon manifest --config etcdha.yaml --image IMAGE | kubectl apply -f -",
-		Description: `Nothing is installed, and nothing secret is printed: the file becomes a ConfigMap
-as it is, and what it refers to is mounted from Secrets or from the node. The
-commands that make the Secrets come first, on stderr and as a comment.
-docs/kubernetes.md explains where files have to be, and the reasons for the settings.`,
+		Description: `The command installs nothing and prints no secrets. The configuration becomes a ConfigMap.
+The files that it refers to are mounted from Secrets or from the node. The commands that
+create the Secrets are printed first, on stderr and as a comment. docs/kubernetes.md
+explains where files have to be, and the reasons for the settings.`,
 		Flags: append(o.flags(),
-			&cli.StringFlag{Name: "kind", Destination: &o.kind, Usage: "`DaemonSet` on the nodes of the control plane, or Deployment (default: DaemonSet if the file names something of the node)"},
-			&cli.BoolFlag{Name: "service-monitor", Destination: &o.objects.ServiceMonitor, Usage: "also a Service, and a ServiceMonitor for the Prometheus operator"},
+			&cli.StringFlag{
+				Name:        "kind",
+				Destination: &o.kind,
+				Usage: "`DaemonSet` on the nodes of the control plane, or Deployment " +
+					"(default: DaemonSet if the configuration depends on the node)",
+			},
+			&cli.BoolFlag{
+				Name:        "service-monitor",
+				Destination: &o.objects.ServiceMonitor,
+				Usage:       "also print a Service and a ServiceMonitor for the Prometheus operator",
+			},
 		),
 		Action: cmdline.Action(printDaemon, o),
 	}

@@ -26,7 +26,7 @@ type runResult struct {
 
 func runWithResult(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 	if !o.format.ForPeople() && !c.IsSet(cmdline.OnceFlag) {
-		return fail.WithHint(fail.Usagef("--write-out is for --once"), "for a log in JSON, use --log-format json")
+		return fail.WithHint(fail.Usagef("--write-out requires --once"), "for a log in JSON, use --log-format json")
 	}
 	o.result = onceResult{Job: o.once, Runs: []runResult{}}
 	return o.format.PrintResult(c, &o.result, func() error { return runDaemon(ctx, c, o) })

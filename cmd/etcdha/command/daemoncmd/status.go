@@ -31,10 +31,10 @@ func StatusCommand() *cli.Command {
 	o := &statusOptions{service: serviceOptions{election: usualElection}}
 	return &cli.Command{
 		Name:      "status",
-		Usage:     "say whether each cluster is safe, as the page of the daemon does",
+		Usage:     "show whether each cluster is safe, like the daemon's status page",
 		UsageText: "etcdha status",
-		Description: `It asks the members and the stores itself, so no daemon has to run. The exit code is 0
-if all clusters are safe, and 13 if one has a warning or a danger.`,
+		Description: `The command queries the members and the stores directly, so no daemon has to run. The exit
+code is 0 if all clusters are safe, and 13 if a cluster has a warning or is in danger.`,
 		Flags:  []cli.Flag{configFlag(&o.service.config), o.format.Flag()},
 		Action: cmdline.Action(printStatus, o),
 	}

@@ -43,6 +43,7 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 			humanize.IBytes(uint64(l.Bytes)), text.Count(l.Backups, "backup"), l.Newest.UTC().Format(time.DateOnly), changes)
 	}
 	if len(earlier) > 0 {
-		console.Printf(w, "           keep.lineages lets them expire; with that rule, etcdha snapshot prune says why one stays\n")
+		console.Printf(w,
+			"           keep.lineages lets them expire; if it is already set, etcdha snapshot prune shows why a lineage is kept\n")
 	}
 }

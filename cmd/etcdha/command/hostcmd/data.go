@@ -28,8 +28,8 @@ func setAsideCommand() *cli.Command {
 		Name:      "set-aside",
 		Usage:     "stop etcd, and rename its data before a restore or a join",
 		UsageText: "etcdha host set-aside",
-		Description: `The data stay in the data directory, as member.TIME. The command does not ask the cluster:
-first see etcdha member what-if --lose NAME.`,
+		Description: `The data stay in the data directory, as member.TIME. The command does not check quorum, so
+first run etcdha member what-if --lose NAME.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(setAside, struct{}{}),
 	}
@@ -70,7 +70,8 @@ func clearEventsCommand() *cli.Command {
 		Usage:     "start the second etcd, " + etcdflags.Events + ", without data",
 		UsageText: "etcdha host clear-events --restore-id monday",
 		Description: `kube-apiserver does not start without the etcd of its --etcd-servers-overrides. If most
-members of that have lost their data, run this on each of its hosts. Old data are renamed.`,
+members of that etcd have lost their data, run this command on each of its hosts. Old data
+are renamed.`,
 		Flags: []cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.StringFlag{Name: "restore-id", Destination: &o.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes the new cluster from earlier ones"},

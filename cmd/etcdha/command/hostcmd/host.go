@@ -46,7 +46,13 @@ type controlOptions struct{ wait time.Duration }
 func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	o := new(controlOptions)
 	c.ArgsUsage = cmp.Or(c.ArgsUsage, "etcd|apiserver|events...")
-	c.Flags = []cli.Flag{cmdline.DryRunFlag(), &cli.DurationFlag{Name: "wait", Destination: &o.wait, Value: host.DefaultWait, Action: cmdline.Positive("wait"), Usage: "`TIME` for each program"}}
+	c.Flags = []cli.Flag{cmdline.DryRunFlag(), &cli.DurationFlag{
+		Name:        "wait",
+		Destination: &o.wait,
+		Value:       host.DefaultWait,
+		Action:      cmdline.Positive("wait"),
+		Usage:       "`TIME` to wait for each program"},
+	}
 	c.Action = cmdline.Action(action, o)
 	return c
 }
@@ -54,37 +60,37 @@ func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, 
 func stopCommand() *cli.Command {
 	return controlCommand(&cli.Command{
 		Name:  "stop",
-		Usage: "end it, so that nothing starts it again",
+		Usage: "stop a program, and keep it from restarting",
 		UsageText: `etcdha host stop etcd
 etcdha host stop apiserver etcd`,
-		Description: `A manifest is moved to /etc/kubernetes, and the container is ended, whatever state kubelet
-is in. A unit is disabled and stopped. apiserver includes kube-controller-manager and
-kube-scheduler. The command does not ask the cluster: on a cluster that serves, first see
-etcdha member what-if --lose NAME.`,
+		Description: `A manifest is moved to /etc/kubernetes, and the container is stopped, even if kubelet is
+down. A unit is disabled and stopped. apiserver includes kube-controller-manager and
+kube-scheduler. The command does not check quorum. On a live cluster, first run etcdha
+member what-if --lose NAME.`,
 	}, stop)
 }
 
 func startCommand() *cli.Command {
 	return controlCommand(&cli.Command{
 		Name:  "start",
-		Usage: "let it run from its manifest or unit, also after a reboot",
+		Usage: "start a program from its manifest or unit, and enable it at boot",
 		UsageText: `etcdha host start etcd
 etcdha host start etcd apiserver`,
-		Description: `The command ends when the process runs, and does not wait for a quorum. If the process
-keeps ending, the command prints its log. On a host that has lost its data, use etcdha member
-join instead: this etcd could start a new, empty cluster.`,
+		Description: `The command returns when the process runs, and does not wait for a quorum. If the process
+keeps exiting, the command prints its log. On a host that has lost its data, use etcdha
+member join instead: this etcd could start a new, empty cluster.`,
 	}, start)
 }
 
 func restartCommand() *cli.Command {
 	return controlCommand(&cli.Command{
 		Name:  "restart",
-		Usage: "end it and start it again, as after new certificates",
+		Usage: "restart a program, for example after renewing certificates",
 		UsageText: `etcdha host restart apiserver
 etcdha host restart etcd apiserver clients`,
 		ArgsUsage: "etcd|apiserver|events|clients...",
-		Description: `clients are the other static pods that mount a certificate or a kubeconfig which kubeadm
-renews, such as kube-vip.`,
+		Description: `The argument "clients" selects other static pods, such as kube-vip, if they mount a
+certificate or kubeconfig that kubeadm renews.`,
 	}, restart)
 }
 

@@ -18,11 +18,11 @@ func logCommand() *cli.Command {
 	o := new(logOptions)
 	return &cli.Command{
 		Name:      "log",
-		Usage:     "print the last lines of its log, without the Kubernetes API",
+		Usage:     "print the last log lines of a program, without the Kubernetes API",
 		UsageText: "etcdha host log etcd",
 		ArgsUsage: "etcd|apiserver",
-		Description: `The lines are those of its newest container or of its unit, without the stacks of a panic.
-If the container does not run although it should, the errors of kubelet follow.`,
+		Description: `The lines come from the program's newest container or from its unit. Stack traces are
+omitted. If the container should be running but is not, kubelet's errors are printed too.`,
 		Flags: []cli.Flag{&cli.IntFlag{Name: "lines", Destination: &o.lines, Value: 20, Usage: "print `N` lines", Action: func(_ *cli.Context, n int) error {
 			if n <= 0 {
 				return fail.Usagef("--lines must be positive, got %d", n)

@@ -54,7 +54,8 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 		return nil
 	}
 	if err := annotateWhenRegistered(ctx, client, name, socket); err != nil {
-		return fail.WithHint(err, "kubelet has to run, and the controlPlaneEndpoint has to lead to a kube-apiserver of the restored cluster")
+		return fail.WithHint(err,
+			"kubelet must be running, and the controlPlaneEndpoint must point to a kube-apiserver of the restored cluster")
 	}
 	console.Printf(c.Stdout, "annotated Node %s with the socket %s\n", name, socket)
 	return nil

@@ -67,7 +67,7 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
 	}
 	const foreign = "%s of %s is %s, which is not an address of this host"
-	hint := "the settings may be those of another host: correct all addresses and names in " +
+	hint := "the settings may come from another host: correct all addresses and names in " +
 		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and ")
 	names := i.Recovery.PeerAddress
 	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
@@ -77,7 +77,7 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 	for _, name := range i.Recovery.Own {
 		if address := i.Server.Value(name); isForeign(ctx, address) {
 			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
-				"%s\nif the address is right, as behind a NAT, remove the setting only for this command", hint)
+				"%s\nif the address is right (for example, behind a NAT), remove the setting only for this command", hint)
 		}
 	}
 	for _, name := range i.Recovery.Advertised {
@@ -145,7 +145,7 @@ func (r *installerRestore) putBack(old string, failure error) error {
 	if os.Rename(old, data) == nil {
 		return fail.WithHint(failure, "%s; the old data are back in %s", repeat, data)
 	}
-	return fail.WithHint(failure, "%s; do not start %s before, as it could bootstrap an empty cluster", repeat, r.by.Name)
+	return fail.WithHint(failure, "%s; do not start %s until then, because it could bootstrap an empty cluster", repeat, r.by.Name)
 }
 
 // command returns the installer with the variables of its unit.

@@ -122,7 +122,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
-const otherWay = "if that host is right, run there instead, with the name of this host: " + joinNode
+const otherWay = "if that host has the right files, run this command there with the name of this host: " + joinNode
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
@@ -133,7 +133,8 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	}
 	for _, recipient := range textfile.Entries(retired) {
 		if slices.Contains(sent, recipient) {
-			return fail.WithHint(fail.Unsafef("%s is a recipient, and %s/%s there lists it", recipient, dir, retiredName), otherWay)
+			return fail.WithHint(fail.Unsafef("%s is a recipient here, but %s/%s on that host lists it as retired",
+				recipient, dir, retiredName), otherWay)
 		}
 	}
 	nodeKeys := slices.DeleteFunc(publicHalves(old.Encryption.IdentityFiles...), func(recipient string) bool {

@@ -108,7 +108,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run it as root, or give --config FILE")
 	}
-	s.ok("keys", "%s stays here, for rehearsals; %s is to be taken away", node.name, recovery.name)
+	s.ok("keys", "%s stays here, for rehearsals; %s must be moved off this host", node.name, recovery.name)
 	s.ok("configuration", "%s", s.config)
 	return nil
 }
@@ -147,7 +147,7 @@ func (s *setup) askAlerts(ctx context.Context, set *settings) error {
 		url, file      *string
 		name, question string
 	}{
-		{&s.webhook, &set.Webhook, "webhook", "URL of a webhook that is told of failures, or nothing: "},
+		{&s.webhook, &set.Webhook, "webhook", "URL of a webhook that is notified of failures, or nothing: "},
 		{&s.pingURL, &set.Ping, "ping", "URL of a dead man's switch that expects a call each hour, or nothing: "},
 	} {
 		if *q.url == "" && mayAsk {
@@ -252,7 +252,7 @@ func (set *settings) render(path string) (string, error) {
 		},
 	})
 	if err != nil {
-		return "", fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the flags would give a wrong configuration: %w", err)),
+		return "", fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the flags would produce an invalid configuration: %w", err)),
 			"no file was written: correct --store, --cluster, --webhook or --ping-url")
 	}
 	return content.String(), nil

@@ -68,7 +68,8 @@ func loadKey(name string) (key, error) {
 	}
 	recipients := identities.Recipients()
 	if len(recipients) == 0 {
-		return key{}, fail.WithHint(fail.Usagef("%s exists, and is not a key as age-keygen writes it", name), "give another --recovery-key FILE")
+		return key{},
+			fail.WithHint(fail.Usagef("%s exists, and is not a key in age-keygen format", name), "give another --recovery-key FILE")
 	}
 	content, err := textfile.Read(name)
 	return key{file{name, string(content)}, recipients[0]}, err

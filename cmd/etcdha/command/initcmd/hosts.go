@@ -52,7 +52,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 		if err := s.setUpHost(ctx, name, sent); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
-			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "has not taken this installation"})
+			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "could not be set up"})
 			failed, errs = append(failed, name), append(errs, fmt.Errorf("%s: %w", name, err))
 			if hint := fail.Hint(err); hint != "" {
 				hints = append(hints, name+": "+hint)

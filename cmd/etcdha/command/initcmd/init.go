@@ -60,12 +60,19 @@ func Command() *cli.Command {
 		UsageText: `etcdha init --store s3://backups/etcd
 etcdha init --hosts cp2,cp3
 etcdha init --store s3://backups/etcd --print policy`,
-		Description: `It finds etcd, checks the store, makes two keys, and writes a configuration. Then it takes
-a backup and rehearses it, as the service. The credentials of the store come from the
-usual variables. It overwrites nothing here, and can be repeated. --hosts copies the
-installation to other nodes, also after a change, and starts the service here and there.`,
+		Description: `The command finds etcd, checks the store, creates two keys, and writes a configuration. Then
+it takes a backup and rehearses it, as the service. The credentials of the store come from
+the usual variables. The command overwrites nothing on this host, and can be repeated.
+--hosts copies the installation to other nodes, and starts the service on them and on this
+host. Repeat it after you change the configuration.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "webhook", Destination: &o.webhook, Action: cmdline.NotEmpty("webhook"), Usage: "`URL` that is told of failures", EnvVars: []string{"ETCDHA_WEBHOOK"}},
+			&cli.StringFlag{
+				Name:        "webhook",
+				Destination: &o.webhook,
+				Action:      cmdline.NotEmpty("webhook"),
+				Usage:       "`URL` that is notified of failures",
+				EnvVars:     []string{"ETCDHA_WEBHOOK"},
+			},
 			&cli.StringFlag{Name: "webhook-template", Destination: &o.template, Action: cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"), Usage: "`slack`, teams or alertmanager (default: the event as JSON)"},
 			&cli.StringFlag{
 				Name:        "ping-url",
@@ -79,10 +86,15 @@ installation to other nodes, also after a change, and starts the service here an
 				Destination: &o.recoveryKey,
 				Value:       "etcdha-recovery-key.txt",
 				Action:      cmdline.NotEmpty("recovery-key"),
-				Usage:       "`FILE` for the key that you take away; the old key brings a lost installation back",
+				Usage:       "`FILE` for the new recovery key, or an existing key to restore a lost installation",
 			},
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
-			&cli.StringFlag{Name: "print", Destination: &o.print, Action: cmdline.OneOf("print", printValues, printPolicy), Usage: "`values` of the chart in place of the service, or only the IAM policy"},
+			&cli.StringFlag{
+				Name:        "print",
+				Destination: &o.print,
+				Action:      cmdline.OneOf("print", printValues, printPolicy),
+				Usage:       "`values` prints Helm values instead of installing the service; policy prints only the IAM policy",
+			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{
 				Name:        "hosts",
@@ -92,7 +104,7 @@ installation to other nodes, also after a change, and starts the service here an
 			},
 			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin), Hidden: true},
 			cmdline.DryRunFlag(),
-		}, o.store.PlaceFlags("`URL` or directory that gets the backups"), option.WithoutSettings(o.etcd.Flags())),
+		}, o.store.PlaceFlags("`URL` or directory for the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
 	}
 }
@@ -225,7 +237,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		return nil, err
 	}
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.doubt("guard", "the etcd of this host would start on an empty disk, which the audit reports; run on it: etcdha member guard")
+		s.doubt("guard", "the etcd of this host would start on an empty disk; to prevent that, run: etcdha member guard")
 	}
 	return f, s.prove(ctx)
 }
@@ -247,8 +259,8 @@ func (s *setup) hasRecoveryKey(f *config.File) bool {
 
 func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
-		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is told. To hear of that, give a job\n"+
-			"the URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
+		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is called. To be alerted, "+
+			"give a job\nthe URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
 	}
 	if s.hasRecoveryKey(f) {
 		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here.\n"+

@@ -82,7 +82,7 @@ func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
 	for want, flags := range map[string][]string{
 		"no store given":                     nil,
 		"missing":                            {"--store=missing/backups"},
-		"would give a wrong configuration":   {"--store=backups", "--webhook=no-url"},
+		"produce an invalid configuration":   {"--store=backups", "--webhook=no-url"},
 		"notes.txt exists, and is not a key": {"--store=backups", "--recovery-key=notes.txt"},
 	} {
 		_, err := runInit(t, append(flags, endpoints)...)

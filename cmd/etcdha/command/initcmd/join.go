@@ -124,8 +124,8 @@ func (s *setup) checkNotOlder(changes []change, identities []string) error {
 	if len(newer) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("it has newer files: %s", strings.Join(newer, ", ")),
-		otherWay+"\nif this host is right, run here: touch %s", strings.Join(newer, " "))
+	return fail.WithHint(fail.Unsafef("that host has newer files: %s", strings.Join(newer, ", ")),
+		otherWay+"\nif this host has the right files, run here: touch %s", strings.Join(newer, " "))
 }
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.

@@ -72,7 +72,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	_, err = send(replaced, first)
 	expect.NoError(t, err)
 	_, err = send(first, replaced)
-	expect.Contains(t, err, retiredName+" there lists it")
+	expect.Contains(t, err, retiredName+" on that host lists it as retired")
 
 	changes, err = send(installed{endpoint, recovery, other, ""}, first)
 	expect.NoError(t, err)

@@ -97,7 +97,7 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 		}
 	}
 	for _, key := range k.Missing {
-		s.doubt("recipient", "the key %s opens the newest backup, and will open no further ones: add it to %s", key, s.config)
+		s.doubt("recipient", "the key %s opens the newest backup, but will not open future backups: add it to %s", key, s.config)
 	}
 	for _, setting := range omitted {
 		s.doubt("left out", "%s", setting)
@@ -113,7 +113,8 @@ func (s *setup) printNotKept(set *settings) {
 	if set.Webhook == "" {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
-	s.doubt("installation", "no backup keeps it with the current keys. If you had them, add to %s: %s", s.config, strings.Join(missing, ", "))
+	s.doubt("installation", "not found in any backup with the current keys. If you used these settings, add them to %s: %s",
+		s.config, strings.Join(missing, ", "))
 }
 
 func (s *setup) doubt(step, format string, args ...any) {

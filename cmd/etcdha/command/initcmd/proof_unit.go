@@ -119,7 +119,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	if err == nil && json.Unmarshal(result, o) != nil {
 		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)
 	}
-	return o, fail.WithHint(err, "journalctl -u %s has the cause, and systemctl cat etcdha the settings", name)
+	return o, fail.WithHint(err, "journalctl -u %s shows the cause, and systemctl cat etcdha shows the settings", name)
 }
 
 // checkVersion refuses a program of the service that has another version than this one.
@@ -161,7 +161,7 @@ func (o *outcome) err() error {
 	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
 	for _, dir := range o.Unwritable {
 		hints = append(hints, fmt.Sprintf("the service cannot write to %s: chown -R etcdha: %s", dir, text.Quote(dir)),
-			"on a share, such as NFS with root_squash, set the owner on its server, to the ids that this prints: id etcdha")
+			"on a share, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
 	}
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
 	if len(missing) > 0 {

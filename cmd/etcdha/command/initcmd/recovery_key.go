@@ -14,10 +14,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const keptKeysHint = "to add this node, run on a node that has the service: " + joinNode + `
-if no such node is left, add the key from the safe: --recovery-key FILE
-for keys that init has not made, write the configuration yourself: docs/daemon.md
-to begin again with new keys, use another name: --cluster NAME`
+const keptKeysHint = "to add this node, run on a node that has the service: " + joinNode + ` if no such node is left,
+	add your saved recovery key: --recovery-key FILE for keys that
+init has not made, write the configuration yourself: docs/daemon.md to begin again with new
+keys, use another name: --cluster NAME`
 
 // checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
 // With the right key, it looks for their installation.
@@ -27,7 +27,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 		return err
 	}
 	if len(backups) == 0 {
-		s.Log.Warn("the job prune will thin out the backups that the store has of this name", "cluster", catalog.Cluster)
+		s.Log.Warn("the prune job will thin out the existing backups with this cluster name", "cluster", catalog.Cluster)
 		return nil
 	}
 	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
@@ -55,7 +55,7 @@ func (s *setup) signed(ctx context.Context, c snapshot.Catalog, m *snapshot.Memb
 	c.VerifyKeys = verifyKeys
 	signed, err := encryptedBackups(ctx, &c, m)
 	if err == nil && len(signed) == 0 {
-		return nil, fail.Usagef("--verify-key has signed no encrypted backup of cluster %s", c.Cluster)
+		return nil, fail.Usagef("no encrypted backup of cluster %s has a signature that matches --verify-key", c.Cluster)
 	}
 	return signed, err
 }
@@ -72,7 +72,7 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
 	switch public := identities.Recipients(); {
 	case len(public) != 1:
-		return nil, fmt.Errorf("%s must have exactly one key as age-keygen writes it", s.recoveryKey)
+		return nil, fmt.Errorf("%s must have exactly one key in age-keygen format", s.recoveryKey)
 	case public[0] == node.recipient:
 		return nil, fmt.Errorf("%s has the node key, not the recovery key", s.recoveryKey)
 	case !isRecipient(public[0], b):

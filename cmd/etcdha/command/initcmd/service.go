@@ -113,7 +113,7 @@ func (s *setup) restartService(ctx context.Context) error {
 		}
 	}
 	if err := cmp.Or(timer.Sleep(ctx, startWatch), systemctl(ctx, unitLimit, "is-active", "etcdha")); err != nil {
-		return fail.WithHint(fmt.Errorf("the service has ended after its start: %w", err), hint)
+		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
 	}
 	s.ok("service", "is enabled, and runs")
 	return nil
@@ -215,7 +215,7 @@ func (s *setup) checkReadable(store config.Store) error {
 	}
 	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
 	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
-		return fail.WithHint(fail.Usagef("the store %s has its credentials from this shell, which the service will not have", store.Name),
+		return fail.WithHint(fail.Usagef("the store %s uses credentials from this shell, which the service will not have", store.Name),
 			"name them in %s: docs/daemon-config.md#stores", s.config)
 	}
 	return nil

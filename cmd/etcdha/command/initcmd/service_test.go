@@ -13,7 +13,7 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 	s := &setup{initOptions: &initOptions{config: configFile}}
 	expect.Contains(t, s.checkReadable(config.Store{URL: "/root"}), "the sandbox of the service hides /root")
 	expect.Contains(t, s.checkReadable(config.Store{URL: "/home/ann/etcd"}), "the sandbox of the service hides /home/ann/etcd")
-	expect.Contains(t, s.checkReadable(config.Store{Name: "old", URL: "s3://bucket"}), "the store old has its credentials from this shell")
+	expect.Contains(t, s.checkReadable(config.Store{Name: "old", URL: "s3://bucket"}), "the store old uses credentials from this shell")
 	expect.NoError(t, s.checkReadable(config.Store{URL: "/homes/etcd"}))
 	expect.NoError(t, s.checkReadable(config.Store{URL: "s3://bucket", AccessKey: "configured"}))
 }

@@ -66,7 +66,7 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	}})
 	stop()
 	if err := cmp.Or(err, missing); err != nil {
-		return fail.WithHint(err, "etcdha storage check shows each test, and etcdha init --print policy the rights that S3 has to grant")
+		return fail.WithHint(err, "etcdha storage check shows each test, and etcdha init --print policy shows the required S3 permissions")
 	}
 	s.ok("store", "%s", store)
 	s.warnOfStore(set)
@@ -93,7 +93,7 @@ func (s *setup) previewName(ctx context.Context, set *settings) error {
 		}
 	}
 	if err := cmp.Or(err, ctx.Err()); err != nil {
-		s.Log.Info("it is not known whether the name is taken", "error", err)
+		s.Log.Info("cannot check whether the cluster name is already in use", "error", err)
 	}
 	return nil
 }
@@ -141,6 +141,6 @@ func (s *setup) warnOfStore(set *settings) {
 		s.Log.Warn("backups in a directory are lost with its disk, and all nodes need the same directory: prefer a bucket")
 	}
 	if set.Secrets["sessionTokenFile"] != "" {
-		s.Log.Warn("these credentials expire, and the backups then stop: give the service lasting ones")
+		s.Log.Warn("these credentials expire, and the backups then stop: use long-lived credentials for the service")
 	}
 }

@@ -45,7 +45,7 @@ continues from the present state.`,
 			&cli.StringFlag{Name: "target", Destination: &o.target, Usage: "`FILE` with the members that the cluster should have; - is stdin"},
 			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "take no backup before the first step"},
 			option.SpoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
-		}, o.start.flags(), o.removal.flags(), o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the backup; may be repeated"))...),
+		}, o.start.flags(), o.removal.flags(), o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the backup; may be repeated"))...),
 		Action: cmdline.Action(applyTarget, o),
 	}
 }
@@ -108,7 +108,7 @@ func (o *applyOptions) openBackup(ctx context.Context, c *cmdline.Call) (func(co
 	}
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
-		lost = o.tolerate(ctx, c, "a store gets no backup", lost)
+		lost = o.tolerate(ctx, c, "the backup is not saved to one of the stores", lost)
 	}
 	if err != nil || lost != nil {
 		return nil, errors.Join(err, lost)

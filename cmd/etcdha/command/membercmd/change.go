@@ -63,7 +63,7 @@ func removeCommand() *cli.Command {
 etcdha member remove m3`,
 		ArgsUsage: idOrName,
 		Flags: o.step.flags(append(o.removal.flags(),
-			waitFlag(&o.wait, membership.DefaultWait, "`TIME` for each kube-apiserver to do without the member"))...),
+			waitFlag(&o.wait, membership.DefaultWait, "`TIME` to wait for each kube-apiserver to stop using the member"))...),
 		Action: cmdline.Action(removeMember, o),
 	}
 }
@@ -92,7 +92,7 @@ func updateCommand() *cli.Command {
 		Usage:     "change the peer URLs of a member",
 		UsageText: "etcdha member update m3 --peer-urls https://10.0.0.3:2380",
 		ArgsUsage: idOrName,
-		Flags:     o.step.flags(peerURLsFlag(&o.peerURLs, "`URL`s at which the others will reach it, comma separated")),
+		Flags:     o.step.flags(peerURLsFlag(&o.peerURLs, "`URL`s at which the other members will reach this member, comma separated")),
 		Action:    cmdline.Action(updateMember, o),
 	}
 }
@@ -159,10 +159,10 @@ func memberAddCommand() *cli.Command {
 		UsageText: `etcdha member add m4 --peer-urls https://10.0.0.4:2380
 etcdha member add m4 --peer-urls https://10.0.0.4:2380 --wait 10m`,
 		ArgsUsage: "NAME",
-		Description: `The command prints what etcdctl prints, and exits, so that you can start the new etcd
-with it. With --wait, it waits until the new member has caught up, and promotes it. If
-the time runs out, a learner that never started is removed again, and a learner that
-has started stays. The exit code is then 1.`,
+		Description: `Like etcdctl, the command prints the settings for the new etcd and exits. With --wait, it
+waits until the new member has caught up, and promotes it. If the time runs out, a learner
+that never started is removed again, and a learner that has started stays. The exit code is
+then 1.`,
 		Flags: o.step.flags(append([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated"),
 			&cli.BoolFlag{Name: "learner", Destination: &o.learner, Usage: "accepted as in etcdctl; every new member is a learner at first"},
@@ -183,7 +183,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	}
 	promotes := o.wait > 0
 	if promotes && o.learner {
-		return fail.Usagef("--learner and --wait exclude each other: after the wait it is a voter")
+		return fail.Usagef("--learner and --wait exclude each other: --wait promotes the learner to a voter")
 	}
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner,
@@ -221,7 +221,12 @@ continues from the present state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated (default: those of the old one, on the same host)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the old member on this host: its data is moved aside before the new member is started, and never deleted"},
-			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: cmdline.NotEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as on the other members)"},
+			&cli.StringFlag{
+				Name:        "wal-dir",
+				Destination: &o.walDir,
+				Action:      cmdline.NotEmpty("wal-dir"),
+				Usage:       "`DIR` of the member's WAL, if it is outside --data-dir (default: as on the other members)",
+			},
 			waitFlag(&o.wait, membership.DefaultWait, waitForAll),
 		}, o.start.flags(), o.removal.flags())...),
 		Action: cmdline.Action(replaceMember, o),

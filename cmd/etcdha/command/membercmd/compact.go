@@ -35,8 +35,8 @@ func CompactCommand() *cli.Command {
 		UsageText: `etcdha compact
 etcdha compact 48213100`,
 		ArgsUsage: "[REVISION]",
-		Description: `Without REVISION, the command finds the newest one, and waits until the history before it is
-removed, so that member defrag can make the dbs smaller. Objects stay as they are. Clients that
+		Description: `Without REVISION, the command compacts up to the newest revision and waits for the
+compaction. Then member defrag can shrink the dbs. Objects stay as they are. Clients that
 watch from an older revision read everything again.`,
 		Flags: append([]cli.Flag{
 			cmdline.DryRunFlag(),

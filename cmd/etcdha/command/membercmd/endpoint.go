@@ -53,11 +53,20 @@ func EndpointCommand() *cli.Command {
 		Usage:  "query single members, as etcdctl does",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
-			{Name: "health", Usage: "whether each endpoint can commit, and how long it takes", UsageText: "etcdha endpoint health --cluster", Flags: health.flags(), Action: cmdline.Action(endpointHealth, health)},
-			{Name: "status", Usage: "version, db size, leader and raft index of each endpoint", UsageText: "etcdha endpoint status --cluster -w table", Flags: status.flags(), Action: cmdline.Action(endpointStatus, status)},
-			{Name: "hashkv", Usage: "the hash of each endpoint's data, one member at a time", UsageText: "etcdha endpoint hashkv --cluster", Flags: hash.flags(
-				&cli.Int64Flag{Name: "rev", Destination: &hash.revision, Usage: "`REVISION` up to which keys are hashed", DefaultText: "the latest"},
-			), Action: cmdline.Action(endpointHashKV, hash)},
+			{Name: "health", Usage: "check whether each endpoint can commit, and how long it takes",
+				UsageText: "etcdha endpoint health --cluster", Flags: health.flags(), Action: cmdline.Action(endpointHealth, health)},
+			{Name: "status", Usage: "print the version, db size, leader and raft index of each endpoint",
+				UsageText: "etcdha endpoint status --cluster -w table",
+				Flags:     status.flags(), Action: cmdline.Action(endpointStatus, status)},
+			{Name: "hashkv",
+				Usage: "hash each endpoint's data, one member at a time", UsageText: "etcdha endpoint hashkv --cluster", Flags: hash.flags(
+					&cli.Int64Flag{
+						Name:        "rev",
+						Destination: &hash.revision,
+						Usage:       "`REVISION` up to which keys are hashed",
+						DefaultText: "the latest",
+					},
+				), Action: cmdline.Action(endpointHashKV, hash)},
 		},
 	}
 }
@@ -144,7 +153,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	if missing == 0 {
 		return nil
 	}
-	err := fmt.Errorf("no %s of %d of %d endpoints", what, missing, len(all))
+	err := fmt.Errorf("no %s from %d of %d endpoints", what, missing, len(all))
 	if hint == "" {
 		return err
 	}

@@ -42,7 +42,7 @@ func memberGuardCommand() *cli.Command {
 	o := new(guardOptions)
 	return &cli.Command{
 		Name:  "guard",
-		Usage: "on the host of a member: let its etcd never start a new cluster on an empty disk",
+		Usage: "prevent the etcd of this host from starting a new cluster on an empty disk",
 		UsageText: `etcdha member guard --dry-run
 etcdha member guard`,
 		Description: `After the loss of its disk, an etcd with --initial-cluster-state=new starts a new, empty
@@ -53,7 +53,7 @@ not become healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
 			cmdline.YesFlag(&o.yes),
-			waitFlag(&o.wait, restartWait, "`TIME` for the etcd to become healthy again; after it, the old file is restored"),
+			waitFlag(&o.wait, restartWait, "`TIME` to wait for etcd to become healthy before the old file is restored"),
 			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
 		}, o.cluster.Etcd.Flags()...),
 		Action: cmdline.Action(guardMember, o),
@@ -67,7 +67,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	}
 	if setup.Path == "" {
 		return fail.WithHint(errors.New("this host has no manifest and no unit of etcd"),
-			"run it on the host of a member; an etcd that something else starts needs --initial-cluster-state=existing there")
+			"run it on the host of a member; if another tool starts etcd, set --initial-cluster-state=existing in that tool")
 	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
@@ -152,7 +152,7 @@ func (g *guard) plan(ctx context.Context) error {
 	}
 	if f := host.FindAPIServer(); err == nil && f != nil && host.IsStacked(f) && host.APIServerReady(ctx, f) == nil {
 		g.stacked = f
-		g.warn("the kube-apiserver of this host uses only this etcd: it restarts with it, and serves nothing for about half a minute")
+		g.warn("the kube-apiserver of this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
 	}
 	return err
 }

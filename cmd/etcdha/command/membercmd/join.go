@@ -36,19 +36,29 @@ func joinCommand() *cli.Command {
 	o := new(joinOptions)
 	return &cli.Command{
 		Name:  "join",
-		Usage: "make the etcd of this host a member of its cluster; for each boot",
+		Usage: "make the etcd of this host a member of its cluster; can run at every boot",
 		UsageText: `etcdha member join
 etcdha member join --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379`,
 		ArgsUsage: "[NAME]",
-		Description: `A member that has its data only starts. If its disk is empty, it is added, or replaced,
-gets the data of the others, and votes when it has caught up. Without a quorum, nothing
-is started on an empty disk: the command waits. It may be repeated at any time.`,
+		Description: `If the member has its data, the command only starts etcd. If the disk is empty, the command
+adds or replaces the member. The member then receives the data from the cluster, and becomes
+a voter when it has caught up. Without a quorum, nothing is started on an empty disk: the
+command waits. It may be repeated at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the member, comma separated (default: as in its manifest or unit, or at the address with which this host reaches the others)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the member (default: as in its manifest or unit, or " + datadir.Default + ")"},
-			&cli.StringFlag{Name: "wal-dir", Destination: &o.walDir, Action: cmdline.NotEmpty("wal-dir"), Usage: "`DIR` of its WAL, if that is not in --data-dir (default: as in its manifest or unit)"},
-			&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside, Usage: "rename data that are not those of the member, and get those of the cluster"},
-			waitFlag(&o.wait, membership.DefaultWait, "`TIME` for a quorum, and for the member to start and to catch up"),
+			&cli.StringFlag{
+				Name:        "wal-dir",
+				Destination: &o.walDir,
+				Action:      cmdline.NotEmpty("wal-dir"),
+				Usage:       "`DIR` of the member's WAL, if it is outside --data-dir (default: as in its manifest or unit)",
+			},
+			&cli.BoolFlag{
+				Name:        "set-aside",
+				Destination: &o.setAside,
+				Usage:       "rename data that the member cannot use, and fetch new data from the cluster",
+			},
+			waitFlag(&o.wait, membership.DefaultWait, "`TIME` to wait for a quorum, and for the member to start and to catch up"),
 		}, o.start.flags())...),
 		Action: cmdline.Action(joinMember, o),
 	}
@@ -272,7 +282,8 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 			seen.Members = append(seen.Members, quorum.ID(m.ID))
 		}
 	case db.Revision > 0 && j.service.WALDir == "": // otherwise etcd begins anew without a WAL
-		return fail.WithHint(fail.Usagef("%s has data of etcd, and no WAL", j.service.DataDir), "if that is elsewhere: --wal-dir; if it is lost, move %s/member away", j.service.DataDir)
+		return fail.WithHint(fail.Usagef("%s has etcd data, but no WAL", j.service.DataDir),
+			"if the WAL is elsewhere, add --wal-dir; if it is lost, move %s/member away", j.service.DataDir)
 	}
 	return nil
 }

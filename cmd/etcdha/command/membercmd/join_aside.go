@@ -23,9 +23,10 @@ func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error
 		console.Printf(j.Stderr, "%s\n", text.Error(err))
 		return j.putAside(ctx, owner, "do not let etcd start")
 	}
-	return fail.WithHint(fail.As(fail.ErrUnsafe, err), `no damage was found in its data, so the member stays
-fix the cause, and repeat the command; for more of the log, run on its host: etcdha host log etcd
-if the log blames the data, replace them there: %s`, j.withSetAside())
+	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
+		`no damage was found in its data, so the member stays fix the cause, and repeat the command;
+for more of the log, run on its host: etcdha host log etcd if the log reports damaged data,
+replace the data on that host: %s`, j.withSetAside())
 }
 
 // withSetAside returns the command line with --set-aside.
@@ -39,7 +40,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to keep them under another name, and to get the data of the cluster: %s", j.withSetAside())
+			"to rename these data and fetch new data from the cluster: %s", j.withSetAside())
 	}
 	if j.step.dryRun {
 		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
@@ -58,6 +59,6 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 		}
 	}
 	console.Printf(j.Stderr, "%s/member is now %[1]s/member.%s: its data %s\n", dir, suffix, why)
-	console.Printf(j.Stderr, "If a kube-apiserver has used them, restart it when the member votes.\n")
+	console.Printf(j.Stderr, "If a kube-apiserver has used the old data, restart it once the member is a voter.\n")
 	return nil
 }

@@ -52,7 +52,8 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 			o.start.render, o.start.out = membership.RenderStaticPod, etcdflags.Manifest
 		}
 		if host.HasContent(o.start.out) {
-			return nil, fail.WithHint(fail.Usagef("%s does not say how etcd is started, or cannot be read", o.start.out), "mend it, or move it away")
+			return nil, fail.WithHint(fail.Usagef("%s does not say how etcd is started, or cannot be read", o.start.out),
+				"fix the file, or move it away")
 		}
 	}
 	j.service.IsUnit = setup.Path != "" && setup.Image == "" || o.start.out == host.UnitFile

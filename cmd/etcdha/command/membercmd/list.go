@@ -33,11 +33,17 @@ func memberListCommand() *cli.Command {
 		Name:      "list",
 		Usage:     "list the members as etcdctl does, also when quorum is lost",
 		UsageText: "etcdha member list -w table",
-		Description: `The fields are: id, status, name, peer URLs, client URLs, whether it is a learner.
-Without quorum, it is the list of the members that answer, and stderr has a warning.`,
+		Description: `The fields are: id, status, name, peer URLs, client URLs, whether it is a learner. Without
+quorum, the list comes from the members that answer, with a warning on stderr.`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.Flag(),
-			&cli.StringFlag{Name: "consistency", Destination: &o.consistency, Value: "l", Action: cmdline.OneOf("consistency", "l", "s"), Usage: "l: the list of the cluster; if you give it, a lost quorum is an error; s: the list of one member"},
+			&cli.StringFlag{
+				Name:        "consistency",
+				Destination: &o.consistency,
+				Value:       "l",
+				Action:      cmdline.OneOf("consistency", "l", "s"),
+				Usage:       "l (linearizable) or s (one member's view); an explicit l fails if quorum is lost",
+			},
 		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(listMembers, o),
 	}

@@ -27,7 +27,7 @@ type startOptions struct{ render, out, onStep string }
 
 func (o *startOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		option.RenderFlag(&o.render, "print what the new member's host needs as `FORM`: flags, static-pod or systemd"),
+		option.RenderFlag(&o.render, "print the configuration of the new member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "`COMMAND` for sh -c, run after each step and when a new etcd has to be started, with the step as JSON on stdin"},
 	}
@@ -89,7 +89,7 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	if err := host.WriteFile(r.start.out, strings.Join(texts, between)); err != nil {
 		return err
 	}
-	console.Printf(r.Stderr, "   %s has how %s is started\n", r.start.out, name)
+	console.Printf(r.Stderr, "   %s contains the configuration that starts %s\n", r.start.out, name)
 	return nil
 }
 
@@ -147,7 +147,7 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 		console.Printf(r.Stderr, "%v\n", err)
 		return
 	}
-	console.Printf(r.Stderr, "%s is a member already: stdout has how it is started\n", m.Label())
+	console.Printf(r.Stderr, "%s is a member already: its configuration is printed to stdout\n", m.Label())
 	fmt.Fprint(console.Verbatim(r.Stdout), text)
 }
 
@@ -184,7 +184,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 			continue
 		}
 		if dir, _ := etcdflags.Value(m.Status.Flags, "wal-dir"); dir != "" {
-			return fail.WithHint(fail.Usagef("the WAL of the old member is not in %s", ch.dataDir), "name its directory, which %s has in %s: --wal-dir=DIR", m.Label(), dir)
+			return fail.WithHint(fail.Usagef("the WAL of the old member is not in %s", ch.dataDir),
+				"%s keeps its WAL in %s; name the old member's WAL directory with --wal-dir=DIR", m.Label(), dir)
 		}
 	}
 	return nil

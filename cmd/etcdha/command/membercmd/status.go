@@ -41,7 +41,11 @@ compared with the newest backup in it. The exit code is 1 if quorum is lost, and
 otherwise 0, whatever the findings.`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.Flag(), o.cluster.ZoneFlag(),
-			&cli.BoolFlag{Name: "hash", Destination: &o.hash, Usage: "compare the data, one member at a time; each applies no writes for about half a second per GB"},
+			&cli.BoolFlag{
+				Name:        "hash",
+				Destination: &o.hash,
+				Usage:       "compare the data, one member at a time; each member pauses writes for about half a second per GB",
+			},
 		}, o.cluster.Etcd.Flags(), o.store.Flags()),
 		Action: cmdline.Action(memberStatus, o),
 	}

@@ -44,7 +44,8 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 func forceFlag(reason *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "force-unsafe", Destination: reason, Usage: usage, Action: func(_ *cli.Context, reason string) error {
 		if cmdline.IsBlank(reason) {
-			return fail.WithHint(fail.Usagef("--force-unsafe: its reason is empty"), "omit it, and do what the refusal says")
+			return fail.WithHint(fail.Usagef("--force-unsafe: its reason is empty"),
+				"omit the flag, and follow the hint that the command then prints")
 		}
 		return nil
 	}}
@@ -54,7 +55,7 @@ func waitFlag(wait *time.Duration, value time.Duration, usage string) cli.Flag {
 	return &cli.DurationFlag{Name: "wait", Destination: wait, Value: value, Action: cmdline.Positive("wait"), Usage: usage}
 }
 
-const waitForAll = "`TIME` for a new etcd to be started and to catch up, and for each kube-apiserver to do without a member that is removed"
+const waitForAll = "`TIME` to wait for a new etcd to catch up, and for each kube-apiserver to stop using a member before its removal"
 
 // removalOptions are for a command that removes members which kube-apiservers may use.
 type removalOptions struct {

@@ -29,7 +29,8 @@ func refuseInUse(src *source.Source) error {
 	if src.Backup != nil || !datadir.InUse(src.Name) {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("%s is in use by a running etcd, which changes it at any time", src.Name), "take a snapshot in place of it: etcdha snapshot save FILE")
+	return fail.WithHint(fail.Unsafef("%s is in use by a running etcd, which can change it at any time", src.Name),
+		"take a snapshot instead: etcdha snapshot save FILE")
 }
 
 // salvageLine returns how to use a db with the WAL that is beside it, or "".
@@ -39,9 +40,12 @@ func salvageLine(ctx context.Context, src *source.Source) string {
 	case dir == "":
 		return ""
 	case packed:
-		return fmt.Sprintf("unpack all of it, as with tar -xf %s, and make a snapshot that has the newest writes from the WAL, too: etcdha restore salvage %s --out FILE", text.Quote(src.Name), text.Quote(dir))
+		return fmt.Sprintf("unpack the whole archive (tar -xf %s), "+
+			"and make a snapshot that includes the newest writes from the WAL: etcdha restore salvage %s --out FILE",
+			text.Quote(src.Name), text.Quote(dir))
 	}
-	return fmt.Sprintf("make a snapshot that has the newest writes from the WAL, too: etcdha restore salvage %s --out FILE", text.Quote(dir))
+	return fmt.Sprintf("make a snapshot that includes the newest writes from the WAL: etcdha restore salvage %s --out FILE",
+		text.Quote(dir))
 }
 
 // WithWAL leads to the WAL that is beside a db without a digest, if a restore has refused that.

@@ -61,7 +61,7 @@ func (o *Source) choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 	if q.Ref == source.Now && !q.HasMoment() {
 		WarnOfFork(c, choice)
 		if choice.Moment == nil {
-			c.Log.Warn("the store has no changes after the newest backup: now is the same as latest", "id", choice.Backup.ID)
+			c.Log.Warn("the store has no changes after the newest backup, so 'now' is the same as 'latest'", "id", choice.Backup.ID)
 		}
 	}
 	return o.FromChoice(c, choice), nil
@@ -77,7 +77,7 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	if !fork.Trusted() {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
-	c.Log.Warn("now is NOT the newest state: the cluster was restored or created again, and went on in another lineage",
+	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or created again, and continued in another lineage",
 		append(attributes, "hint", "unless that is a copy of this cluster, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
@@ -93,10 +93,12 @@ func (o *Source) FromChoice(c *cmdline.Call, choice *source.Choice) *source.Sour
 
 func warnOfClock(c *cmdline.Call, m *replay.Moment) {
 	if !m.Uncaptured.IsZero() {
-		c.Log.Warn("nothing was captured at that time, and the cluster may have been further: choose a later revision with --rev", "revision", m.Revision, "until", InUTC(m.Uncaptured))
+		c.Log.Warn("nothing was captured at that time, and the cluster may have had newer writes: choose a later revision with --rev",
+			"revision", m.Revision, "until", InUTC(m.Uncaptured))
 	}
 	if len(m.Others) > 0 {
-		c.Log.Warn("the clock of the capture was set back, and showed that time more than once: --rev chooses another revision", "revision", m.Revision, "others", m.Others)
+		c.Log.Warn("that time is ambiguous, because the clock of the capture was set back: use --rev to choose another revision",
+			"revision", m.Revision, "others", m.Others)
 	}
 }
 
@@ -111,7 +113,7 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 	}
 	c.Log.Warn("the store has changes after this backup, which are not restored",
 		"revisions", end.Revision-src.LastRevision(), "until", end.Until.UTC().Format(time.RFC3339),
-		"hint", fmt.Sprintf("to restore them too, give now in place of the backup, or add --rev %d", end.Revision))
+		"hint", fmt.Sprintf("to restore them too, use 'now' instead of the backup id, or add --rev %d", end.Revision))
 }
 
 // IsDamagedOrGone reports whether an error means that what was read from a store is damaged or gone.

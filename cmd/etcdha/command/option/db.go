@@ -35,7 +35,7 @@ func (o *DB) Flags() []cli.Flag {
 		o.Source.Store.Need = o.need
 	}
 	return append([]cli.Flag{
-		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "take a snapshot of the running cluster first, and look at that; it is not stored"},
+		&cli.BoolFlag{Name: "now", Destination: &o.Now, Usage: "read a temporary snapshot of the running cluster"},
 		o.Prefix.Flag(),
 		SpoolFlag(&o.spoolDir),
 	}, o.Source.Flags()...)
@@ -97,7 +97,7 @@ func SplitArguments(args []string) (from, what string, err error) {
 	case 2:
 		return args[0], args[1], nil
 	}
-	return "", "", fail.Usagef("%d arguments: at most FILE|ID and TYPE[/NAME] are taken", len(args))
+	return "", "", fail.Usagef("%d arguments: expected at most FILE|ID and TYPE[/NAME]", len(args))
 }
 
 func isSource(arg string) bool {
@@ -177,7 +177,8 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 	}
 	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
 		if in.DB != nil && !in.DB.HasDigest() {
-			err = fail.WithHint(err, "a db that was copied while etcd ran is torn: take a snapshot, or stop etcd and copy the whole data directory")
+			err = fail.WithHint(err,
+				"a db that was copied while etcd ran is inconsistent: take a snapshot, or stop etcd and copy the whole data directory")
 		}
 		return nil, errors.Join(err, in.Close())
 	}

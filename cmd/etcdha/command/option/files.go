@@ -21,9 +21,10 @@ import (
 
 // OutFlag returns --out, which needs --render.
 func OutFlag(out *string) *cli.StringFlag {
-	return &cli.StringFlag{Name: "out", Destination: out, Usage: "`FILE` that gets the output of --render, whole or not at all, such as the manifest of a static pod", Action: func(c *cli.Context, out string) error {
+	const usage = "write the output of --render atomically to this `FILE`"
+	return &cli.StringFlag{Name: "out", Destination: out, Usage: usage, Action: func(c *cli.Context, out string) error {
 		if c.String("render") == "" {
-			return fail.Usagef("--out goes with --render")
+			return fail.Usagef("--out requires --render")
 		}
 		if info, err := os.Stat(filepath.Dir(out)); out == "" || err != nil || !info.IsDir() {
 			return fail.Usagef("--out %q: its directory does not exist", out)
@@ -72,7 +73,8 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 // WithFilesFlag returns --with-files.
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
-		Usage: "`FILE` to keep in the backup too, which has to be encrypted; kubeadm: the CAs, keys and configurations that the static pods of this host need; also k3s, rke2, k0s, kubespray; may be repeated"}
+		Usage: "`FILE` to include in an encrypted backup; may be repeated. Use kubeadm, k3s, rke2, " +
+			"k0s or kubespray to include that installer's CAs, keys and configuration"}
 }
 
 // ReadKeptFiles reads the files of [Settings.KeptFiles]; nil if there are none. If that has skipped some, they are marked as incomplete.
@@ -92,7 +94,7 @@ func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Fil
 		c.Log.Info("keeping in the backup", "file", name)
 	}
 	for _, name := range omitted {
-		c.Log.Warn("not kept in the backup, but named by the control plane", "file", name)
+		c.Log.Warn("used by the control plane, but not kept in the backup", "file", name)
 	}
 	files, err := snapshot.ReadFiles(names...)
 	areConfigured := !c.IsSet("with-files") && s.Cluster != nil

@@ -38,7 +38,7 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 	case err != nil && o.Deleted:
 		return err
 	case lacksRight && isEmpty, err != nil && !errors.Is(err, storage.ErrNoVersions):
-		c.Log.Warn("deleted backups cannot be looked for", "error", err, "hint", fail.Hint(err))
+		c.Log.Warn("cannot search for deleted backups", "error", err, "hint", fail.Hint(err))
 	case view.IsNeeded():
 		catalog.Store = view.Show(store)
 		warnOfHidden(c, view, store)
@@ -67,7 +67,7 @@ func ShowHidden(c *cmdline.Call, catalog *snapshot.Catalog) (find func(context.C
 		ctx, cancel := context.WithTimeout(ctx, hidden.Patience)
 		defer cancel()
 		if err := view.Find(ctx, versions, catalog.Cluster); err != nil { // a new backup matters more
-			c.Log.Debug("deleted backups cannot be looked for", "error", err)
+			c.Log.Debug("cannot search for deleted backups", "error", err)
 		}
 		view.ForgetChanges()
 		warnOfHidden(c, view, catalog.Store)

@@ -22,7 +22,7 @@ func (o *Keep) Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name:        "keep-within",
 			Destination: &o.Within,
-			Usage:       "keep all of the last `TIME` before the newest backup, such as 36h, 14d or 2w",
+			Usage:       "keep all backups taken within `TIME` of the newest backup, such as 36h, 14d or 2w",
 		},
 		&cli.StringFlag{
 			Name:        "keep-moments",
@@ -40,11 +40,11 @@ func (o *Keep) Flags() []cli.Flag {
 			Value:       "UTC",
 			Usage:       "`ZONE` in which hours, days and weeks begin, such as Europe/Berlin",
 		},
-		number("keep-last", "keep the newest `N`", &o.Policy.Last),
-		number("keep-hourly", "keep the newest of each of the last `N` hours that have one", &o.Policy.Hourly),
-		number("keep-daily", "the same for `N` days", &o.Policy.Daily),
-		number("keep-weekly", "the same for `N` weeks, from Monday", &o.Policy.Weekly),
-		number("keep-monthly", "the same for `N` months", &o.Policy.Monthly),
-		number("keep-yearly", "the same for `N` years", &o.Policy.Yearly),
+		number("keep-last", "keep the newest `N` backups", &o.Policy.Last),
+		number("keep-hourly", "keep one backup per hour for the last `N` hours that have backups", &o.Policy.Hourly),
+		number("keep-daily", "keep the last `N` daily backups", &o.Policy.Daily),
+		number("keep-weekly", "keep the last `N` weekly backups; weeks begin on Monday", &o.Policy.Weekly),
+		number("keep-monthly", "keep the last `N` monthly backups", &o.Policy.Monthly),
+		number("keep-yearly", "keep the last `N` yearly backups", &o.Policy.Yearly),
 	}
 }

@@ -125,7 +125,8 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 	case !seen.HasQuorum:
 		return nil, nil, fail.WithHint(errors.New("quorum is lost, and nothing can be changed without it"), "etcdha member status")
 	case leader == nil || leader.Status == nil:
-		return nil, nil, fail.WithHint(errors.New("the leader does not answer here"), "run it on the host of the leader; etcdha member status")
+		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
+			"run it on the host of the leader; etcdha member status")
 	}
 	return seen, leader, nil
 }

@@ -30,8 +30,13 @@ type Moment struct {
 // Flags returns --at and --rev.
 func (o *Moment) Flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"), Usage: "the cluster as it was at `TIME`; without " + FileOrID + ", from the change log or the backup that has it"},
-		&cli.Int64Flag{Name: "rev", Destination: &o.Revision, Usage: "the cluster as it was at revision `N`, likewise"},
+		&cli.StringFlag{
+			Name:        "at",
+			Destination: &o.at,
+			Action:      cmdline.NotEmpty("at"),
+			Usage:       "use the state at `TIME`; without " + FileOrID + ", the state comes from the change log or a matching backup",
+		},
+		&cli.Int64Flag{Name: "rev", Destination: &o.Revision, Usage: "like --at, but use the state at revision `N`"},
 	}
 }
 
@@ -110,8 +115,8 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
 	src, err := from.choose(ctx, c, o.query(source.Now))
 	if errors.Is(err, source.ErrNoMoment) {
-		return nil, fail.ReplaceHint(err, "the change log does not have it either. "+
-			"now is the newest moment, and this lists all: etcdha snapshot list --history%s", from.Store.Repeat(c))
+		return nil, fail.ReplaceHint(err, "the change log does not cover that moment either. Use \"now\" for the newest moment, "+
+			"or list all moments: etcdha snapshot list --history%s", from.Store.Repeat(c))
 	}
 	if err != nil {
 		return nil, err
@@ -167,7 +172,7 @@ func InUTC(t time.Time) string {
 // Print prints at which revision the data was cut, and what was not.
 func (o *Moment) Print(w io.Writer) {
 	if o.chosen > 0 {
-		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version are those of the time of the snapshot\n", o.chosen)
+		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version are from the time of the snapshot\n", o.chosen)
 	}
 }
 
@@ -180,7 +185,7 @@ type State struct {
 // Flags returns --at, --rev and --before.
 func (o *State) Flags() []cli.Flag {
 	return append(o.Moment.Flags(),
-		&cli.Int64Flag{Name: "before", Destination: &o.before, Usage: "the cluster as it was before revision `N`, likewise"})
+		&cli.Int64Flag{Name: "before", Destination: &o.before, Usage: "like --at, but use the state before revision `N`"})
 }
 
 func (o *State) isGiven(c *cmdline.Call) bool { return c.IsSet("before") || o.Moment.IsGiven(c) }

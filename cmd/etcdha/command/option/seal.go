@@ -47,7 +47,8 @@ func (o *Seal) KeyFlags() []cli.Flag {
 func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
 		if c.IsTyped(flag) {
-			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag), "--store keeps a backup that is")
+			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag),
+				"use --store for an encrypted or signed backup")
 		}
 	}
 	return o.Encrypts() || o.SignKey != "", nil

@@ -96,7 +96,7 @@ func (o options) addTo(command *cli.Command) {
 		Destination: &named,
 		Action:      cmdline.NotEmpty("config"),
 		EnvVars:     []string{"ETCDHA_CONFIG"},
-		Usage:       "`FILE` of the daemon, for its stores, keys, cluster and connection; " + os.DevNull + " for none",
+		Usage:       "daemon configuration `FILE` that supplies the stores, keys, cluster and connection; " + os.DevNull + " for none",
 		DefaultText: DefaultConfig,
 	})
 	action := command.Action
@@ -188,7 +188,7 @@ func checkKnown(flag string, values ...string) error {
 	if !isUnknown(values...) {
 		return nil
 	}
-	err := fail.Usagef("--%s: the configuration has it from a variable or a file that is missing here", flag)
+	err := fail.Usagef("--%s: the configuration reads this value from a variable or a file that is missing here", flag)
 	return fail.WithHint(err, "give that flag; etcdha daemon check names what is missing")
 }
 

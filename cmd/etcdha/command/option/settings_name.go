@@ -36,7 +36,7 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 
 // dropName goes back to the default name.
 func (o *Store) dropName(c *cmdline.Call, why string) {
-	c.Log.Warn(why, "hint", "for those of "+o.Settings.File+": --cluster "+o.Cluster)
+	c.Log.Warn(why, "hint", "for the backups of the cluster in "+o.Settings.File+": --cluster "+o.Cluster)
 	o.Cluster, o.isNamed, o.Settings.Cluster = DefaultName, false, nil
 }
 
@@ -87,7 +87,7 @@ func (s *Salvage) keepApart(o *Store) {
 		return
 	}
 	if id := s.Members[0].Cluster; id != 0 && fmt.Sprintf("%x", id) != clusterID(s.Newest.Cluster.Lineage) {
-		o.dropName(s.call, "the data are of another cluster than the newest backup: using the backups named "+DefaultName)
+		o.dropName(s.call, "the data and the newest backup belong to different clusters: using the backups named "+DefaultName)
 		s.Newest = nil
 	}
 }

@@ -86,7 +86,7 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	case missingDir(arg) != "":
 		return nil, fail.WithHint(fail.Usagef("no file %s: directory %s does not exist", arg, missingDir(arg)), "check the path, and that its disk is mounted")
 	case len(urls) == 0:
-		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to mean a backup by its id, give --store or set ETCDHA_STORE")
+		return nil, fail.WithHint(fail.Usagef("no file %s", arg), "to select a backup by its id, give --store or set ETCDHA_STORE")
 	}
 	src, err := o.choose(ctx, c, q)
 	return src, withLineages(c, arg, err)
@@ -183,7 +183,8 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
-		c.Log.Info("if a cluster was restored from this file before, give twice the bump, and so on", "bump-revision", restore.KubernetesBump)
+		c.Log.Info("if a cluster was restored from this file before, use twice the bump for the second restore, and so on",
+			"bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
 	highest, err := src.HighestRevision(ctx)

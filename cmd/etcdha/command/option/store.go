@@ -87,7 +87,14 @@ func (o *Store) DeletedFlag() cli.Flag {
 // KeyFlags returns the flags for the keys that open and verify backups.
 func (o *Store) KeyFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "identity", Destination: &o.Identities, Action: cmdline.NoneEmpty("identity"), Usage: "`FILE` with a private key, of age or ssh, that opens encrypted backups; may be repeated", EnvVars: []string{"ETCDHA_IDENTITY"}, Category: CategoryKeys},
+		&cli.StringSliceFlag{
+			Name:        "identity",
+			Destination: &o.Identities,
+			Action:      cmdline.NoneEmpty("identity"),
+			Usage:       "`FILE` with an age or ssh private key that decrypts backups; may be repeated",
+			EnvVars:     []string{"ETCDHA_IDENTITY"},
+			Category:    CategoryKeys,
+		},
 		o.VerifyKeyFlag(),
 	}
 }
@@ -98,7 +105,7 @@ func (o *Store) VerifyKeyFlag() cli.Flag {
 		Name:        "verify-key",
 		Destination: &o.VerifyKeys,
 		Action:      cmdline.NoneEmpty("verify-key"),
-		Usage:       "`FILE` with an Ed25519 public key (PEM); a backup that none of the keys has signed is an error; may be repeated",
+		Usage:       "`FILE` with an Ed25519 public key (PEM); each backup must be signed with one of these keys; may be repeated",
 		EnvVars:     []string{"ETCDHA_VERIFY_KEY"},
 		Category:    CategoryKeys,
 	}

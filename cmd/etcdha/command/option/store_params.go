@@ -179,7 +179,7 @@ func CheckFiles(c *cli.Context) error {
 			continue
 		}
 		return fail.WithHint(fail.Usagef("%s:... is a URL, and %s needs a FILE on this host", scheme, c.Command.HelpName),
-			"a store is given with --store URL, and a backup in it by its id or as latest; download other files first")
+			"for a backup in a store, use --store URL and the backup id or \"latest\"; download other files first")
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (o *Store) OpenAll(ctx context.Context, c *cmdline.Call, limit time.Duratio
 func WarnOfPassed(c *cmdline.Call, passed []source.Passed) {
 	for _, p := range passed {
 		if p.ID == "" {
-			c.Log.Warn("a store is passed over, and may have newer data", "store", source.Place(p.URL), "error", p.Reason)
+			c.Log.Warn("skipping a store that may have newer data", "store", source.Place(p.URL), "error", p.Reason)
 		} else {
 			c.Log.Warn("a backup is passed over", "store", source.Place(p.URL), "reason", p.Reason)
 		}

@@ -27,7 +27,7 @@ func lookCommand() *cli.Command {
 	o := new(lookAtHostOptions)
 	o.store.Need = option.Optional
 	return &cli.Command{
-		Name: "look", Hidden: true, Usage: "print what this host shows, for recover",
+		Name: "look", Hidden: true, Usage: "print the state of this host, for recover",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},

@@ -123,7 +123,7 @@ func printRemains(c *cmdline.Call, v *recovery.View) {
 	printLoss(c, v.Loss(), v.RolledBack() != nil)
 	for i, dir := range v.OldData() {
 		if i == 0 {
-			console.Printf(c.Stdout, "\nThe old data have every Secret. Remove them when you have a new backup:\n")
+			console.Printf(c.Stdout, "\nThe old data contain every Secret. Remove them when you have a new backup:\n")
 		}
 		console.Printf(c.Stdout, "    %s\n", dir)
 	}

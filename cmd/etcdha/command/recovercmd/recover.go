@@ -44,29 +44,49 @@ func Command(steps ...*cli.Command) *cli.Command {
 	o.store.Need = option.Optional
 	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
 	yes := cmdline.YesFlag(&o.yes)
-	yes.Usage = "ask nothing: --gone and --lose-after have the answers"
+	yes.Usage = "do not prompt; use --gone and --lose-after to accept losses"
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "bring back a control plane whose etcd is lost, on all of its hosts",
 		UsageText: `etcdha recover --store s3://backups/etcd --identity key.txt
 etcdha recover --hosts cp1,cp2,cp3 --dry-run
 etcdha recover --at 2026-11-20T02:40:00Z`,
-		Description: `It looks at every host over ssh, says what has happened, shows what it will run on which
-host, and asks once. The newest data win: those of members, also of a minority, or else
-the newest backup with the changes that were captured after it. Nothing is deleted.
-If it is interrupted, run it again. With --at, the whole cluster goes back in time.`,
+		Description: `The command inspects every host over ssh, shows a diagnosis and a plan, and asks once for
+confirmation. It recovers the newest data that it finds. These come from the members, even a
+minority, or from the newest backup and its captured changes. Nothing is deleted. If the
+command is interrupted, run it again. With --at, the whole cluster goes back in time.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringSliceFlag{Name: "hosts", Destination: &o.hosts, Action: cmdline.NoneEmpty("hosts"), Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated (default: this one, and those that its data name)"},
-			&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the members that the cluster will have, as for member apply: recover to these hosts, which can be new"},
+			&cli.StringSliceFlag{
+				Name:        "hosts",
+				Destination: &o.hosts,
+				Action:      cmdline.NoneEmpty("hosts"),
+				Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated " +
+					"(default: this host and the members listed in its data)",
+			},
+			&cli.StringFlag{
+				Name:        "target",
+				Destination: &o.target,
+				Action:      cmdline.NotEmpty("target"),
+				Usage:       "recover to the members in this `FILE` (same format as for member apply); the hosts can be new",
+			},
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
 			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
-			&cli.StringSliceFlag{Name: "replace", Destination: &o.replace, Action: cmdline.NoneEmpty("replace"), Usage: "replace this other `CLUSTER` on the hosts, named as recover has shown it, and lose its objects"},
+			&cli.StringSliceFlag{
+				Name:        "replace",
+				Destination: &o.replace,
+				Action:      cmdline.NoneEmpty("replace"),
+				Usage:       "replace another `CLUSTER` that recover found on the hosts; its objects are lost",
+			},
 			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
-				Usage: "take the whole cluster back to `TIME`, or to the backup with this id, even if it serves",
+				Usage: "take the whole cluster back to `TIME`, or to the backup with this id, even if the cluster is healthy",
 			},
-			&cli.Int64Flag{Name: "rev", Destination: &o.revision, Usage: "restore the changes after the newest backup only up to revision `N`, such as before a damaged part of the change log"},
-			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only look, and show what would be done"},
+			&cli.Int64Flag{
+				Name:        "rev",
+				Destination: &o.revision,
+				Usage:       "replay the change log only up to revision `N`, for example to stop before a damaged part",
+			},
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only inspect the hosts and show the plan"},
 			yes,
 			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags()),
@@ -140,11 +160,12 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	}
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
-		console.PrintThen(c.Stderr, "The API may be down, and the data are unchanged. To start it without going back:", c.Name+c.Repeat(kept...))
+		console.PrintThen(c.Stderr,
+			"The API may be down, and the data are unchanged. To start the API without the rollback:", c.Name+c.Repeat(kept...))
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
-		console.PrintThen(c.Stderr, "The recovery has not ended, and stopped programs stay stopped. To go on:", c.Retyped())
+		console.PrintThen(c.Stderr, "The recovery is not finished, and stopped programs stay stopped. To continue:", c.Retyped())
 	}
 	return fail.WithHint(err, "fix the cause, and repeat: %s", c.Retyped())
 }
@@ -169,11 +190,11 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, o.unusable
 	case isTrial: // it lists the store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
-		c.Log.Warn("only the data on the hosts count: no backup of "+o.store.Settings.File+" can be used", "error", why)
+		c.Log.Warn("using only the data on the hosts: no backup of "+o.store.Settings.File+" can be used", "error", why)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")
 	default: // an old disk could be taken for the newest data
-		hint := "fix that; if only the data on the hosts should count, omit --store, and give --config " + os.DevNull
+		hint := "fix that; to use only the data on the hosts, omit --store, and give --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
 	}
 	if err != nil {
@@ -211,9 +232,9 @@ func (o *recoverOptions) approve(
 		return plan, console.Approve(ctx, false, "Do this?")
 	case again:
 		_, flags := plan.OpenRisks()
-		return nil, fail.WithHint(fail.Unsafef("this plan was not approved"), "to go on with it: %s%s", c.Retyped(), flags)
+		return nil, fail.WithHint(fail.Unsafef("this plan was not approved"), "to run this plan: %s%s", c.Retyped(), flags)
 	case !o.yes:
-		return nil, cmp.Or(plan.Unanswered(), fail.WithHint(fail.Usagef("there is no terminal to ask on"), "--yes does what is shown"))
+		return nil, cmp.Or(plan.Unanswered(), fail.WithHint(fail.Usagef("there is no terminal to ask on"), "add --yes to run the plan"))
 	default:
 		return plan, plan.Unanswered()
 	}
@@ -233,7 +254,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	}
 	printEndpoint(c, hosts.Endpoint(ctx))
 	if !o.hasStore() {
-		err := fail.Usagef("without the store of the backups, nothing shows whether a loss of all disks can be survived")
+		err := fail.Usagef("a backup store is needed to check recovery from the loss of all disks")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")
 	}
 	obstacles := v.Obstacles()
@@ -242,12 +263,13 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		console.Printf(c.Stdout, "  %s  %s\n", console.Paint(c.Stdout, console.Red, "FAIL"), err.Error())
 	}
 	if len(obstacles) > 0 {
-		return fail.WithHint(errors.New("a recovery would not succeed now"), "%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "mend that, and try again"))
+		return fail.WithHint(errors.New("a recovery would not succeed now"),
+			"%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "fix the problem, and try again"))
 	}
 	console.Printf(c.Stdout, "If all disks were lost now, %s would come back.\n", v.Stored())
 	printMissingKeys(c, v, new(recovery.Plan))
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
-		c.Log.Warn("the store does not take the record for which the audit looks", "error", err)
+		c.Log.Warn("cannot record the result in the store, so the audit will not see it", "error", err)
 	}
 	return nil
 }

@@ -69,7 +69,7 @@ func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *
 		if err := cmp.Or(err, parseErr); err != nil {
 			return fmt.Errorf("%s: %w", save.Label(), err)
 		}
-		console.Printf(c.Stdout, "Saved the present as backup %s.\n\n", saved.ID)
+		console.Printf(c.Stdout, "Saved the current state as backup %s.\n\n", saved.ID)
 	}
 	hosts.GoBack(rollback)
 	return awaitCapture(ctx, rollback, v.Backup.Log)
@@ -119,7 +119,7 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	if r.Saved == nil {
 		return
 	}
-	console.Printf(c.Stdout, "Backup %s has the replaced cluster up to revision %d, when no kube-apiserver ran any more.\n",
+	console.Printf(c.Stdout, "Backup %s has the replaced cluster up to revision %d, after all kube-apiservers had stopped.\n",
 		r.Saved.ID, r.Saved.Revision)
 	console.Printf(c.Stdout, "If other clients wrote to etcd after that, their writes are only in the old data.\n")
 	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}

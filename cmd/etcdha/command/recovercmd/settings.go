@@ -127,7 +127,7 @@ func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all 
 		case len(all) == 0 && i == len(given)-1:
 			return nil, err
 		default:
-			c.Log.Warn("a store is passed over, and may have newer data", "store", source.Place(rawURL), "error", err)
+			c.Log.Warn("skipping a store that may have newer data", "store", source.Place(rawURL), "error", err)
 		}
 	}
 	return all, nil

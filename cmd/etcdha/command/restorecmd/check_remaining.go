@@ -17,8 +17,9 @@ func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, is
 	w := c.Stdout
 	fmt.Fprint(w, "\nWhat remains, unless it is done:\n")
 	fmt.Fprintf(w, "- %s\n", apiservercmd.AfterRestore(ctx, c, etcd)) // of several lines
-	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: they can remember what the snapshot does not have.\n"+
-		"  recover does that on the control-plane nodes of kubeadm. On each worker:\n    systemctl restart kubelet\n")
+	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: "+
+		"their caches can be newer than the snapshot.\n  recover does that on the control-plane nodes of kubeadm. "+
+		"On each worker:\n    systemctl restart kubelet\n")
 	if is.NodesErr != nil {
 		console.Printf(w, "- delete nodes that have not come back; they cannot be read here: %v\n", is.NodesErr)
 	} else if lost := check.MissingNodes(is.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {

@@ -30,13 +30,13 @@ func restoreFilesCommand() *cli.Command {
 		UsageText: `etcdha restore files latest --store /var/backups/etcd --identity key.txt
 etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply`,
 		ArgsUsage: "ID",
-		Description: `snapshot save --with-files keeps them. Without --apply, the command only shows what it
-would do. It never replaces a file.`,
+		Description: `snapshot save --with-files adds these files to a backup. Without --apply, the command only
+shows what it would do. It never replaces a file.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "write the missing files"},
 			&cli.StringFlag{
 				Name: "print", Destination: &o.print, Action: cmdline.NotEmpty("print"),
-				Usage: "print the kept `FILE`, such as for a key that was rotated out",
+				Usage: "print this `FILE` from the backup, such as a key that was rotated out",
 			},
 			cmdline.DryRunFlag(),
 		}, o.source.Flags()...),

@@ -89,7 +89,7 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 		return fileReissued, nil
 	case slices.Contains(filesearch.Replaceable("/", p.installer), f.Name):
 		*f = beside(*f, id)
-		p.log.Warn("this host keeps its own version of a file: compare it with the kept one", "kept", f.Name)
+		p.log.Warn("this host keeps its own version of a file: compare it with the version in the backup", "kept", f.Name)
 		return p.place(*f)
 	}
 	return fileDiffers, nil

@@ -28,13 +28,19 @@ func standbyCommand() *cli.Command {
 	o := new(standbyOptions)
 	return &cli.Command{
 		Name:      "follow",
-		Usage:     "keep a db at the newest change of a store, ready for a restore on this host",
+		Usage:     "keep a standby db up to date with a store, ready for a restore on this host",
 		UsageText: "etcdha restore follow --store s3://bucket/prefix --identity key.txt --data-dir /var/lib/etcd",
-		Description: `It runs at a second site, and needs only to read the store. When the first site is gone,
-etcdha restore now with the same --data-dir takes this db, also without the store.`,
+		Description: `Run the command at a second site. It needs only read access to the store. When the first
+site is gone, etcdha restore now with the same --data-dir uses this db, even if the store is
+unavailable.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` in which a restore will make the member"},
+			&cli.StringFlag{
+				Name:        "data-dir",
+				Destination: &o.dataDir,
+				Action:      cmdline.NotEmpty("data-dir"),
+				Usage:       "`DIR` in which a later restore will create the member",
+			},
 			&cli.StringFlag{Name: "listen", Destination: &o.listen, Usage: "`[IP]:PORT` for /healthz, /readyz and /metrics over HTTP, or unix:///PATH"},
 		}, o.store.Flags()),
 		Action: cmdline.Action(followStore, o),

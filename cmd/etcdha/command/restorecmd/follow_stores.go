@@ -62,8 +62,8 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 func doubtOf(choice *source.Choice) error {
 	if n := len(choice.Later); n > 0 {
 		if last := choice.Later[n-1]; last.Cluster.Lineage != choice.Backup.Cluster.Lineage && !last.Trusted() {
-			err := fmt.Errorf("the cluster goes on in a suspicious lineage: backup %s %s", last.ID, last.Suspicious)
-			return fail.WithHint(err, "if it is right: etcdha snapshot accept %s", last.ID)
+			err := fmt.Errorf("the cluster continues in a suspicious lineage: backup %s %s", last.ID, last.Suspicious)
+			return fail.WithHint(err, "if this is expected: etcdha snapshot accept %s", last.ID)
 		}
 	}
 	return fail.ReplaceHint(choice.Unreadable, "take a new backup")

@@ -46,9 +46,9 @@ func kubeadmConfigCommand() *cli.Command {
 		UsageText: `etcdha restore kubeadm-config /var/lib/etcd > kubeadm.yaml
 etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
 		ArgsUsage: "[FILE|ID|DIR]",
-		Description: `It has the cluster's settings of kubeadm and kubelet, and the name, address and port of this
-host. With it, kubeadm init keeps the data of etcd, and changes no restored object.
-DIR is the data directory of a member that does not run.`,
+		Description: `The output contains the cluster's kubeadm and kubelet settings, and the name, address and
+port of this host. With it, kubeadm init keeps the data of etcd, and changes no restored
+object. DIR is the data directory of a member that does not run.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"), Usage: "`NAME` of the member of etcd (default: as in DIR, or that of the node)"},
 			&cli.StringFlag{Name: "peer-urls", Destination: &o.peerURLs, Action: cmdline.NotEmpty("peer-urls"), Usage: "`URL`s of the member, comma separated; the first has the address of the node (default: as in DIR)"},
@@ -225,10 +225,12 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 		c.Log.Warn("the data have no ConfigMap kube-system/kubelet-config: kubelet gets the defaults of kubeadm")
 	}
 	if len(cluster.Encryption) > 0 && cluster.EncryptionHere() == nil {
-		c.Log.Warn("this host lacks the keys of Secrets: restore the file, and repeat the command", "file", cluster.Encryption[0].File)
+		c.Log.Warn("this host lacks the encryption keys for Secrets: restore the file, and repeat the command",
+			"file", cluster.Encryption[0].File)
 	}
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
-		c.Log.Warn("the cluster has no controlPlaneEndpoint: kube-proxy and the other nodes use the old address, so give it to this host", "address", cluster.APIServers[0].String())
+		c.Log.Warn("the cluster has no controlPlaneEndpoint: kube-proxy and the other nodes use the old address, "+
+			"so assign that address to this host", "address", cluster.APIServers[0].String())
 	}
 }

@@ -38,8 +38,17 @@ type previewOptions struct {
 func (o *previewOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		cmdline.DryRunFlag(),
-		&cli.BoolFlag{Name: "preview", Destination: &o.wanted, Usage: "restore nothing: show what comes back, and what the cluster at --endpoints has that will be gone"},
-		&cli.StringFlag{Name: "against", Destination: &o.against, Action: cmdline.NotEmpty("against"), Usage: "`FILE|ID` of a newer snapshot to compare with, in place of the cluster, with --preview"},
+		&cli.BoolFlag{
+			Name:        "preview",
+			Destination: &o.wanted,
+			Usage:       "only show which objects a restore brings back, and which objects the live cluster loses",
+		},
+		&cli.StringFlag{
+			Name:        "against",
+			Destination: &o.against,
+			Action:      cmdline.NotEmpty("against"),
+			Usage:       "with --preview: compare with the newer snapshot `FILE|ID` instead of the live cluster",
+		},
 	}
 }
 
@@ -119,10 +128,11 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 	if err != nil {
 		_ = dir.Close()
 		if ctx.Err() == nil && !c.IsTyped("endpoints", "discovery-srv") {
-			c.Log.Info("the present cluster does not answer: only what comes back is shown", "error", err)
+			c.Log.Info("the present cluster does not answer: showing only the objects in the snapshot", "error", err)
 			return nil, "", func() {}, nil
 		}
-		return nil, "", nil, fail.WithHint(fmt.Errorf("read the present cluster: %w", err), "omit the endpoints, and see only what comes back")
+		return nil, "", nil,
+			fail.WithHint(fmt.Errorf("read the present cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
 	}
 	src, err := source.FromFile(file, nil, cmdline.Now)
 	if err == nil {
@@ -167,9 +177,10 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	}
 	switch {
 	case present == "":
-		fmt.Fprint(w, "\nWhat will be gone is not known: the present cluster does not answer. --against compares with a snapshot of it\n")
+		fmt.Fprint(w, "\nCannot show which objects will be lost: the present cluster does not answer. "+
+			"Use --against to compare with a newer snapshot\n")
 	case len(p.Gone) == 0:
-		console.Printf(w, "\nEvery object of %s is in the snapshot; it can be older there\n", present)
+		console.Printf(w, "\nEvery object of %s is in the snapshot, possibly in an older version\n", present)
 	default:
 		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
 	}

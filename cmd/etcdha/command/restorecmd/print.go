@@ -35,7 +35,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	console.Printf(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
 	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified as it was written\n", r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "EMERGENCY  this is what one survivor had; others may have had more"))
+		fmt.Fprintf(w, "  %s\n",
+			console.Paint(w, console.Yellow, "EMERGENCY  the data come from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
 		console.Printf(w, "  %s    objects can be old, missing, or back from deletion; lost revisions: %s\n", console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
@@ -58,7 +59,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	printInherited(w, r.Report)
 	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
 	if o.BumpRevision == 0 {
-		fmt.Fprint(w, "\nIf the cluster has newer backups, its next one is suspicious until you accept it: etcdha snapshot save, and then etcdha snapshot accept ID\n")
+		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup is marked suspicious until you accept it: "+
+			"etcdha snapshot save, and then etcdha snapshot accept ID\n")
 	}
 	printIdentity(w, o)
 }
@@ -214,7 +216,8 @@ func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 		flags = append(flags, "--"+etcdflags.Quota+"=8589934592")
 	}
 	if host == nil {
-		c.Log.Warn("this host does not show how the old etcd was started", "hint", "compare the flags with those of the old members, such as --"+etcdflags.Quota)
+		c.Log.Warn("the flags of the old etcd were not found on this host",
+			"hint", "compare the flags with those of the old members, such as --"+etcdflags.Quota)
 	}
 	return flags
 }

@@ -55,9 +55,13 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 				Name:        "encryption-config",
 				Aliases:     []string{"encryption-provider-config"},
 				Destination: &o.encryption,
-				Usage:       "`FILE` with the keys for --kube-apiserver, as the real ones have it",
+				Usage:       "encryption configuration `FILE` of the real apiservers, for --kube-apiserver",
 			},
-			&cli.BoolFlag{Name: "drill", Destination: &o.drill, Usage: "then lose a follower, the leader and a majority of that cluster, and recover each time"},
+			&cli.BoolFlag{
+				Name:        "drill",
+				Destination: &o.drill,
+				Usage:       "also simulate the loss of a follower, the leader and a majority, and recover each time",
+			},
 			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted"},
 			o.format.Flag(), option.SpoolFlag(&o.spoolDir),
 		}, o.moment.Flags(), o.source.Flags()),
@@ -128,7 +132,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 func (o *rehearseOptions) addAPIServer(r *rehearsal.Options) (err error) {
 	if o.apiserver == "" {
 		if o.encryption != "" {
-			return fail.Usagef("--encryption-config is for --kube-apiserver")
+			return fail.Usagef("--encryption-config requires --kube-apiserver")
 		}
 		return nil
 	}

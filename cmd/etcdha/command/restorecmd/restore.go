@@ -51,22 +51,32 @@ func (o *restoreOptions) flags() []cli.Flag {
 	m := &o.member
 	return slices.Concat([]cli.Flag{
 		&cli.StringFlag{Name: "data-dir", Destination: &m.DataDir, Usage: "`DIR` of the new member: new, empty, or holding only lost+found (default: NAME.etcd)"},
-		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of its WAL (default: in --data-dir)"},
+		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of the member's WAL (default: in --data-dir)"},
 		&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside, Usage: "accept other files in --data-dir, and rename its stopped member when the new one is complete"},
 		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
 		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
-		&cli.StringFlag{Name: "target", Destination: &o.target, Action: cmdline.NotEmpty("target"), Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; --name is needed only if no address is of this host"},
+		&cli.StringFlag{
+			Name:        "target",
+			Destination: &o.target,
+			Action:      cmdline.NotEmpty("target"),
+			Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; " +
+				"--name is needed only if no member has an address of this host",
+		},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token, Usage: "`TOKEN` of the new cluster (default: made from the snapshot, the members and the bump)"},
 		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes this restore from others of the same snapshot"},
 		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "accept a db without digest, as copied from a data directory, and changes that differ from a HashKV"},
 		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision, Usage: "`N` to add to the revision, so that it does not go back"},
 		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted, Usage: "mark everything before the bump as compacted"},
-		&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "bump and mark as Kubernetes needs it, and make sure that no kube-apiserver runs"},
+		&cli.BoolFlag{
+			Name:        "kubernetes",
+			Destination: &o.kubernetes,
+			Usage:       "bump the revision and mark it compacted for Kubernetes, and make sure that no kube-apiserver runs",
+		},
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver, Usage: "`URL` of a kube-apiserver that must not answer, with --kubernetes"},
 		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped, Usage: "continue although a kube-apiserver seems to run"},
 		&cli.StringFlag{Name: "owner", Destination: &o.owner, Usage: "`USER[:GROUP]` of the result (default: the owner of --data-dir)"},
-		option.RenderFlag(&o.render, "print what this host needs to run the member as `FORM`: flags, static-pod or systemd"),
+		option.RenderFlag(&o.render, "print the configuration of the restored member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
 		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
 		option.SpoolFlag(&o.spoolDir),
@@ -104,7 +114,7 @@ func restoreMember(ctx context.Context, c *cmdline.Call, o *restoreOptions) erro
 		return o.withSource(ctx, c, func(src *source.Source) error { return previewRestore(ctx, c, o, src) })
 	}
 	if o.preview.against != "" {
-		return fail.Usagef("--against goes with --preview")
+		return fail.Usagef("--against requires --preview")
 	}
 	if err := o.complete(ctx, c); err != nil {
 		return err
@@ -195,7 +205,7 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	return nil
 }
 
-const notRaisedText = "this is data of Kubernetes: without --kubernetes its revision goes back, and controllers and kubelets miss changes"
+const notRaisedText = "this is Kubernetes data: without --kubernetes, the revision goes back, and controllers and kubelets miss changes"
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {
@@ -222,7 +232,7 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 	}
 	if !o.kubernetes {
 		if c.IsSet("apiserver") || c.IsSet("apiserver-stopped") {
-			return fail.Usagef("--apiserver and --apiserver-stopped go with --kubernetes")
+			return fail.Usagef("--apiserver and --apiserver-stopped require --kubernetes")
 		}
 		return nil
 	}

@@ -38,12 +38,12 @@ func runbookCommand() *cli.Command {
 	o.source.Store.Need = option.Optional
 	return &cli.Command{
 		Name:  "runbook",
-		Usage: "write what to run on which host after each disaster, for this cluster",
+		Usage: "print this cluster's recovery steps for each kind of disaster",
 		UsageText: `etcdha restore runbook --store /var/backups/etcd > new && mv new runbook.md
 etcdha restore runbook --store /var/backups/etcd --check`,
 		Description: `It reads the running cluster and its store, and prints Markdown. If the cluster does not
-answer, it prints the newest runbook that the daemon has stored. Keep a copy where the
-disaster does not reach it.
+answer, it prints the newest runbook that the daemon has stored. Keep a copy outside the
+cluster.
 
 With --check, the same commands are run on a throwaway cluster with the newest backup.`,
 		Flags: slices.Concat([]cli.Flag{
@@ -83,7 +83,7 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 		return lost
 	}
 	if len(o.source.Store.VerifyKeys.Value()) > 0 {
-		c.Log.Warn("the newest runbook in the store is not printed, because runbooks are not signed: without --verify-key, it is",
+		c.Log.Warn("the newest runbook in the store is not printed, because runbooks are not signed: omit --verify-key to print it",
 			"hint", "if the configuration has that key: --store URL --config "+os.DevNull)
 		return lost
 	}
@@ -122,7 +122,8 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 		return nil, option.WithRecoveryOrder(err)
 	}
 	if !seen.HasQuorum {
-		return nil, fail.WithHint(errors.New("the cluster has no quorum: its runbook cannot be written now"), "docs/disasters.md has the way out for any cluster; begin with: etcdha member status")
+		return nil, fail.WithHint(errors.New("the cluster has no quorum: its runbook cannot be written now"),
+			"docs/disasters.md has recovery steps for any cluster; begin with: etcdha member status")
 	}
 	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))
 	if err != nil {

@@ -39,16 +39,21 @@ func salvageCommand() *cli.Command {
 		UsageText: `etcdha restore salvage /root/etcd-copy --dry-run
 etcdha restore salvage /var/lib/etcd /root/etcd-of-m2 old-snapshot.db --out salvaged.db`,
 		ArgsUsage: "DIR... [FILE...]",
-		Description: `Stop the members first. DIR is the data directory of a member, or a copy of it from
-another host. Name as many as there are. Each FILE, a snapshot of the same cluster, and the
-backups in the store replace what is damaged. The directories are only read. Without --out
-and --store on the command line, the command only shows what they have.`,
+		Description: `Stop the members first. DIR is the data directory of a member, or a copy of it from another
+host. Name all directories that are left. FILE is a snapshot of the same cluster. Damaged
+data are replaced from these snapshots and from the backups in the store. The directories
+are only read. Without --out and --store on the command line, the command only shows what
+can be recovered.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "`FILE` that gets the snapshot"},
+			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "write the snapshot to this `FILE`"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "do everything in --spool-dir, print the verdict, and keep nothing"},
-			&cli.BoolFlag{Name: "accept-missing", Destination: &o.acceptMissing, Usage: "take all that is left, although objects can be old, missing, or back from deletion"},
+			&cli.BoolFlag{
+				Name:        "accept-missing",
+				Destination: &o.acceptMissing,
+				Usage:       "recover all remaining data, although objects can be old, missing, or back from deletion",
+			},
 			option.SpoolFlag(&o.spoolDir), o.format.Flag(),
-		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory whose backups are used, and that gets a new one; may be repeated")),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory to read backups from and to save the result to; may be repeated")),
 		Action: cmdline.Action(salvageMembers, o),
 	}
 }
@@ -70,8 +75,9 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 		}
 	}
 	if plan.Err() != nil && len(plan.Doubtful) > 0 {
-		err = fail.ReplaceHint(err, "another member or a backup may have a sound copy; to make a snapshot without what looks damaged:\n"+
-			"%s --accept-missing --out %s", o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
+		err = fail.ReplaceHint(err, "another member or a backup may have a sound copy; "+
+			"to make a snapshot without the values that look damaged:\n%s --accept-missing --out %s",
+			o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
 	}
 	out := s.output()
 	out.NewestBackup = compareWithBackup(s, plan.Newest)

@@ -53,7 +53,7 @@ func (s salvaged) print(w io.Writer) {
 	}
 	_ = tab.Flush()
 	printList(w, "Used", s.Sources)
-	printList(w, "Not used, because nothing shows that it has the same history", s.Ignored)
+	printList(w, "Not used, because it may have a different history", s.Ignored)
 	s.printVerdict(w)
 	if s.HasV2Keys() {
 		fmt.Fprintf(w, "%s: this etcd has some, and no snapshot contains them. Keep the data directories\n",
@@ -66,7 +66,7 @@ func (s salvaged) print(w io.Writer) {
 		printSalvageResult(w, s.result)
 	}
 	if s.Unverified > 0 {
-		fmt.Fprintf(w, "  changed bytes can go unnoticed in %s without a second copy; another member or a backup of any age can have one\n",
+		fmt.Fprintf(w, "  changed bytes can go unnoticed in %s without a second copy; another member or any backup may provide a copy\n",
 			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
@@ -92,7 +92,7 @@ func (s salvaged) printDamage(w io.Writer) {
 }
 
 func (s salvaged) printVerdict(w io.Writer) {
-	voters := fmt.Sprintf("%d of %d voters are here with the end of their raft log", s.Survivors, s.Voters)
+	voters := fmt.Sprintf("%d of %d voters are available with the end of their raft log", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
 		colour := console.Green
@@ -108,7 +108,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
 		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
 		if s.LaterData {
-			fmt.Fprintln(w, "Later writes are left behind a gap. restore salvage --accept-missing takes them too, and is not exact")
+			fmt.Fprintln(w, "Later writes exist after a gap. restore salvage --accept-missing includes them, but the result is not exact")
 		}
 	case salvage.Partial:
 		if s.OtherKeys.IsExact() {
@@ -197,10 +197,12 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 		fmt.Fprintf(w, "  includes %s that may never have been acknowledged to a client\n", english.Plural(result.Unconfirmed, "entry", "entries"))
 	}
 	if result.Refused > 0 {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused, "request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused,
+			"request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
 	}
 	if result.OverQuota > 0 {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction", "")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such"))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction",
+			"")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such transactions"))
 	}
 }
 

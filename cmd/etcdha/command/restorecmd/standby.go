@@ -70,7 +70,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		c.Log.Warn("the store does not answer: using the standby, at "+at, "error", err)
 		return alone, nil
 	}
-	withoutStore := "with --config /dev/null, and without --store and ETCDHA_STORE, now is the standby, at " + at
+	withoutStore := "with --config /dev/null, and without --store and ETCDHA_STORE, \"now\" selects the standby, at " + at
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
 		fallBack := func(err error) *source.Source {
@@ -88,9 +88,10 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
-		return nil, fail.WithHint(fail.Usagef("now is of %s in the store, whose newest backup is older than the standby", other), "--cluster %s chooses the store; %s", other, withoutStore)
+		return nil, fail.WithHint(fail.Usagef("\"now\" selects %s in the store, whose newest backup is older than the standby", other),
+			"--cluster %s chooses the store; %s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
-		c.Log.Warn("the store has less than the standby: using the standby, at "+at, "store", src.LastRevision())
+		c.Log.Warn("the store is behind the standby: using the standby, at "+at, "store", src.LastRevision())
 		o.fallBack = nil
 		return alone, nil
 	}
@@ -112,7 +113,7 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 		return nil
 	}
 	if src.Backup.Cluster.Lineage != standby.Lineage {
-		return fmt.Errorf("backup %s is of another lineage; --store chooses it", src.Name)
+		return fmt.Errorf("backup %s belongs to another lineage; use --store to restore it", src.Name)
 	}
 	if opens, err := src.Catalog.Decrypts(ctx, src.Backup); !opens {
 		return cmp.Or(err, seal.ErrNoIdentity)

@@ -72,9 +72,10 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters
 		return membership.TargetMember{}, fail.Usagef("--name %s: the voters of --target are %s", o.member.Name, strings.Join(names, ", "))
 	case len(found) == 0:
 		return membership.TargetMember{}, fail.WithHint(fail.Usagef("no voter of --target has an address of this host: %s", strings.Join(own, ", ")),
-			"give the one that belongs here: --name %s", strings.Join(names, "|"))
+			"name the member for this host: --name %s", strings.Join(names, "|"))
 	}
-	return membership.TargetMember{}, fail.WithHint(fail.Usagef("several members of --target have an address of this host"), "give the one to restore: --name %s", strings.Join(names, "|"))
+	return membership.TargetMember{}, fail.WithHint(fail.Usagef("several members of --target have an address of this host"),
+		"name the member to restore: --name %s", strings.Join(names, "|"))
 }
 
 func initialCluster(members []membership.TargetMember) string {

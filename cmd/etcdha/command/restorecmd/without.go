@@ -54,7 +54,7 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 	}
 	if len(wanted) == 0 {
 		if o.namespace != "" {
-			return nil, fail.Usagef("--namespace goes with --without")
+			return nil, fail.Usagef("--namespace requires --without")
 		}
 		return nil, nil
 	}
@@ -124,7 +124,8 @@ func (w *leftOut) check() error {
 	case len(w.found) == 0:
 		return fail.WithHint(fail.Usagef("--without %s: the snapshot has no such object", w.what), "write it as for kubectl get, with -n for its namespace")
 	}
-	return fail.WithHint(fail.Usagef("--without %s: there are %d such objects, as in namespace %s", w.what, len(w.found), w.found[0].Namespace), "-n chooses one")
+	return fail.WithHint(fail.Usagef("--without %s: there are %d such objects, for example in namespace %s",
+		w.what, len(w.found), w.found[0].Namespace), "-n chooses one")
 }
 
 // print prints what was left out, and how to put it back.

@@ -19,13 +19,14 @@ func acceptCommand() *cli.Command {
 	o := new(holdOptions)
 	return &cli.Command{
 		Name:      "accept",
-		Usage:     "say that a suspicious backup is right, so that \"latest\" selects it again",
+		Usage:     "accept a suspicious backup, so that \"latest\" selects it again",
 		UsageText: "etcdha snapshot accept ID --store /var/backups/etcd",
 		ArgsUsage: "ID",
-		Description: `A backup is suspicious if its cluster seems to have lost data since the backups before:
-a new cluster with an older revision, or one with less than half of the keys. Later backups
-of the same cluster are accepted as well, unless they have lost more.
-For a backup that is trusted already, it says that other clusters no longer use its name.`,
+		Description: `A backup is suspicious if its cluster seems to have lost data since earlier backups.
+Examples are a new cluster with an older revision, and a cluster with less than half of the
+keys. Later backups of the same cluster are accepted as well, unless they have lost more. If
+the backup is already trusted, the command records that other clusters no longer use its
+cluster name.`,
 		Flags:  o.flags("`TEXT` that is stored with the record"),
 		Action: cmdline.Action(accept, o),
 	}
@@ -55,7 +56,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	case 0:
 		return o.retireOthers(ctx, c, copies)
 	case 1:
-		fmt.Fprintf(c.Stdout, "%s is accepted, and so will be the next backups: \"latest\" selects them\n", accepted[0])
+		fmt.Fprintf(c.Stdout, "%s is accepted, and the next backups will be too: \"latest\" selects them\n", accepted[0])
 	default:
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
 	}

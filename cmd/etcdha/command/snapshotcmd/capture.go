@@ -34,17 +34,23 @@ func captureCommand() *cli.Command {
 	o := new(captureOptions)
 	return &cli.Command{
 		Name:  "capture",
-		Usage: "keep every change in a store within a second, until interrupted",
+		Usage: "save every change to a store within a second, until interrupted",
 		UsageText: `etcdha snapshot capture --store /var/backups/etcd
 etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.txt`,
-		Description: `It goes on where the log in the store ends, and takes a backup if that is not possible.
-After a failure of the cluster or the store it tries again. Afterwards, etcdha restore now
-restores the newest moment, and --at and --rev any other.`,
+		Description: `The capture continues from the end of the change log in the store, and takes a backup if
+that is not possible. After a failure of the cluster or the store it tries again.
+Afterwards, etcdha restore now restores the newest moment, and --at or --rev selects an
+earlier moment.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
-			&cli.DurationFlag{Name: "interval", Destination: &o.interval, Value: changelog.DefaultInterval, Usage: "`TIME` between two writes to the store: longer is cheaper, and loses more"},
+			&cli.DurationFlag{
+				Name:        "interval",
+				Destination: &o.interval,
+				Value:       changelog.DefaultInterval,
+				Usage:       "`TIME` between two writes to the store; a longer interval costs less, but risks more data",
+			},
 			option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir),
-		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets the changes"), o.etcd.Flags()),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the changes"), o.etcd.Flags()),
 		Action: cmdline.Action(captureChanges, o),
 	}
 }
@@ -117,7 +123,7 @@ func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdc
 	b := saved.Stores[0].Backup
 	c.Log.Info("backup taken", "id", b.ID)
 	if !b.Trusted() {
-		c.Log.Warn("the backup is suspicious: it "+b.Suspicious, "hint", "if it is right: etcdha snapshot accept "+b.ID)
+		c.Log.Warn("the backup is suspicious: it "+b.Suspicious, "hint", "if this is expected: etcdha snapshot accept "+b.ID)
 	}
 	return nil
 }

@@ -43,8 +43,8 @@ etcdha snapshot copy --all --store /var/backups/etcd --to /mnt/backups`,
 		Description: `Existing copies are skipped. Repeat the command to continue after an interruption,
 or to keep two stores in sync. Captured changes are not copied.
 
-With --encrypt-to, backups are encrypted on their way. Those that are encrypted to other
-recipients need an --identity. --sign-key signs the copy of a signed backup again.`,
+With --encrypt-to, the copies are encrypted. Backups that are encrypted to other recipients
+need an --identity. --sign-key signs the copy of a signed backup again.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
@@ -90,7 +90,8 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return fmt.Errorf("--to: %w", err)
 	}
 	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
-		return fail.WithHint(fail.Usagef("--to is the store of the backups, which never change"), "encrypt them to another directory or prefix")
+		return fail.WithHint(fail.Usagef("--to is the source store, and backups cannot be changed in place"),
+			"encrypt them to another directory or prefix")
 	}
 	o.warn(ctx, c, backups, to, seal)
 	if err := cmp.Or(o.copyTo(ctx, c, backups, to, seal), unreadable); err != nil {
@@ -119,7 +120,7 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
 	if !o.seal.Encrypts() {
 		if c.IsTyped("sign-key") {
-			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: a copy without it keeps its signature")
+			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: an unchanged copy keeps its signature")
 		}
 		return snapshot.CopyOptions{}, nil
 	}
@@ -132,7 +133,8 @@ func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) 
 func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []storedBackup, unreadable, _ error) {
 	if !o.all {
 		if c.Args[0] == source.Now {
-			return nil, nil, fail.WithHint(fail.Usagef("now is a moment, not a backup"), "etcdha snapshot get now FILE keeps it")
+			return nil,
+				nil, fail.WithHint(fail.Usagef("\"now\" is a moment, not a backup"), "etcdha snapshot get now FILE saves it to a file")
 		}
 		choice, err := o.source.Choose(ctx, c, source.Query{Ref: c.Args[0]})
 		if err != nil {

@@ -37,7 +37,7 @@ etcdha snapshot diff monday.db friday.db -n shop`,
 printed, only that it has changed.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
-			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write"},
+			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also show changes by controllers"},
 			o.encryption.Flag(), o.format.Flag(),
 		}, o.look.Flags()),
 		Action: cmdline.Action(compareSnapshots, o),

@@ -78,7 +78,7 @@ func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (s
 	}
 	all, err := catalog.Clusters(ctx)
 	if err != nil {
-		return "", fail.WithHint(err, "--cluster NAME says under which name the store has the cluster")
+		return "", fail.WithHint(err, "add --cluster NAME with the cluster's name in the store")
 	}
 	var names []string
 	for _, name := range all {
@@ -96,7 +96,8 @@ func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (s
 	case len(names) == 1:
 		return names[0], nil
 	}
-	return "", fail.WithHint(fail.Usagef("it is not known under which name the store has this cluster"), "it holds backups of: %s; --cluster NAME chooses one", strings.Join(all, ", "))
+	return "", fail.WithHint(fail.Usagef("cannot determine the name of this cluster in the store"),
+		"it holds backups of: %s; --cluster NAME chooses one", strings.Join(all, ", "))
 }
 
 // hasCluster reports whether a store has backups of the cluster with the given id under a name.

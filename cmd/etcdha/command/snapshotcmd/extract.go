@@ -38,18 +38,27 @@ func extractCommand() *cli.Command {
 		UsageText: `etcdha snapshot extract backup.db configmaps/kubeadm-config -n kube-system
 etcdha snapshot extract backup.db --missing -n shop | kubectl apply --server-side -f -`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
-		Description: `Each object is printed as it was before its deletion began, without what the server sets and
-without the objects that a controller makes anew. TYPE/NAME prints that object in any case.
-Without FILE|ID, the objects come from the newest backup, or from the one that has the
-revision or time. Secrets are printed in plain text.`,
+		Description: `Each object is printed as it was before its deletion began, without the fields that the
+server sets. Objects that a controller recreates are omitted, unless you name them as
+TYPE/NAME. Without FILE|ID, the objects come from the newest backup, or from the one that
+has the revision or time. Secrets are printed in plain text.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 		}, o.state.Flags(), []cli.Flag{
 			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "only objects that the running cluster does not have"},
-			&cli.BoolFlag{Name: "changed", Destination: &o.changed, Usage: "only objects that the running cluster has with another content, for kubectl replace"},
+			&cli.BoolFlag{
+				Name:        "changed",
+				Destination: &o.changed,
+				Usage:       "only objects that differ in the running cluster, for kubectl replace",
+			},
 			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep allocated addresses and node ports of Services"},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
-			&cli.StringFlag{Name: "prefix", Destination: &o.keys, Action: cmdline.NotEmpty("prefix"), Usage: "print the keys of etcd that begin with `KEY`, of any program, as lines for etcdctl txn"},
+			&cli.StringFlag{
+				Name:        "prefix",
+				Destination: &o.keys,
+				Action:      cmdline.NotEmpty("prefix"),
+				Usage:       "print all etcd keys that begin with `KEY`, as lines for etcdctl txn",
+			},
 			o.encryption.Flag(),
 		}, o.look.Flags()),
 		Action: cmdline.Action(extract, o),
@@ -109,7 +118,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 	case o.keys != "" && (what != "" || o.namespace != "" || o.missing || o.changed):
 		return e, fail.Usagef("--prefix selects keys of etcd: it takes no TYPE, --namespace, --missing or --changed")
 	case o.raw && (o.missing || o.changed):
-		return e, fail.Usagef("--raw prints what was stored: it does not go with --missing and --changed")
+		return e, fail.Usagef("--raw prints what was stored: it cannot be combined with --missing or --changed")
 	}
 	e = kubernetes.ExtractOptions{
 		MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
@@ -127,7 +136,8 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 		c.Log.Warn("objects were deleted with their namespace: if any are missing, print them as they were with --before", "revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.Log.Info("left out, because a controller makes them anew or they have finished; name one as TYPE/NAME to print it", "objects", r.Omitted)
+		c.Log.Info("left out, because a controller recreates them or they have finished; name one as TYPE/NAME to print it",
+			"objects", r.Omitted)
 	}
 	if r.Removed > 0 {
 		c.Log.Warn("left out, because Kubernetes has removed their types, such as PodSecurityPolicy", "objects", r.Removed)

@@ -48,7 +48,8 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("%s exists, and a single argument is the file to write", c.Args[0]),
-				"to cut this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first", text.Quote(c.Args[0]))
+				"to read from this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first",
+				text.Quote(c.Args[0]))
 		}
 		return getMoment(ctx, c, o, "", c.Args[0])
 	}
@@ -103,7 +104,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
 	if src.Backup == nil && !in.HasDigest() {
-		c.Log.Warn("the source has no digest, so its bytes cannot be proven: the digest of the new file says nothing about them",
+		c.Log.Warn("the source has no digest, so it cannot be verified: the new file may be damaged despite its valid digest",
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)

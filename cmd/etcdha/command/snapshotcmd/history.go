@@ -38,7 +38,8 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 		return err
 	}
 	if periods[len(periods)-1].Suspicious {
-		console.Printf(c.Stdout, "\nThe newest lineage is suspicious: now means the one before it, until etcdha snapshot accept ID.\n")
+		console.Printf(c.Stdout,
+			"\nThe newest lineage is suspicious: \"now\" selects the previous lineage until you run etcdha snapshot accept ID.\n")
 	}
 	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
 	if len(trusted) > 1 {
@@ -110,7 +111,7 @@ func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	switch loss := cmdline.Now().Sub(h.Complete()); {
 	case len(h.Periods()) == 0:
 	case loss < 0:
-		fmt.Fprintf(w, "\nWhat a restore of now would lose is not known: the store is dated %s ahead of this clock.\n", roundUp(-loss))
+		fmt.Fprintf(w, "\nThe possible data loss is not known: the store is dated %s ahead of this clock.\n", roundUp(-loss))
 	default:
 		fmt.Fprintf(w, "\nA restore of now would lose at most the last %s.\n", roundUp(loss))
 	}

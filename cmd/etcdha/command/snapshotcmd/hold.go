@@ -88,7 +88,7 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is released%s: retention decides again\n", id, o.where(copies))
+	fmt.Fprintf(c.Stdout, "%s is released%s: the retention policy applies again\n", id, o.where(copies))
 	return nil
 }
 

@@ -38,7 +38,11 @@ func listCommand() *cli.Command {
 		UsageText: `etcdha snapshot list --store /var/backups/etcd
 etcdha snapshot list --store /var/backups/etcd --history`,
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "history", Destination: &o.history, Usage: "list the periods of which every moment can be restored, and the holes between them"},
+			&cli.BoolFlag{
+				Name:        "history",
+				Destination: &o.history,
+				Usage:       "list the periods in which every moment can be restored, and the gaps between them",
+			},
 			o.format.Flag(),
 			o.store.DeletedFlag(),
 		}, o.store.Flags()...),

@@ -36,15 +36,20 @@ func logCommand() *cli.Command {
 		UsageText: `etcdha snapshot log --now -n shop
 etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
-		Description: `A snapshot has the changes since the last compaction: those of the last 5 to 10 minutes. To get
-an object back as it was, give the revision of its change to snapshot extract --before.
-Times are in UTC, cut to whole seconds.
-With --since and without FILE or ID, the changes come from all backups since that time,
-and from the change log of a capture. --at and --rev show the changes before that moment.`,
+		Description: `A snapshot contains the changes since the last compaction, usually the last 5 to 10 minutes.
+To get an object back as it was, give the revision of its change to snapshot extract
+--before. Times are in UTC, cut to whole seconds. With --since and without FILE or ID, the
+changes come from all backups since that time, and from the change log of a capture. --at
+and --rev show the changes before that moment.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
-			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also what controllers write, changes of status, and each object of a deleted namespace"},
+			&cli.BoolFlag{
+				Name:        "all",
+				Aliases:     []string{"a"},
+				Destination: &o.all,
+				Usage:       "also show changes by controllers, status changes, and each object of a deleted namespace",
+			},
 			o.encryption.Flag(), o.format.Flag(),
 		}, o.moment.Flags(), o.look.Flags()),
 		Action: cmdline.Action(printLog, o),

@@ -35,11 +35,12 @@ func pruneCommand() *cli.Command {
 		Usage: "remove old backups by a retention policy; without --apply, only show the plan",
 		UsageText: `etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14
 etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --apply`,
-		Description: `Always kept are the newest backup, the newest backup that was verified again, and the
-newest rehearsed one. So are backups that are held, locked by the store, or dated in the future.
-Backups of other lineages of the cluster are removed only by --keep-lineages; select a lineage
-with --cluster NAME/LINEAGE. Files of interrupted saves and copies are removed after
-a day. Without --keep-moments, captured changes are kept after the newest two backups that stay.`,
+		Description: `The command always keeps the newest backup, the newest backup that was verified again, and
+the newest rehearsed one. It also keeps backups that are held, locked by the store, or dated
+in the future. Backups of other lineages of the cluster are removed only by --keep-lineages;
+select a lineage with --cluster NAME/LINEAGE. Files of interrupted saves and copies are
+removed after a day. Without --keep-moments, captured changes are kept after the newest two
+backups that stay.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
@@ -136,7 +137,8 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.keep.Zone), "use a name such as UTC or Europe/Berlin")
 	}
 	if err := o.keep.Policy.Check(); err != nil {
-		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)), "for example --keep-last 3 --keep-daily 14 --keep-weekly 8, or those of the daemon with --config FILE")
+		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)),
+			"for example --keep-last 3 --keep-daily 14 --keep-weekly 8, or use the daemon's rules with --config FILE")
 	}
 	return nil
 }

@@ -70,12 +70,19 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
 			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto), Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)), Usage: "compare with the live member: on, off, or auto (if a store is given and it takes less than a second)"},
 			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency, Usage: "save from one member without a leader; the backup is marked, and \"latest\" never selects it"},
-			&cli.StringFlag{Name: "from", Destination: &o.from, Value: string(snapshot.FromAuto), Action: cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)), Usage: "host copies the db file of the member on this host, stream receives the db from a member, auto copies if it can"},
+			&cli.StringFlag{
+				Name:        "from",
+				Destination: &o.from,
+				Value:       string(snapshot.FromAuto),
+				Action:      cmdline.OneOf("from", string(snapshot.FromAuto), string(snapshot.FromHost), string(snapshot.FromStream)),
+				Usage: "source of the db: host (copy the local member's file), stream (download from a member), or auto " +
+					"(host if possible)",
+			},
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Usage: "data `DIRECTORY` of the member on this host (default: that of the running etcd)"},
 			option.WithFilesFlag(&o.files),
 			option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
-		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory that gets a backup; may be repeated"), o.etcd.Flags()),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the backup; may be repeated"), o.etcd.Flags()),
 		Action: cmdline.Action(saveWithResult, o),
 	}
 }
@@ -182,7 +189,7 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 		return err
 	}
 	if protects && len(c.Args) > 0 {
-		c.Log.Info("the file is plain, as etcdctl's: encryption and signatures of the environment are for stores", "file", c.Args[0])
+		c.Log.Info("the file is neither encrypted nor signed: the keys in the environment apply only to stores", "file", c.Args[0])
 	}
 	return o.seal.Compress(s)
 }

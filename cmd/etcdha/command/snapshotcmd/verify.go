@@ -123,8 +123,9 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 	}
 	defer cluster.Close()
 	if src.Backup == nil && !cluster.Shares(ctx, in.Report.Members) {
-		return nil, fail.WithHint(fail.Usagef("the endpoints are of cluster %x, which has none of the members in the snapshot", cluster.ID),
-			"give the endpoints of the cluster that the snapshot came from")
+		return nil,
+			fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, which has none of the members in the snapshot", cluster.ID),
+				"give the endpoints of the cluster that the snapshot came from")
 	}
 	return cluster.Live(ctx, in.DB, in.Report, savedFrom(src.Backup), o.live.all, cmdline.Now), nil
 }
@@ -149,7 +150,8 @@ func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *sourc
 // checkSameCluster returns an error unless the backup is of the lineage of the live cluster.
 func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot.Cluster) error {
 	if fmt.Sprintf("%x", cluster.ID) != src.Backup.Cluster.ID {
-		return fail.WithHint(fail.Usagef("the endpoints are of cluster %x, the backup of %s", cluster.ID, src.Backup.Cluster.ID),
+		return fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, but the backup belongs to %s",
+			cluster.ID, src.Backup.Cluster.ID),
 			"give the endpoints of the cluster that the backup came from")
 	}
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
