@@ -150,7 +150,7 @@ func (p *picture) legend(y int) int {
 		lines = append(lines, "etcd: "+p.topology.Quorum)
 	}
 	if len(p.topology.Losses) > 0 {
-		lines = append(lines, "26s: works again within 26 seconds.", "2/3: so many are left. STOPS: until repaired.")
+		lines = append(lines, "26s: works again within 26 seconds.", "2/3: 2 of 3 are left. STOPS: until repaired.")
 	}
 	assumed := func(c audit.Cost) bool { return c.Assumed }
 	if slices.ContainsFunc(p.topology.Losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {
