@@ -36,7 +36,9 @@ func newChart(namespace string, values map[string]any) (*chart, error) {
 		return nil, err
 	}
 	maps.Copy(all, values)
-	c := &chart{data: map[string]any{"Values": all, "Release": map[string]any{"Namespace": namespace}, "Chart": map[string]any{}}}
+	// Helm has no ShowsWarnings. Without that key, the chart refuses capture in CronJobs.
+	release := map[string]any{"Namespace": namespace, "ShowsWarnings": true}
+	c := &chart{data: map[string]any{"Values": all, "Release": release, "Chart": map[string]any{}}}
 	functions := sprig.TxtFuncMap()
 	maps.Copy(functions, template.FuncMap{
 		"include": c.include, "toYaml": toYAML, "fromYaml": fromYAML,

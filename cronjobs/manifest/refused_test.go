@@ -47,6 +47,7 @@ func TestRefused(t *testing.T) {
 		"deep in a Secret":    {replaced("stores: [s3]", "stores: [s3], tls: {caFile: secrets/a/b/ca.crt}"), manifest.Daemon, good, "cannot be mounted", "secrets/NAME/KEY"},
 		"a store as spool":    {"spoolDir: /var/backups\n" + replaced("s3://backups/etcd", "/var/backups/etcd"), manifest.Daemon, good, "store s3: /var/backups/etcd cannot be mounted, because the pod has its own /var/backups", "use a separate directory of the node"},
 		"beside the secrets":  {replaced("s3://backups/etcd", "/etc/etcdha/backups"), manifest.CronJobs, good, "store s3: /etc/etcdha/backups cannot be mounted, because the pod has its own /etc/etcdha", "use a separate directory of the node"},
+		"a relative store":    {replaced("s3://backups/etcd", "b"), manifest.CronJobs, good, `the relative path "b"`, "an absolute path"},
 		"more than 1 MiB":     {strings.Repeat("#", 1<<20) + "\n" + cluster, manifest.Daemon, good, "and Kubernetes allows 1048576 (1 MiB) in a ConfigMap", "several configurations"},
 		"a directory of root": {replaced("s3://backups/etcd", "/"), manifest.Daemon, good, "store s3: / cannot be mounted", "use a separate directory of the node"},
 	} {

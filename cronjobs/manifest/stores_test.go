@@ -81,6 +81,26 @@ clusters:
 	}
 }
 
+func TestAlertsAndMembersDoNotDependOnClusterDNS(t *testing.T) {
+	const text = `stores: {a: {url: 's3://backups/a?endpoint=http://minio.storage.svc'}}
+clusters:
+- {name: c, endpoints: ['https://127.0.0.1:2379', 'https://%s:2379'], stores: [a], jobs: {snapshot: {schedule: '@hourly'}}}
+%s`
+	for _, c := range []struct{ host, more, policy, warning string }{
+		{"192.0.2.21", "webhooks: [{name: a, urlFile: secrets/a/url}]", "Default", "because webhooks must work without cluster DNS"},
+		{"etcd.example.com", "", "Default", "because the endpoints of cluster c must work"},
+		{"${HOST}", "", "Default", "because the endpoints of cluster c must work"},
+		{"[2001:db8::1]", "", "ClusterFirstWithHostNet", "use cluster DNS"},
+	} {
+		for _, render := range []render{manifest.Daemon, manifest.CronJobs} {
+			all, warnings := podsAndWarnings(t, render, fmt.Sprintf(text, c.host, c.more), manifest.Options{})
+			if policy := at(all[0], "dnsPolicy"); policy != c.policy || !strings.Contains(warnings, c.warning) {
+				t.Errorf("%+v: the policy is %v, and the warnings are\n%s", c, policy, warnings)
+			}
+		}
+	}
+}
+
 func TestCronJobsListWhatNeedsADaemon(t *testing.T) {
 	const text = `server: {listen: '127.0.0.1:2391'}
 stores: {s3: {url: 's3://backups/etcd'}}

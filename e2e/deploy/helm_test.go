@@ -192,6 +192,10 @@ func TestChartRefuses_long(t *testing.T) {
 		"a webhook's URL":    {[]string{"--set-file=config=" + edited(t, "stacked", "${ON_CALL_URL}", "https://example.com/hunter2")}, "webhooks.url is a secret in plain text"},
 		"a number as name":   {[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: 1e3"), "--set=kind=CronJob"}, "does not read the cluster name 1000 as text; put the name in quotes"},
 		"a login":            {[]string{"--set-file=config=" + edited(t, "overridden", "headers: {", "headers: {Authorization: hunter2, ")}, "webhooks.headers.Authorization is a secret in plain text"},
+		"capture in CronJobs": {
+			[]string{"--set-file=config=" + edited(t, "stacked", "name: production", "name: production\n    capture: true"), "--set=kind=CronJob"},
+			"cluster production: CronJobs cannot capture changes",
+		},
 		"a store misspelt": {
 			[]string{"--set-file=config=" + configurations + "stacked.yaml", "--set=storeVolumes.disc.persistentVolumeClaim.claimName=a"},
 			"storeVolumes.disc: no cluster uses a directory store",

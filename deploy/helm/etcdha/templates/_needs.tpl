@@ -115,8 +115,9 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- end -}}
 {{- $stores := include "etcdha.stores" (list $values $config $spool $unknown) | fromJson -}}
 {{- $writable := $stores.writable -}}
-{{- /* A pod has one resolver. A store outside the cluster must work without cluster DNS, so it takes precedence over a Service. */ -}}
-{{- $clusterDNS := and (not (empty $stores.services)) (empty $stores.outside) -}}
+{{- /* A pod has one resolver. What must work without cluster DNS takes precedence over a store behind a Service. */ -}}
+{{- $nodeDNSFor := include "etcdha.nodeDNSFor" (list $config $stores) -}}
+{{- $clusterDNS := and (not (empty $stores.services)) (empty $nodeDNSFor) -}}
 
 {{- /* Files: keys of Secrets, and files of the node unless another mount has them. In $files, true mounts the file, and false its directory. */ -}}
 {{- $files := dict -}}
@@ -178,6 +179,6 @@ certificate. It mounts files and not their directories, which can have the keys 
 {{- $server := dict -}}
 {{- if ne $kind "CronJob" -}}{{- $server = include "etcdha.server" (list $config $hostNetwork) | fromJson -}}{{- end -}}
 {{- dict "kind" $kind "spool" $spool "variables" ($variables | uniq | sortAlpha) "secrets" $secrets "readable" $readable "writable" $writable "data" $data "files" $alone
-      "stores" $stores "clusterDNS" $clusterDNS "asRoot" $asRoot
+      "stores" $stores "clusterDNS" $clusterDNS "nodeDNSFor" $nodeDNSFor "asRoot" $asRoot
       "optional" $kept.optional "otherOwners" $otherOwners "hostNetwork" $hostNetwork "onHost" $onHost "api" $api "server" $server | toJson -}}
 {{- end -}}

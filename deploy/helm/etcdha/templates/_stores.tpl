@@ -23,9 +23,13 @@ Of (list values config spool unknown): the stores that the clusters use, as JSON
 {{- $writable := list -}}{{- $volumes := dict -}}{{- $services := dict -}}{{- $ambiguous := dict -}}{{- $outside := list -}}
 {{- range $store := uniq $names -}}
 {{- $url := (get $config.stores $store).url | trimPrefix "file://" -}}
-{{- $host := regexReplaceAll "^[a-z]+://|(:[0-9]+)?(/.*)?$" (include "etcdha.parameter" (list $url "endpoint") | lower) "" -}}
+{{- $host := include "etcdha.hostOf" (include "etcdha.parameter" (list $url "endpoint")) -}}
 {{- if not (or (contains "://" $url) (contains $unknown $url)) -}}
 {{- $directory := include "etcdha.path" $url -}}
+{{- if not (isAbs $url) -}}
+{{- include "etcdha.checkDirectory" (list (printf "store %s: the relative path %q" $store $url) $directory $spool
+      "in a pod, relative paths start at /etc/etcdha; give an absolute path such as /var/backups/etcd, or use S3") -}}
+{{- end -}}
 {{- include "etcdha.checkDirectory" (list (printf "store %s: %s" $store $directory) $directory $spool
       "use a separate directory of the node, neither inside nor around a directory of the pod, or use S3") -}}
 {{- if hasKey ($values.storeVolumes | default dict) $store -}}
@@ -33,9 +37,9 @@ Of (list values config spool unknown): the stores that the clusters use, as JSON
 {{- else -}}
 {{- $writable = append $writable $directory -}}
 {{- end -}}
-{{- else if regexMatch "[.]svc([.]cluster[.]local[.]?)?$" $host -}}
+{{- else if eq (include "etcdha.resolver" $host) "cluster" -}}
 {{- $_ := set $services $store $host -}}
-{{- else if not (regexMatch "^([0-9.]+|\\[.*\\]|localhost)$" $host) -}}
+{{- else if eq (include "etcdha.resolver" $host) "node" -}}
 {{- $outside = append $outside $store -}}
 {{- if regexMatch "^[-a-z0-9]+([.][-a-z0-9]+([.]svc[.].*)?)?$" $host -}}{{- $_ := set $ambiguous $store $host -}}{{- end -}}
 {{- end -}}

@@ -9,7 +9,7 @@
 {{- if eq $needs.kind "CronJob" -}}
 {{- $config := include "etcdha.effective" . | fromJson -}}
 {{- if or $needs.stores.services $needs.stores.ambiguous -}}
-{{- /* Each cluster has its own pods, which choose their DNS by its stores alone. */ -}}
+{{- /* Each cluster has its own pods, which choose their DNS regardless of the other clusters. */ -}}
 {{- range $config.clusters -}}
 {{- $own := include "etcdha.needsOf" (dict "root" $ "text" (set (omit $config "server") "clusters" (list .) | toJson)) | fromJson -}}
 {{- $lines = print $lines (include "etcdha.dnsWarnings" (set $own "hostNetwork" $needs.hostNetwork)) -}}
@@ -50,7 +50,7 @@ Keep a copy of the backups outside the cluster.
 {{- if $.clusterDNS }}
 The pods use cluster DNS to resolve {{ . }}.
 {{- else }}
-The pods use the DNS of their node, because store {{ first $.stores.outside }} must work without cluster DNS.
+The pods use the DNS of their node, because {{ $.nodeDNSFor }} must work without cluster DNS.
 Unless the nodes resolve {{ . }}, replace that name with the cluster IP of the Service.
 {{- end -}}
 {{- end -}}

@@ -9,6 +9,10 @@
 {{- /* Its text is lost: 1e3 has become 1000. */ -}}
 {{- fail (printf "config: Helm does not read the cluster name %v as text; put the name in quotes" $cluster.name) -}}
 {{- end -}}
+{{- /* helm template and Argo CD show no notes. Only etcdha cronjob manifest, which always prints the warnings, sets this key. */ -}}
+{{- if and (include "etcdha.captures" $cluster | atoi) (not (hasKey $root.Release "ShowsWarnings")) -}}
+{{- fail (printf "cluster %s: CronJobs cannot capture changes; run a daemon, or set capture: false" $cluster.name) -}}
+{{- end -}}
 {{- range $job := (include "etcdha.schedules" $cluster | fromJson).jobs -}}
 {{- $any = true -}}
 {{- include "etcdha.checkSchedule" (list $cluster $job) -}}
