@@ -90,6 +90,12 @@ var reference = regexp.MustCompile(`\$\$|\$\{([^}]*)(\}?)`)
 
 var variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
+// Escape returns a text in which the configuration expands no variable.
+func Escape(text string) string { return strings.ReplaceAll(text, "$", "$$") }
+
+// Quote returns a YAML value that the configuration reads as exactly this text.
+func Quote(text string) string { return strconv.Quote(Escape(text)) }
+
 // expand replaces ${NAME} by the variable and $$ by $. The content of a variable is not expanded again.
 func (r *reader) expand(v value) string {
 	ok := true

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/etcdha/etcdha/cronjobs/config"
 )
 
 // The configuration is edited as a document, so that its comments and its order come back too.
@@ -131,7 +133,7 @@ func scalar(text string) *yaml.Node {
 }
 
 // setText and textOf write and read a literal $ as the configuration does.
-func setText(n *yaml.Node, text string) { n.SetString(strings.ReplaceAll(text, "$", "$$")) }
+func setText(n *yaml.Node, text string) { n.SetString(config.Escape(text)) }
 
 func textOf(n *yaml.Node) string {
 	if n == nil {

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -71,6 +71,10 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 	if slices.Contains([]string{"", "off", "false"}, o.schedule) {
 		return nil, nil, fail.WithHint(fail.Usagef("the backups have no schedule"), "for hourly backups, give --schedule '0 * * * *'")
 	}
+	if variable := cmdline.Env("sign-key")[0]; os.Getenv(variable) != "" {
+		return nil, nil, fail.WithHint(fail.Usagef("%s is set, but a CronJob needs a configuration file to sign backups", variable),
+			"use --config with a file that sets signKeyFile, or unset %s for unsigned backups", variable)
+	}
 	d := new(draft)
 	d.add(origin{}, "stores:")
 	var names []string
@@ -80,9 +84,9 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 			name = fmt.Sprint("copy-", i)
 		}
 		names = append(names, name)
-		d.add(origin{flag: "--store"}, "  "+name+": {url: "+quote(o.store.URLForPods(url))+"}")
+		d.add(origin{flag: "--store"}, "  "+name+": {url: "+config.Quote(o.store.URLForPods(url))+"}")
 	}
-	d.add(origin{flag: "--cluster"}, "clusters:\n- name: "+quote(o.store.Cluster))
+	d.add(origin{flag: "--cluster"}, "clusters:\n- name: "+config.Quote(o.store.Cluster))
 	d.add(origin{}, kubeadmMember)
 	d.add(origin{flag: "--store"}, "  stores: ["+strings.Join(names, ", ")+"]")
 	if err := o.addEncryption(d); err != nil {
@@ -95,14 +99,18 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 // addEncryption copies the recipients of files into the configuration. They are public, so they need no Secret.
 func (o *kubeadmOptions) addEncryption(d *draft) error {
 	const hint = "give a public key: the output of age-keygen -y, or an ssh public key"
-	if files := o.files.Value(); len(files) > 0 {
-		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+quote(files...)+"]")
+	var files []string
+	for _, name := range o.files.Value() {
+		files = append(files, config.Quote(name))
+	}
+	if len(files) > 0 {
+		d.add(origin{"--with-files", "add --encrypt-to RECIPIENT"}, "  files: ["+strings.Join(files, ", ")+"]")
 	}
 	if o.seal.Encrypts() {
 		d.add(origin{}, "  encryption:\n    recipients:")
 	}
 	for _, recipient := range o.seal.Recipients.Value() {
-		d.add(origin{"--encrypt-to", hint}, "    - "+quote(recipient))
+		d.add(origin{"--encrypt-to", hint}, "    - "+config.Quote(recipient))
 	}
 	for _, name := range o.seal.RecipientFiles.Value() {
 		recipients, err := readRecipients(name)
@@ -110,22 +118,18 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 			return fail.WithHint(fail.Usagef("--recipients-file: %w", err), "give a file with one public key on each line")
 		}
 		for _, recipient := range recipients {
-			d.add(origin{"--recipients-file", hint}, "    - "+quote(recipient))
+			d.add(origin{"--recipients-file", hint}, "    - "+config.Quote(recipient))
 		}
 	}
 	return nil
 }
 
-func readRecipients(name string) (recipients []string, _ error) {
+func readRecipients(name string) ([]string, error) {
 	content, err := textfile.Read(name)
 	if err != nil {
 		return nil, err
 	}
-	for line := range strings.Lines(string(textfile.Decode(content))) {
-		if line := strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-			recipients = append(recipients, line)
-		}
-	}
+	recipients := textfile.Entries(content)
 	if len(recipients) == 0 {
 		return nil, fmt.Errorf("%s has no recipients", name)
 	}
@@ -134,13 +138,13 @@ func readRecipients(name string) (recipients []string, _ error) {
 
 // addJobs adds the job snapshot, and a daily job prune if a flag sets the retention.
 func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
-	zone := "    timeZone: " + quote(o.keep.Zone)
+	zone := "    timeZone: " + config.Quote(o.keep.Zone)
 	d.add(origin{flag: "--time-zone"}, "  jobs:\n"+zone)
-	d.add(origin{flag: "--schedule"}, "    snapshot: {schedule: "+quote(o.schedule)+"}")
+	d.add(origin{flag: "--schedule"}, "    snapshot: {schedule: "+config.Quote(o.schedule)+"}")
 	p := o.keep.Policy
 	rules := map[string]any{
 		"last": p.Last, "hourly": p.Hourly, "daily": p.Daily, "weekly": p.Weekly, "monthly": p.Monthly, "yearly": p.Yearly,
-		"within": quote(o.keep.Within), "lineages": quote(o.keep.Lineages),
+		"within": config.Quote(o.keep.Within), "lineages": config.Quote(o.keep.Lineages),
 	}
 	typed := slices.DeleteFunc(slices.Clone(o.names), func(flag string) bool { return !strings.HasPrefix(flag, "keep-") || !c.IsTyped(flag) })
 	if len(typed) == 0 {
@@ -160,6 +164,10 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 		if filepath.IsAbs(store.CAFile()) {
 			lines = append(lines, "# Each control-plane node needs the CA file "+store.CAFile()+".")
 		}
+	}
+	if variable, flag := o.store.CAIgnoredByPods(); variable != "" {
+		lines = append(lines, "# The pods do not use "+variable+" from this shell.",
+			"# If the store needs that CA, copy the file to each control-plane node, and add --"+flag+" FILE.")
 	}
 	if !o.seal.Encrypts() {
 		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
@@ -199,13 +207,4 @@ func (d *draft) read() (*config.File, []byte, error) {
 	from := d.origins[last.Line-1]
 	_, problem, _ := strings.Cut(last.What, ": ") // without the key
 	return nil, nil, fail.WithHint(fail.Usagef("%s: %s", from.flag, cmp.Or(problem, last.What)), "%s", cmp.Or(from.hint, last.Fix))
-}
-
-// quote returns texts as values of a configuration, separated by commas. A $ in them does not begin a variable.
-func quote(texts ...string) string {
-	var quoted []string
-	for _, text := range texts {
-		quoted = append(quoted, strconv.Quote(strings.ReplaceAll(text, "$", "$$")))
-	}
-	return strings.Join(quoted, ", ")
 }

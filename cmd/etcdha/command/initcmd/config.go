@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"text/template"
 
@@ -240,9 +239,9 @@ func withScheme(etcd etcdclient.Config, endpoint string) string {
 
 // render returns the configuration, after it has read it as the daemon will.
 func (set *settings) render(path string) (string, error) {
-	quote := func(text string) string { return strconv.Quote(strings.ReplaceAll(text, "$", "$$")) }
+	functions := template.FuncMap{"quote": config.Quote}
 	var content bytes.Buffer
-	if err := template.Must(template.New("").Funcs(template.FuncMap{"quote": quote}).Parse(configTemplate)).Execute(&content, set); err != nil {
+	if err := template.Must(template.New("").Funcs(functions).Parse(configTemplate)).Execute(&content, set); err != nil {
 		return "", err
 	}
 	_, err := config.Read(path, config.Options{

@@ -120,6 +120,22 @@ func (o *Store) URLForPods(rawURL string) string {
 	})
 }
 
+// CAIgnoredByPods returns a variable that [Store.URLForPods] ignores for a store without a CA file, and the flag to use instead.
+func (o *Store) CAIgnoredByPods() (variable, flag string) {
+	for _, rawURL := range o.URLs.Value() {
+		kind, u, ok := kinds.Find(o.URLForPods(rawURL))
+		if !ok {
+			continue
+		}
+		for _, name := range kind.Credentials.From["ca-file"] {
+			if os.Getenv(name) != "" && !u.Query().Has("ca-file") {
+				return name, kind.Scheme + "-ca-file"
+			}
+		}
+	}
+	return "", ""
+}
+
 // urlIf returns the URL of a store with all parameters if one of them is needed, and otherwise as it is.
 func (o *Store) urlIf(rawURL string, needed func(*StoreParam) bool) string {
 	kind, u, ok := kinds.Find(o.WithParams(rawURL))
