@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -21,6 +22,8 @@ const proxyHeadStart = defaultDialTimeout / 2
 
 // maxProxyReply limits the header of a proxy's reply, in bytes.
 const maxProxyReply = 64 << 10
+
+var errProxySilent = errors.New("does not answer")
 
 // proxyFor returns the proxy that gRPC would use for an endpoint, or nil.
 func proxyFor(endpoint string) *url.URL {
@@ -62,12 +65,13 @@ func dialWithFallback(ctx context.Context, proxy *url.URL, address string) (net.
 	endHeadStart()
 	direct := <-directly
 	if direct.err != nil {
-		return nil, fmt.Errorf("%w; the proxy %s has failed too", direct.err, proxy.Host)
+		return nil, fmt.Errorf("%w; the proxy %s %w", direct.err, proxy.Host, err)
 	}
 	return direct.conn, nil
 }
 
-// dialTunnel opens a tunnel with the method CONNECT: RFC 9110, section 9.3.6.
+// dialTunnel opens a tunnel with the method CONNECT: RFC 9110, section 9.3.6. Its errors omit the text of their cause, which
+// [Explain] would attribute to the member.
 func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, error) {
 	host := proxy.Host
 	if proxy.Port() == "" {
@@ -75,12 +79,12 @@ func dialTunnel(ctx context.Context, proxy *url.URL, address string) (net.Conn, 
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 	if err != nil {
-		return nil, err
+		return nil, errProxySilent
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	rest, err := requestTunnel(conn, proxy.User, address)
 	if !stop() {
-		err = ctx.Err()
+		err = errProxySilent
 	}
 	if err != nil {
 		_ = conn.Close()
@@ -97,15 +101,15 @@ func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader
 		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
 	}
 	if err := request.Write(conn); err != nil {
-		return nil, err
+		return nil, errProxySilent
 	}
 	buffer := bufio.NewReader(io.LimitReader(conn, maxProxyReply))
 	reply, err := http.ReadResponse(buffer, request)
 	if err != nil {
-		return nil, err
+		return nil, errProxySilent
 	}
 	if reply.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("the proxy answers with status %d", reply.StatusCode)
+		return nil, fmt.Errorf("refuses with HTTP status %d", reply.StatusCode)
 	}
 	return io.LimitReader(buffer, int64(buffer.Buffered())), nil
 }

@@ -37,7 +37,7 @@ func TestAProxyDoesNotHideAMember(t *testing.T) {
 		"only the proxy connects": {"HTTP/1.1 200 OK\r\n\r\ntunnel", false, "tunnel"},
 		"the proxy refuses":       {refusal, true, "direct"},
 		"the proxy hangs":         {"", true, "direct"},
-		"nothing connects":        {refusal, false, "has failed too"},
+		"nothing connects":        {refusal, false, "refuses with HTTP status 403"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			member := "127.0.0.1:0"
