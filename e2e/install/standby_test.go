@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"filippo.io/age"
+
+	"github.com/etcdha/etcdha/internal/testing/manual"
 )
 
 // The unit of second-site.md keeps a standby. It ends when a member is restored there, and does not start again.
@@ -37,7 +39,9 @@ func TestStandbyUnit(t *testing.T) {
 		h.must(fmt.Sprintf("cat >%s <<'END'\n%sEND", name, content))
 	}
 	h.must("systemctl enable --now etcdha-standby")
-	h.until("journalctl -u etcdha-standby | grep 'the standby is ready'")
+	ready := manual.Examples(t, "docs/second-site.md")[0]
+	h.until(ready.Command)
+	ready.Check(t, h.must(ready.Command))
 	h.must("set -a; . /etc/etcdha/standby.env; etcdha restore now --data-dir /var/lib/etcd")
 	h.until("journalctl -u etcdha-standby | grep 'A member was restored' && ! systemctl is-active etcdha-standby")
 	h.must("systemctl start etcdha-standby; systemctl show etcdha-standby", "^ConditionResult=no$", "^Result=success$", "^NRestarts=0$")

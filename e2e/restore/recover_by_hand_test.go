@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
 	"github.com/etcdha/etcdha/internal/testing/pasted"
 )
@@ -17,15 +18,14 @@ import (
 // byHand returns the shell script in docs/recover-by-hand.md.
 func byHand(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/recover-by-hand.md")
+	page, err := manual.Read("docs/recover-by-hand.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var blocks []string
-	for i, part := range strings.Split(string(page), "```sh\n") {
-		block, _, closed := strings.Cut(part, "```\n")
-		if i > 0 && closed {
-			blocks = append(blocks, block)
+	for _, block := range page {
+		if block.Language == "sh" {
+			blocks = append(blocks, block.Text)
 		}
 	}
 	if len(blocks) == 0 {
@@ -73,6 +73,10 @@ func TestRecoverByHand_long(t *testing.T) {
 	want := e2etest.AllKeys(t, c.Client)
 	keys, server := e2etest.NewKeyring(t), e2etest.StartS3(t)
 	server.MakeBucket(t, "by-hand")
+	shown, err := manual.Blocks("docs/recover-by-hand.md", "2. Check the stored bytes", "text")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, sealing := range sealings {
 		for _, signed := range []bool{false, true} {
 			name := strings.ReplaceAll(sealing.name, " ", "-") + map[bool]string{true: "-signed"}[signed]
@@ -91,11 +95,13 @@ func TestRecoverByHand_long(t *testing.T) {
 						t.Error(err)
 					}
 					keys.CopyTo(t, dir, signed)
-					if out, ok := recoverByHand(t, dir); !ok {
+					out, ok := recoverByHand(t, dir)
+					if !ok {
 						t.Fatalf("the script fails:\n%s", out)
 					}
 					checkRestored(t, filepath.Join(dir, "restored"), want)
 					if sealing.data == "db.zst.age" {
+						e2etest.ExpectAll(t, out, shown...)
 						e2etest.MustRun(t, "cmp", keys.Verify, filepath.Join(dir, "files", keys.Verify))
 					}
 				}

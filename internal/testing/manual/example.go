@@ -75,6 +75,7 @@ func (e Example) Check(t testing.TB, printed string) {
 
 // Compare returns an error unless printed has the words of the example, and no others. The word "..." stands for any text.
 // It ignores what differs between runs: line breaks, progress in the log, and the values of numbers, ids, sizes and times.
+// Only the numbers that describe quorum have to be equal.
 func (e Example) Compare(printed string) error {
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(normalize(e.Output)), ` \.\.\. `, ".*")
 	if regexp.MustCompile("^" + pattern + "$").MatchString(normalize(printed)) {
@@ -89,13 +90,17 @@ var (
 	elapsed  = regexp.MustCompile(`(?m)  \d+\.\ds$`)
 	backupID = regexp.MustCompile(`\d{8}T\d{6}Z-r\d+-\w{4}`)
 	number   = regexp.MustCompile(`(\w*\d[\wµ]*([.:,]\d[\wµ]*)*|\b[a-f]{8,}\b)( ([KMG]i)?B\b| (ms|s|min)\b)?`)
-	ruler    = regexp.MustCompile(`-{3,}`)
+	quorum   = regexp.MustCompile(`\b\d (voters?|healthy)\b|(quorum|can lose) \d\b`)
+	// spelled hides digits from the pattern number.
+	spelled = strings.NewReplacer("0", "zero", "1", "one", "2", "two", "3", "three", "4", "four", "5", "five")
+	ruler   = regexp.MustCompile(`-{3,}`)
 )
 
 // normalize returns the words of a text, each between two spaces of its own, with # for each number.
 func normalize(text string) string {
 	text = elapsed.ReplaceAllString(progressLine.ReplaceAllString(text, ""), "")
 	text = strings.Join(strings.Fields(ruler.ReplaceAllString(text, "---")), " ")
+	text = quorum.ReplaceAllStringFunc(text, spelled.Replace)
 	text = number.ReplaceAllString(backupID.ReplaceAllString(text, "0"), "#")
 	return " " + strings.ReplaceAll(text, " ", "  ") + " "
 }

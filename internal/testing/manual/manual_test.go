@@ -29,6 +29,7 @@ func TestCompare(t *testing.T) {
 		{"ok  digest", "FAIL  digest", false},
 		{"ok", "ok\nwarning: the disk is full", false},
 		{"", "time=0 level=WARN msg=slow", false},
+		{"can lose 1", "can lose 0", false},
 		{"3 keys", "no keys", false},
 	} {
 		if err := (Example{Output: c.shown}).Compare(c.printed); (err == nil) != c.matches {
