@@ -16,11 +16,11 @@ const topicAccess = "API access"
 var accessChecks = []Check{
 	{ID: "apiservers-ready", Topic: topicAccess, judge: judgeServersReady,
 		Title: "every apiserver is ready",
-		Why:   "Requests that reach an apiserver that is not ready fail, and the others have to carry its load."},
+		Why:   "If an apiserver is not ready, requests to it fail, and the other apiservers have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
 		Title: "every admission webhook that can refuse changes is answering",
-		Why: "While such a webhook does not answer, no Pod starts. A webhook for all objects also keeps nodes and leaders from " +
-			"renewing their leases."},
+		Why: "No Pod can start while a required webhook is down. If the webhook matches all objects, it also keeps nodes and leaders " +
+			"from renewing their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
 		Title: "people and programs use an address that survives the loss of a node",
 		Why:   "A kubeconfig with the address of one apiserver stops working when that node fails, although the others still serve."},
@@ -65,7 +65,7 @@ func judgeServersReady(o *observation, r *Result) {
 		switch {
 		case o.serves(n.name):
 		case o.serves(""):
-			r.needs("the address of the apiserver on %s: the node does not list it", n.name)
+			r.needs("the address of the apiserver on %s: the Node object does not list that address", n.name)
 		default:
 			r.down(remedy, "the Service default/kubernetes lists no apiserver on %s", n.name).on(n.name).because(stopsServers...)
 		}
@@ -100,7 +100,7 @@ func judgeClients(o *observation, r *Result) {
 	}
 	others := slices.DeleteFunc(slices.Clone(o.clients), client.isKubelet)
 	if len(others) == 0 {
-		r.needs("kubeconfigs: run etcdha on a node, or give --kubeconfig")
+		r.needs("kubeconfigs: run etcdha on a node, or pass --kubeconfig")
 		return
 	}
 	o.judgeAddresses(r, others)

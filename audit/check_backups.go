@@ -25,10 +25,10 @@ var backupChecks = []Check{
 		Title: "the newest backup is at most a day old, or as recent as the daemon's schedule requires",
 		Why:   "A restore loses everything that was written after the backup."},
 	{ID: "backup-verified", Topic: topicBackups, judge: judgeProven("verified", status.Listed, jobname.Verify, verifiedLimit, "etcdha snapshot verify latest"),
-		Title: "a backup was read back and verified, and is at most 8 days old or as recent as the daemon's schedule requires",
+		Title: "the newest verified backup is at most 8 days old, or as recent as the daemon's schedule requires",
 		Why:   "Stored data can become corrupt. Only reading a backup again detects the damage."},
 	{ID: "backup-rehearsed", Topic: topicBackups, judge: judgeProven("rehearsed", status.Rehearsed, jobname.Rehearse, rehearsedLimit, "etcdha restore rehearse latest"),
-		Title: "a backup was restored in a rehearsal, and is at most 32 days old or as recent as the daemon's schedule requires",
+		Title: "the newest rehearsed backup is at most 32 days old, or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
 		Title: "somebody has tried etcdha recover --dry-run in the last 100 days",
@@ -44,13 +44,14 @@ var backupChecks = []Check{
 		Why:   "Backups are encrypted with public keys only. A lost private key goes unnoticed until a backup is needed."},
 	{ID: "backup-locked", Topic: topicBackups, judge: judgeLocked,
 		Title: "the newest backup is locked in a store",
-		Why:   "Without a lock, everybody with the right to delete can remove all backups, by mistake or on purpose."},
+		Why:   "Without a lock, anyone with delete permission can remove all backups, by mistake or on purpose."},
 	{ID: "backup-writer", Topic: topicBackups, judge: judgeWriter,
 		Title: "the credentials that take backups cannot delete them",
-		Why:   "An attacker on the host that takes backups would delete them before anything else."},
+		Why:   "An attacker who obtains these credentials would delete the backups first."},
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
 		Title: "a backup outside of this host includes the control plane's files (--with-files kubeadm)",
-		Why:   "Without the CAs, the service-account keys and the encryption configuration, the Secrets in a backup of etcd cannot be decrypted, and certificates and tokens are no longer valid. Only etcdha restore files shows which files a backup keeps."},
+		Why: "A restored cluster needs its CAs, service-account keys and encryption configuration. Without them, Secrets cannot be " +
+			"decrypted, and certificates and tokens are invalid. To see the files in a backup, run etcdha restore files."},
 }
 
 // Limits for the age of the newest proven backup. They allow for a proof each week and each month, of a backup that was
@@ -198,7 +199,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
-		r.warn(remedy, "all backups are in directories of this host: they are lost with it, unless their volume is kept")
+		r.warn(remedy, "all backups are in directories of this host: they are lost with it, unless their volume outlives the host")
 	case b == nil:
 		r.fail(remedy, "all backups are in directories of this host: they are lost with it")
 	case !o.current(b):
@@ -245,7 +246,7 @@ func judgeLocked(o *observation, r *Result) {
 	for _, s := range o.holding() {
 		switch {
 		case s.lockErr != nil:
-			r.needs("the lock of the newest backup in %s (%v)", s.URL, s.lockErr)
+			r.needs("the lock status of the newest backup in %s (%v)", s.URL, s.lockErr)
 		case !s.directory:
 			kind, _, _ := kinds.Find(s.URL)
 			r.warn("in the URL of the store: "+kind.Help.Lock, "no lock was found on the newest backup in %s", s.URL)
@@ -264,8 +265,8 @@ func judgeWriter(o *observation, r *Result) {
 	stores := o.holding()
 	for _, s := range stores {
 		if !s.directory && s.pruner == "" { // it may have the copy that stays
-			r.needs("the rights of the credentials that take backups: run etcdha storage check '%s' with them to see whether they can "+
-				"delete", s.URL)
+			r.needs("the permissions of the backup credentials: run etcdha storage check '%s' with those credentials to see whether "+
+				"they can delete backups", s.URL)
 			return
 		}
 	}

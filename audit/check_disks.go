@@ -49,7 +49,7 @@ func judgeDisks(o *observation, r *Result) {
 		}
 	}
 	if fastest == 0 {
-		r.needs("a write to etcd, which has no quorum or does not answer")
+		r.needs("a test write, but etcd has no quorum or does not answer")
 		return
 	}
 	const remedy = "check what else writes to this disk, and move etcd to a fast, dedicated disk: " +

@@ -18,7 +18,7 @@ var electionChecks = []Check{
 		Why:   "Without an election, several instances work at the same time and undo each other's changes."},
 	{ID: "election-times", Topic: topicElection, judge: judgeElectionTimes,
 		Title: "another instance takes over within a minute",
-		Why:   "Until then no Pod is scheduled, and no Deployment, Node or Endpoint is updated."},
+		Why:   "Until a new leader takes over, no Pod is scheduled, and no Deployment, Node or Endpoint is updated."},
 	{ID: "election-margins", Topic: topicElection, judge: judgeElectionMargins,
 		Title: "a leader stops before its successor starts, and keeps its lease during an etcd election",
 		Why:   "Two leaders undo each other's changes. A leader that gives up too early stops working whenever etcd pauses briefly."},
@@ -30,7 +30,7 @@ var electionChecks = []Check{
 		Why:   "A broken standby goes unnoticed until the leader fails. Then no instance takes over."},
 	{ID: "election-changes", Topic: topicElection, judge: judgeChanges,
 		Title: "the leaders do not change often",
-		Why:   "Frequent changes are a sign of a slow etcd or of restarts, and each one costs a pause."},
+		Why:   "Frequent leader changes indicate a slow etcd or restarts. Each change pauses the component."},
 }
 
 // elected are the components that elect a leader. Their leases in kube-system have the same names.
@@ -114,7 +114,7 @@ func judgeStandby(o *observation, r *Result) {
 				cause = "nodes-count"
 			}
 			r.fail("check that the other control-plane nodes have its manifest or unit",
-				"%s runs on %s only: nothing takes over from it", l.component, l.holder).because(cause)
+				"%s runs on %s only: no other instance can take over", l.component, l.holder).because(cause)
 		}
 	}
 }
@@ -180,16 +180,17 @@ func judgeElectionMargins(o *observation, r *Result) {
 			e := c.election()
 			if last := e.retry + e.renew; last > e.lease { // the deadline begins with the next attempt to renew
 				r.warn(fmt.Sprintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
-					"%s on %s may work for %s after it last renewed its lease, but another instance takes over after %s", name,
+					"%s on %s may keep acting as leader for %s after it last renewed its lease, but another instance takes over after "+
+						"%s", name,
 					c.node, last, e.lease).on(c.node)
 			}
 			switch {
 			case assumed:
 				r.needs("the election timeout of etcd on its hosts, to compare it with the renew deadlines")
 			case e.renew < pause:
-				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s, and --leader-elect-lease-duration to more than "+
-					"this deadline plus the retry period", pause),
-					"%s on %s gives up if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name, c.node,
+				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s. Set --leader-elect-lease-duration to more than "+
+					"the renew deadline plus the retry period", pause),
+					"%s on %s stops leading if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name, c.node,
 					e.renew, pause).on(c.node)
 			}
 		}

@@ -44,7 +44,7 @@ func judgeEndpoint(o *observation, r *Result) {
 	}
 	e := o.endpoint
 	if node := o.endpointNode(); node != "" {
-		r.fail(endpointRemedy, "%s, from %s, is the address of %s: it fails with this node", e.address, e.source, node).on(node)
+		r.fail(endpointRemedy, "%s, from %s, is the address of %s: it stops working if that node fails", e.address, e.source, node).on(node)
 		return
 	}
 	reachable := 0 // a good load balancer leaves the others out
@@ -136,7 +136,7 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
 	case !o.lostServer():
-		r.needs("an apiserver that is down: all are ready, so the load balancer's health check could not be tested")
+		r.needs("an apiserver that is down, to test the load balancer's health check (all apiservers are ready)")
 	}
 }
 
@@ -160,12 +160,14 @@ func judgeRedundant(o *observation, r *Result) {
 		r.needs(commonOnly)
 	case host != "":
 		r.fail("run a second load balancer on another host, and move a virtual IP between them, as with keepalived: docs/loadbalancer.md",
-			"%s, from %s, is the address of %s: all clients fail with this host", e.address, e.source, host)
+			"%s, from %s, is the address of %s: no client can connect if that host fails", e.address, e.source, host)
 	case len(addresses) > 1 || len(movers) > 1: // clients try all addresses
 	case net.ParseIP(addresses[0]) == nil:
-		r.needs("the address that %s resolves to on other hosts: here it resolves to this host or not at all", addresses[0])
+		r.needs("the address that %s resolves to on other hosts: on this host, the name is unknown or resolves to a local address",
+			addresses[0])
 	case len(movers) == 1:
-		r.needs("a second host that takes over %s: only %s is known to do so; run etcdha on the others", addresses[0], movers[0])
+		r.needs("a second host that takes over %s: only %s is known to manage this address. Run etcdha on the other hosts",
+			addresses[0], movers[0])
 	default:
 		r.needs("your confirmation (--skip %s=HOW) that another host can take over the address %s", r.ID, e.address)
 	}

@@ -16,7 +16,8 @@ const topicEtcd = "etcd"
 var etcdChecks = []Check{
 	{ID: "etcd-cluster", Topic: topicEtcd, judge: judgeCluster,
 		Title: "every etcd is in the same cluster, with the same history",
-		Why:   "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. Through its apiserver, Kubernetes looks empty or old."},
+		Why: "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. An apiserver that uses this " +
+			"etcd serves empty or outdated data."},
 	{ID: "etcd-quorum", Topic: topicEtcd, judge: judgeQuorum,
 		Title: "etcd survives the failure of a member",
 		Why:   "Without a majority of its voters, etcd accepts no writes, and neither does Kubernetes."},
@@ -28,8 +29,8 @@ var etcdChecks = []Check{
 		Why:   "A member that is behind, cut off or forgotten cannot help to keep quorum when another member fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
 		Title: "an etcd that has lost its disk does not start by itself",
-		Why: "Such an etcd can bootstrap a new, empty cluster with the old ids, so Kubernetes looks empty. If --initial-cluster " +
-			"lists the other members, as after kubeadm join, the member can vote again without its raft log."},
+		Why: "On an empty disk, etcd can bootstrap a new, empty cluster with the old ids, so Kubernetes looks empty. If " +
+			"--initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
 		Why:   "While an alarm is on, etcd accepts no writes."},
@@ -38,10 +39,11 @@ var etcdChecks = []Check{
 		Why:   "A database that reaches its quota stops all writes."},
 	{ID: "etcd-disks", Topic: topicEtcd, judge: judgeDisks,
 		Title: "etcd writes a change within 100 ms",
-		Why:   "Every change in Kubernetes waits until a majority of the members has it on disk. If a write takes longer than a heartbeat, etcd and the elected components lose their leaders under load."},
+		Why: "Every change in Kubernetes waits until a majority of the members has it on disk. If a write takes longer than a " +
+			"heartbeat, etcd, kube-controller-manager and kube-scheduler lose their leaders under load."},
 	{ID: "etcd-compaction", Topic: topicEtcd, judge: judgeCompaction,
 		Title: "old revisions are removed from the databases",
-		Why:   "Otherwise each change makes the databases larger, until they reach their quota and all writes stop."},
+		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
 	{ID: "etcd-versions", Topic: topicEtcd, judge: judgeVersions,
 		Title: "the members have the same version, without a known bug that blocks an upgrade",
 		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
@@ -66,7 +68,7 @@ var etcdChecks = []Check{
 		Why:   "An apiserver that lists only one external member stops working when that member fails."},
 	{ID: "encryption-at-rest", Topic: topicEtcd, judge: judgeEncryption,
 		Title: "the apiservers encrypt the Secrets that they store",
-		Why:   "Otherwise every copy of the database and every unencrypted backup contains all Secrets in plain text."},
+		Why:   "Without encryption at rest, every copy of the database and every unencrypted backup contains all Secrets in plain text."},
 }
 
 // findingChecks assigns the findings of [membership.Findings] to checks, by the beginning of their codes. All others
@@ -204,11 +206,12 @@ func judgePorts(o *observation, r *Result) {
 		case p.plain:
 			r.fail("give https:// URLs, certificates, "+flags+" to "+p.member, "%s answers without TLS at %s", p.member, p.url)
 		case p.open:
-			r.fail("give "+flags+" to "+p.member, "%s answers clients without a certificate at %s", p.member, p.url)
+			r.fail("give "+flags+" to "+p.member, "%s accepts clients without a certificate at %s", p.member, p.url)
 		case p.cert == nil:
 			r.needs("an answer of %s at %s", p.member, p.url)
 		case !p.refused:
-			r.needs("proof that %s refuses clients without a certificate at %s: it does not answer HTTP requests there, as with --listen-client-http-urls", p.member, p.url)
+			r.needs("proof that %s refuses clients without a certificate at %s: that port does not serve HTTP (is "+
+				"--listen-client-http-urls set?)", p.member, p.url)
 		}
 	}
 }

@@ -11,8 +11,7 @@ const topicKeys = "keys"
 var keyChecks = []Check{
 	{ID: "encryption-keys", Topic: topicKeys, judge: judgeEncryptionKeys,
 		Title: "the apiservers have the same encryption configuration",
-		Why: "An apiserver cannot read data that was encrypted with a key it lacks. Requests for Secrets fail whenever they reach " +
-			"that apiserver."},
+		Why:   "If an apiserver is missing an encryption key, it cannot read the Secrets encrypted with that key."},
 	{ID: "service-account-keys", Topic: topicKeys, judge: judgeAccountKeys,
 		Title: "the apiservers accept the same service-account keys",
 		Why:   "An apiserver answers 401 Unauthorized if it lacks the key that signed a Pod's token."},
@@ -106,8 +105,8 @@ func judgeAccountKeys(o *observation, r *Result) {
 	usual, others := grouped(servers, func(s server) string { return strings.Join(s.keys.accounts, " ") })
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
-		remedy := fmt.Sprintf("copy the files of --service-account-key-file and --service-account-signing-key-file from %s to %s (with "+
-			"kubeadm: sa.pub and sa.key in /etc/kubernetes/pki), and restart kube-apiserver and kube-controller-manager there",
+		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
+			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki), and restart kube-apiserver and kube-controller-manager there",
 			usual[0].place(), hosts)
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
 			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: unless the keys are being rotated, "+

@@ -34,7 +34,7 @@ func judgeKeys(o *observation, r *Result) {
 	}
 	judgeKeptFiles(o, r)
 	if stage := c.Encryption(); stage.Verdict == string(snapshot.NotComparable) {
-		r.needs("your confirmation that a new host gets all keys, as --skip %s=WHERE: %s", r.ID, stage.Detail)
+		r.needs("your confirmation (--skip %s=WHERE) that you have copies of all keys for a new host: %s", r.ID, stage.Detail)
 	}
 }
 
@@ -45,7 +45,8 @@ func judgeKeptFiles(o *observation, r *Result) {
 		return
 	}
 	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
-		r.needs("a backup outside of this host that keeps %s (etcdha snapshot save --with-files %s --encrypt-to age1...); or --skip %s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
+		r.needs("a backup outside of this host that includes %s (etcdha snapshot save --with-files %s --encrypt-to age1...); or --skip "+
+			"%s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
 		return
 	}
 	var files []string
@@ -57,7 +58,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 	}
 	if len(files) == 0 {
 		o.named(r, apiserverName)
-		r.needs("a command line of %s that names its keys", apiserverName)
+		r.needs("a command line of %s that shows the paths of its keys", apiserverName)
 		return
 	}
 	slices.Sort(files)

@@ -18,7 +18,7 @@ var nodeChecks = []Check{
 		Why:   "A stacked etcd needs three members to survive the loss of one. With two, the loss of either one stops all writes."},
 	{ID: "nodes-ready", Topic: topicNodes, judge: judgeNodesReady,
 		Title: "all control-plane nodes are ready",
-		Why:   "A node that is not ready has already failed. The next failure may stop the control plane."},
+		Why:   "A node that is not ready counts as a failure. The next failure may stop the control plane."},
 	{ID: "nodes-zones", Topic: topicNodes, judge: judgeZones,
 		Title: "no zone has half of the control-plane nodes or more",
 		Why:   "Nodes in one zone share power, network or a building, and fail together."},
@@ -26,19 +26,19 @@ var nodeChecks = []Check{
 		Title: "control-plane nodes run no other workloads",
 		Why:   "User workloads can use up the memory, the CPU or the disk that etcd and the apiserver need."},
 	{ID: "version-skew", Topic: topicNodes, judge: judgeSkew,
-		Title: "the versions of the components are supported together",
+		Title: "the component versions are within the supported version skew",
 		Why: "The apiservers may be at most one minor version apart. A kubelet may be up to three minor versions older than the " +
 			"apiservers, but never newer."},
 	{ID: "settings-differ", Topic: topicNodes, judge: judgeSettings,
 		Title: "the components have the same settings on every node",
-		Why:   "With different settings, the cluster behaves differently after the work has moved to another node."},
+		Why:   "If the settings differ between nodes, the cluster behaves differently after a failover."},
 }
 
 func judgeNodeCount(o *observation, r *Result) {
 	kind, remedy := "node", "join control-plane nodes until there are three: docs/control-plane-nodes.md"
 	hosts := o.controlPlaneHosts()
 	if len(o.controlPlane()) == 0 {
-		kind, remedy = "host", "set up apiservers and members of etcd on more hosts until there are three of each"
+		kind, remedy = "host", "set up apiservers and etcd members on more hosts until there are three of each"
 	}
 	switch len(hosts) {
 	case 0:

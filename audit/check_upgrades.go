@@ -16,17 +16,19 @@ const topicUpgrades = "upgrades"
 var upgradeChecks = []Check{
 	{ID: "upgrade-release", Topic: topicUpgrades, judge: judgeUpgradeRelease,
 		Title: "the members run patch releases from which etcd can be upgraded to its next version",
-		Why: "After an upgrade from an early 3.5 to 3.6, removed members can reappear and voters can become learners again. 3.7 may " +
-			"not work together with an early 3.6."},
+		Why: "After an upgrade from an early 3.5 to 3.6, removed members can reappear and voters can become learners again. Version " +
+			"3.7 may not work together with an early 3.6."},
 	{ID: "upgrade-members", Topic: topicUpgrades, judge: judgeUpgradeMembers,
 		Title: "the database has the same members as the cluster",
-		Why:   "etcd 3.5 stores its members in two places, which can differ. 3.5 reads one copy, and 3.6 reads the other."},
+		Why: "etcd 3.5 stores its members in two places, and the two lists can differ. Version 3.5 reads one list, and version 3.6 " +
+			"reads the other."},
 	{ID: "upgrade-flags", Topic: topicUpgrades, judge: judgeUpgradeFlags,
-		Title: "etcd has no flag that its next version refuses",
-		Why:   "A member with such a flag does not start after its upgrade."},
+		Title: "the next etcd version accepts all flags in use",
+		Why:   "After an upgrade, a member does not start if it uses a flag that was removed."},
 	{ID: "upgrade-v2-keys", Topic: topicUpgrades, judge: judgeV2Keys,
-		Title: "etcd has no keys of its old v2 API",
-		Why:   "etcd 3.6 does not start if there are any. Kubernetes does not use them, but other programs may have left some behind years ago."},
+		Title: "etcd holds no data from the old v2 API",
+		Why: "etcd 3.6 does not start if v2 keys exist. Kubernetes does not use them, but other programs may have left some behind " +
+			"years ago."},
 	{ID: "upgrade-downgrade", Topic: topicUpgrades, judge: judgeDowngrade,
 		Title: "no downgrade of etcd is under way",
 		Why: "Until a downgrade is finished or cancelled, the cluster behaves like the lower version. Restoring a backup taken " +
@@ -94,10 +96,10 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		return
 	}
 	if len(o.inDatabase.members) == 0 {
-		r.needs("a new backup: the newest one does not name the members in the database")
+		r.needs("a new backup: the newest one does not record the member list of its database")
 		return
 	}
-	remedy := fmt.Sprintf("unless this has changed since the backup, upgrade every member to etcd %s or later before upgrading to %s",
+	remedy := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
 		next.release, next.to)
 	backup := status.Date(o.inDatabase.at)
 	for _, stored := range o.inDatabase.members {
@@ -150,7 +152,7 @@ func judgeV2Keys(o *observation, r *Result) {
 	case o.v2Keys == nil:
 		r.needs("the data directory of a member: run etcdha on its host, as root")
 	case *o.v2Keys:
-		r.fail(deleteV2Keys+next.guide(), "etcd has keys of its v2 API, and etcd %s does not start with them", next.to)
+		r.fail(deleteV2Keys+next.guide(), "etcd has keys of its v2 API, which prevent etcd %s from starting", next.to)
 	}
 }
 

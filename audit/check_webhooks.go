@@ -33,7 +33,8 @@ func judgeWebhooks(o *observation, r *Result) {
 		if w.trouble == "" {
 			continue
 		}
-		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks them, delete it and apply it again once they run:\n"+
+		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it "+
+			"once the Pods are running:\n"+
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
 		f := r.down(remedy, "changes of %s are refused, because the webhook %s does not answer: %s", w.reviews, w.name, w.trouble)
 		if !w.all {

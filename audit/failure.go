@@ -200,7 +200,7 @@ func (f *failure) apiCost() Cost {
 	case host != "" && f.hits(host):
 		c.Effect, c.Note = Stops, f.endpoint.address+" is the address of this host only"
 	case f.endpoint == nil && f.strands():
-		c.Effect, c.Note = Stops, "every known kubeconfig has the address of this host only"
+		c.Effect, c.Note = Stops, "every known kubeconfig points only to this host"
 	case pause > 0:
 		c.Effect, c.Seconds, c.Assumed = Pauses, seconds(pause), assumed
 	default:
@@ -314,7 +314,7 @@ func (f *failure) backupCost() Cost {
 	c.Effect = Stops
 	switch {
 	case left == nil && f.onVolume():
-		c.Effect, c.Note = EffectUnknown, "all backups are on this host, whose volume may be kept"
+		c.Effect, c.Note = EffectUnknown, "all backups are on this host, but their volume may outlive it"
 	case left != nil:
 		c.Note = "the newest backup elsewhere is " + status.Age(f.at.Sub(left.Started)) + " old"
 	case f.newest(status.Listed) != nil:

@@ -73,11 +73,11 @@ func openKube(file string) (*kube, error) {
 	config.Timeout = answerTimeout
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
-		return nil, fmt.Errorf("a kubeconfig that can be used: %w", err)
+		return nil, fmt.Errorf("a usable kubeconfig: %w", err)
 	}
 	server, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return nil, fmt.Errorf("a kubeconfig that can be used: %w", err)
+		return nil, fmt.Errorf("a usable kubeconfig: %w", err)
 	}
 	k := &kube{server: server, file: file, inPod: config.BearerTokenFile == podToken, http: client, config: config}
 	if rest.LoadTLSFiles(config) == nil {
@@ -181,7 +181,7 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	api, err := timer.Within(opening, options.Log, 0, func() (*kube, error) { return openKube(options.Kubeconfig) })
 	if err != nil {
 		if errors.Is(err, timer.ErrAbandoned) {
-			err = fmt.Errorf("a kubeconfig that can be read: %w", err)
+			err = fmt.Errorf("a readable kubeconfig: %w", err)
 		}
 		return err
 	}

@@ -83,8 +83,7 @@ func (o *Observation) doubt(s Step) *Hazard {
 		return nil
 	}
 	return &Hazard{Step: s, Member: s.ID,
-		Text: "a CORRUPT alarm is on, and no majority of the voters is known to have the same data, so the correct data cannot be " +
-			"identified",
+		Text:   "cannot identify the correct data: a CORRUPT alarm is on, and no majority of the voters is known to have the same data",
 		Remedy: o.dataRemedy()}
 }
 
@@ -95,8 +94,8 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 		return nil
 	}
 	h := &Hazard{Step: s, Member: leader.ID,
-		Text: fmt.Sprintf("a CORRUPT alarm is on, and the data of %s, the leader, could not be compared: a new member would copy "+
-			"that data", leader.Label()),
+		Text: fmt.Sprintf("a CORRUPT alarm is on, and the data of the leader %s could not be checked: a new member might copy corrupt "+
+			"data", leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.sound); right != nil {
 		h.Remedy = "etcdha member move-leader " + shellQuote(right.Label())
@@ -114,11 +113,12 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	case o.agree():
 		f.Text = "all voters have the same data, but the CORRUPT alarm still blocks writes"
 	case o.verdict == nil:
-		f.Text = "members have different data, and only a comparison shows which are wrong: " + effect + ", which may return wrong data"
+		f.Text = "members have different data, and must be compared to find the corrupt ones: " + effect + ", which may return wrong data"
 	case len(o.verdict.right) == 0:
 		f.Text = "members have different data, and no majority is known to agree: " + effect + ", which may return wrong data"
 	case len(wrong) == 0:
-		f.Text = fmt.Sprintf("members had different data; the compared voters agree, and %s could not be compared: %s", labels(unknown, ", "), effect)
+		f.Text = fmt.Sprintf("etcd reported corruption. The voters that were compared agree, but %s could not be compared: %s",
+			labels(unknown, ", "), effect)
 	default:
 		f.Member = labels(wrong, ",")
 		differ := "differs"
@@ -188,7 +188,7 @@ const compareAgain = "etcdha member status --hash"
 func (o *Observation) unknownRemedy(wrong, unknown []*Member) string {
 	renewed := strings.Join(append(remove(wrong), o.renew(unknown)...), "; ")
 	if stopped := silentOf(unknown); len(stopped) > 0 {
-		return fmt.Sprintf("start %s, and check again; if the data there is known to be wrong: %s", labels(stopped, " and "), renewed)
+		return fmt.Sprintf("start %s, and check again. If you know that its data is corrupt: %s", labels(stopped, " and "), renewed)
 	}
 	return fmt.Sprintf("check again: %s; if %s still cannot be compared: %s", compareAgain, labels(unknown, " and "), renewed)
 }

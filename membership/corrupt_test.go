@@ -34,8 +34,8 @@ func TestCorruptMembers(t *testing.T) {
 		{"a learner is named", "m1 leader\nm2\nm3\nm4 learner blamed", "3 voters, 3 healthy, quorum 2: can lose 1",
 			"m4 differs from *", "etcdha member remove m4; then etcdha alarm disarm"},
 		{"the wrong one was stopped", "m1 leader\nm2 differs stopped\nm3 blamed", "3 voters, 2 healthy, quorum 2: can lose none",
-			"members had different data; the compared voters agree, and m2 could not be compared: *",
-			"start m2, and check again; if the data there is known to be wrong: etcdha member replace m2 NEW --peer-urls=URL; " +
+			"etcd reported corruption. The voters that were compared agree, but m2 could not be compared: *",
+			"start m2, and check again. If you know that its data is corrupt: etcdha member replace m2 NEW --peer-urls=URL; " +
 				"then etcdha alarm disarm"},
 		{"two of five are wrong", "m1 leader differs\nm2\nm3 blamed\nm4 differs\nm5", "5 voters, 3 healthy, 2 corrupt, quorum 3: can lose none",
 			"m1 and m4 differ from the majority: *", "etcdha member remove m1; stop m4, then: etcdha member replace m4 NEW --peer-urls=URL; then etcdha alarm disarm"},
@@ -43,7 +43,7 @@ func TestCorruptMembers(t *testing.T) {
 			"m2 differs from *", "etcdha member remove m2; then etcdha alarm disarm"},
 		{"one is wrong and one is stopped", "m1 leader\nm2 corrupt\nm3\nm4\nm5 stopped", "5 voters, 3 healthy, 1 corrupt, quorum 3: can lose none",
 			"m2 differs from *",
-			"start m5, and check again; if the data there is known to be wrong: etcdha member remove m2; " +
+			"start m5, and check again. If you know that its data is corrupt: etcdha member remove m2; " +
 				"etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"two that differ", "m1 leader\nm2 corrupt", "2 voters, 2 healthy, quorum 2: can lose none",
 			"members have different data, and no majority is known to agree: *",
@@ -80,7 +80,7 @@ func TestVoterWithoutHash(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := o.AlarmFinding(o.Alarms[0])
-	const text = "members had different data; the compared voters agree, and m2 could not be compared: *"
+	const text = "etcd reported corruption. The voters that were compared agree, but m2 could not be compared: *"
 	const remedy = "check again: etcdha member status --hash; if m2 still cannot be compared: stop m2, then: " +
 		"etcdha member replace m2 NEW --peer-urls=URL; then etcdha alarm disarm"
 	if !begins(f.Text, text) || f.Remedy != remedy {
@@ -173,7 +173,7 @@ func TestNobodyIsCorruptBeforeTheComparison(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := o.AlarmFinding(o.Alarms[0])
-	if o.State().Count().Able != 3 || o.Outlived(o.Alarms[0]) || !strings.Contains(f.Text, "only a comparison shows which are wrong") || f.Remedy != "etcdha member status --hash" {
+	if o.State().Count().Able != 3 || o.Outlived(o.Alarms[0]) || !strings.Contains(f.Text, "must be compared to find the corrupt") || f.Remedy != "etcdha member status --hash" {
 		t.Errorf("%s; %s", o.State().Count(), inLine(f))
 	}
 }

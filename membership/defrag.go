@@ -83,7 +83,7 @@ func (d *defrag) all(ctx context.Context) error {
 	}
 	for _, m := range o.Listed() {
 		if m.Learner {
-			d.warn(fmt.Sprintf("%s is a learner, which etcd does not defragment", m.Label()))
+			d.warn(fmt.Sprintf("%s is a learner, and etcd cannot defragment learners", m.Label()))
 		}
 	}
 	for {
@@ -95,7 +95,7 @@ func (d *defrag) all(ctx context.Context) error {
 			return err
 		}
 		if d.lock == nil {
-			d.warn("an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster")
+			d.warn("an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster")
 		}
 		if o, err = d.observe(ctx); err != nil { // under the lock, so that nobody else changes it from here on
 			return err

@@ -108,23 +108,30 @@ func TestDefrag(t *testing.T) {
 	}{
 		{"the leader comes last", "m1 leader\nm2 latency=9ms\nm3", "m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m3, defragment m1", ""},
-		{"one that is alone", "m1", "m1 is the only voter: nothing is served while it is rewritten, m1 24 -> 18 MiB", "defragment m1", ""},
-		{"a learner is left out", "m1 leader\nm2\nm3\nm4 learner", "m4 is a learner, which etcd does not defragment, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
+		{"one that is alone", "m1", "m1 is the only voter: etcd is unavailable while it is rewritten, m1 24 -> 18 MiB",
+			"defragment m1", ""},
+		{"a learner is left out", "m1 leader\nm2\nm3\nm4 learner",
+			"m4 is a learner, and etcd cannot defragment learners, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
 		{"a full db needs no lock", "m1 leader nospace\nm2\nm3",
-			"an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster, m2 24 -> " +
+			"an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> " +
 				"18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
-		{"somebody is down", "m1 leader\nm2\nm3\nm4\nm5 stopped", "", "", "defragment: m5 is not healthy, so m2 must not stop serving"},
-		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "", "defragment: m1 is not healthy, so m3 must not stop serving"},
+		{"somebody is down", "m1 leader\nm2\nm3\nm4\nm5 stopped", "", "",
+			"defragment: m5 is not healthy, so it is not safe to take m2 out of service"},
+		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "",
+			"defragment: m1 is not healthy, so it is not safe to take m3 out of service"},
 		{"one of three is down, and the db is full", "m1 leader nospace\nm2\nm3 stopped",
-			"m3 is not defragmented: it is not healthy (down), without m2 there is no quorum: nothing is served while it is rewritten. " +
+			"m3 is not defragmented: it is not healthy (down), without m2 there is no quorum: etcd is unavailable while it is rewritten. " +
 				"The full db already blocks writes, " +
-				"an alarm is on, so etcd cannot lock out other operators: make sure that nobody else is changing the cluster, m2 24 -> 18 MiB, " +
-				"without m1 there is no quorum: nothing is served while it is rewritten. The full db already blocks writes, m1 led, m1 24 -> 18 MiB",
+				"an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> 18 " +
+				"MiB, " +
+				"without m1 there is no quorum: etcd is unavailable while it is rewritten. The full db already blocks writes, m1 led, " +
+				"m1 24 -> 18 MiB",
 			"defragment m2, move-leader m2, defragment m1", ""},
 		{"two cannot miss one", "m1 leader\nm2", "", "", "defragment: without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
-		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "", "defragment: no leader answers, so no member may stop serving"},
+		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "",
+			"defragment: no leader answers, so it is not safe to take a member out of service"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)
@@ -152,7 +159,7 @@ func TestDefragChecksOthersAgain(t *testing.T) {
 	err := membership.Defrag(t.Context(), membership.DefragOptions{
 		Client: c, Observe: lookAt(c), Who: "an operator", Progress: failing.progress,
 	})
-	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "defragment: m5 is not healthy, so m3 must not stop serving" {
+	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "defragment: m5 is not healthy, so it is not safe to take m3 out of service" {
 		t.Errorf("%v", err)
 	}
 	if done := strings.Join(c.Changes(), ", "); done != "defragment m2" {

@@ -261,7 +261,7 @@ func (c *EtcdClient) Hash(ctx context.Context, endpoint string, revision int64) 
 	}
 	r, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err != nil {
-		return Hash{}, c.explain(ctx, endpoint, err, "hashes need the role root")
+		return Hash{}, c.explain(ctx, endpoint, err, "computing a hash requires etcd's root role")
 	}
 	if revision == 0 {
 		revision = cmp.Or(r.HashRevision, r.GetHeader().GetRevision()) // etcd 3.5 has only the second one

@@ -39,10 +39,11 @@ func TestAuthentication(t *testing.T) {
 	promote := membership.Step{Step: quorum.Step{Kind: quorum.Promote, ID: 1}}
 	for want, err := range map[string]error{
 		"etcdctl role grant-permission ROLE readwrite etcdha/": lockErr,
-		"hashes need the role root":                            hashErr,
-		"changes of the membership need the role root":         reader.Change(t.Context(), at, promote),
-		"defragmentation needs the role root":                  reader.Defragment(t.Context(), at),
-		"disarming needs the role root":                        reader.Disarm(t.Context(), at, membership.Alarm{MemberID: 1, Type: membership.NoSpace}),
+		"computing a hash requires etcd's root role":           hashErr,
+		"membership changes require etcd's root role":          reader.Change(t.Context(), at, promote),
+		"defragmentation requires etcd's root role":            reader.Defragment(t.Context(), at),
+		"disarming an alarm requires etcd's root role": reader.Disarm(t.Context(), at,
+			membership.Alarm{MemberID: 1, Type: membership.NoSpace}),
 	} {
 		if err == nil || !strings.Contains(fail.Hint(err), want) || strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%v (hint: %s), want %s", err, fail.Hint(err), want)

@@ -22,7 +22,7 @@ func (c *EtcdClient) Change(ctx context.Context, endpoint string, step Step) err
 	if err != nil {
 		return err
 	}
-	return c.explain(ctx, endpoint, request(ctx, conn, step), "changes of the membership need the role root")
+	return c.explain(ctx, endpoint, request(ctx, conn, step), "membership changes require etcd's root role")
 }
 
 func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) {
@@ -60,7 +60,7 @@ func (c *EtcdClient) Defragment(ctx context.Context, endpoint string) error {
 		return err
 	}
 	_, err = pb.NewMaintenanceClient(conn).Defragment(ctx, &pb.DefragmentRequest{})
-	return c.explain(ctx, endpoint, err, "defragmentation needs the role root")
+	return c.explain(ctx, endpoint, err, "defragmentation requires etcd's root role")
 }
 
 // Disarm implements [Changer].
@@ -80,7 +80,7 @@ func (c *EtcdClient) Disarm(ctx context.Context, endpoint string, alarm Alarm) e
 		MemberID: uint64(alarm.MemberID),
 		Alarm:    pb.AlarmType(kind),
 	})
-	return c.explain(ctx, endpoint, err, "disarming needs the role root")
+	return c.explain(ctx, endpoint, err, "disarming an alarm requires etcd's root role")
 }
 
 // refusals maps errors of etcd's server to ours.

@@ -98,7 +98,7 @@ func TestEndpointsOfTwoClustersAreNoChoice(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader"), there: []string{hostOfM1}}
 	_, err := newOperator(c, client).Run(t.Context(), membership.Remove("m3"))
-	want := "the endpoints belong to two clusters: https://192.0.2.2:2379 to cdf818194e3a8c32, and others to beef"
+	want := "the endpoints belong to two clusters: https://192.0.2.2:2379 is in cluster cdf818194e3a8c32, and others are in cluster beef"
 	if !errors.Is(err, fail.ErrUsage) || err.Error() != want || len(c.Changes())+len(client.other.Changes()) > 0 {
 		t.Errorf("error %v, want %s", err, want)
 	}

@@ -31,7 +31,8 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 	for _, name := range []string{"m1", "m2"} {
 		op := newOperator(c, c)
 		_, err := op.Run(t.Context(), reach(t, target))
-		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(), ": "+name+" has new peer URLs, but has not been seen to restart") {
+		if !errors.Is(err, fail.ErrUnsafe) || !strings.HasSuffix(err.Error(),
+			": "+name+" has new peer URLs, but does not appear to have restarted") {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
 		if hint := fail.Hint(err); !strings.HasPrefix(hint, "restart the etcd of "+name+" with --listen-peer-urls") || !strings.Contains(hint, "then repeat this command") {

@@ -74,14 +74,14 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 			delete(r.removed, s.ID) // it stays a member, and is asked again
 			continue
 		}
-		r.Reporter.Waiting(s, "it has no visible effect yet")
+		r.Reporter.Waiting(s, "the change is not visible yet")
 		if err := r.Sleep(ctx, pause); err != nil {
 			return nil, false, fmt.Errorf("wait for the effect of %s: %w", s, err)
 		}
 	}
 }
 
-var errNoEffect = errors.New("it was acknowledged, but has no visible effect")
+var errNoEffect = errors.New("etcd acknowledged the change, but the change is not visible")
 
 // again waits a moment after a step without effect, or gives up.
 func (r *run) again(ctx context.Context, cause error) error {

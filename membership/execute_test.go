@@ -155,7 +155,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
-			"remove m3: no leader answers, so none of 4 voters is known to take part, quorum is 3",
+			"remove m3: no leader answers, so none of 4 voters is known to be active (quorum is 3)",
 			"see which members you can recover from: etcdha member status",
 		},
 		{
@@ -180,7 +180,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),
-			"remove m3: an alarm is on, so etcd cannot lock out other operators", "clear the alarm first: etcdha alarm list shows it",
+			"remove m3: an alarm is on, so the cluster lock cannot be taken", "clear the alarm first: etcdha alarm list shows it",
 		},
 		{"m1 leader", membership.Remove("m1"), "remove m1: it is the only voter", ""},
 		{
@@ -228,5 +228,5 @@ func TestForcedAndLost(t *testing.T) {
 		warning: 2 voters can lose none, no more than 1 voter can
 		warning: UNSAFE, and forced (a test of what happens): promote m2: it does not answer
 		waiting to promote m2: a leader that answers
-		waiting to promote m2: it was acknowledged, but has no visible effect`)
+		waiting to promote m2: etcd acknowledged the change, but the change is not visible`)
 }

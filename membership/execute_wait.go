@@ -71,7 +71,7 @@ func (o *Observation) missing(m *Member) string {
 	case !m.Started():
 		return "its etcd has not been started yet"
 	case m.Learner && errors.Is(m.Err, etcdclient.ErrSearching):
-		return "its etcd runs, and waits for the data from the leader"
+		return "its etcd is running and waiting for data from the leader"
 	case m.Err != nil:
 		return m.Err.Error()
 	case !m.CaughtUp && o.Lag(m) >= lagGrain:

@@ -152,7 +152,7 @@ func quorumLost(o *Observation) []Finding {
 	}
 	f.Member = left[0].Label()
 	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. You can recover from these members, newest first: %s. "+
-		"Writes that only the others have received are not visible", voters, strings.Join(words, ", "))
+		"They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
 		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(installer.Recover) + "\n" +

@@ -46,8 +46,8 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace && o.hasSpace(a):
 		s := o.Member(a.MemberID).Status
-		f.Text = fmt.Sprintf("the db of %s had reached its quota and has free space again (%s of %s): the cluster accepts no writes "+
-			"until the alarm is disarmed",
+		f.Text = fmt.Sprintf("the db of %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is "+
+			"disarmed",
 			label, humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeQuota)))
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:

@@ -94,7 +94,7 @@ func (o *Observation) Summary() string {
 	case o.HasQuorum && o.Leader != 0:
 		return voters + "there is quorum, but too few members look healthy from this host"
 	case o.HasQuorum:
-		return voters + "there is quorum, but its leader does not answer here"
+		return voters + "there is quorum, but the leader is unreachable from this host"
 	case missing > 1:
 		return voters + fmt.Sprintf("quorum is lost, %d more have to come back", missing)
 	case missing == 1:

@@ -70,7 +70,7 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 	case Healthy:
 		if m.Learner && !o.torn() {
 			return Finding{Severity: Notice, Code: "learner-ready",
-				Text:   fmt.Sprintf("%s has caught up and does not vote yet", m.Label()),
+				Text:   fmt.Sprintf("%s has caught up, but is still a learner", m.Label()),
 				Remedy: "etcdha member promote " + shellQuote(m.Label())}, true
 		}
 	}
@@ -105,7 +105,7 @@ func neverStarted(o *Observation, m *Member) Finding {
 	}
 	if !m.Learner {
 		f.Severity = Warning
-		f.Text += ", which counts as a failure"
+		f.Text += ", so it counts as a failed voter"
 	}
 	return f
 }
@@ -133,7 +133,7 @@ func findZones(o *Observation) []Finding {
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
 			Remedy: "spread the voters over three zones or more: etcdha member replace NAME NEW --peer-urls=URL"}
 		if len(zones) == 1 {
-			f.Text = fmt.Sprintf("all voters whose zone is known are in zone %s", z.Zone)
+			f.Text = fmt.Sprintf("all voters with a known zone are in zone %s", z.Zone)
 		}
 		found = append(found, f)
 	}

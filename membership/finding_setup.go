@@ -21,7 +21,8 @@ func findVersions(o *Observation) []Finding {
 	var found []Finding
 	if m := o.find(func(m *Member) bool { return m.Status != nil && isOldVersion(m.Status.Version) }); m != nil {
 		found = append(found, Finding{Severity: Warning, Code: "version-old", ByChoice: true,
-			Text:   fmt.Sprintf("%s runs etcd %s, with which etcdha is only partly tested: docs/hosts.md", m.Label(), m.Status.Version),
+			Text: fmt.Sprintf("%s runs etcd %s, and etcdha is only partly tested with that version: docs/hosts.md", m.Label(),
+				m.Status.Version),
 			Remedy: "upgrade to etcd 3.5 or later"})
 	}
 	for _, bug := range bugs {
@@ -91,7 +92,8 @@ func findURLs(o *Observation) []Finding {
 			for _, host := range etcdclient.Hosts(u) {
 				switch ip := net.ParseIP(host); {
 				case ip != nil && ip.IsUnspecified():
-					add("client-url-unspecified", "%s tells clients to use %s, which is not an address", m.Label(), u)
+					add("client-url-unspecified", "%s tells clients to use %s, which is not an address that they can connect to",
+						m.Label(), u)
 				case etcdclient.IsLoopback(host) && remote && len(members) > 1:
 					add("client-url-loopback", "%s tells clients to use %s, which works only on the member's own host", m.Label(), u)
 				case slices.Contains(m.Unresolved, host):
@@ -137,7 +139,8 @@ func findClocks(o *Observation) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: Warning, Code: "clock-skew", Member: fast.Label(),
-		Text:   fmt.Sprintf("the clock of %s is ahead of that of %s by about %s", fast.Label(), slow.Label(), apart.Round(time.Second)),
+		Text: fmt.Sprintf("the clock of %s is ahead of the clock of %s by about %s", fast.Label(), slow.Label(),
+			apart.Round(time.Second)),
 		Remedy: "look at the time synchronisation (NTP) of both hosts: timedatectl status"}}
 }
 

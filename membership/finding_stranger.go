@@ -56,8 +56,8 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 	found := Finding{Severity: Critical, Code: "other-cluster",
 		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
 			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
-		Remedy: "give the endpoints of one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, stop " +
-			"that etcd. To count its keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
+		Remedy: "pass the endpoints of only one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, " +
+			"stop that etcd. To count its keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
 	if newest == nil {
 		return found
 	}

@@ -76,15 +76,16 @@ func TestFindings(t *testing.T) {
 		{"a voter that never ran", "m1 leader\nm2\nm3 never-started id=beef", []string{
 			"warning quorum-at-limit: etcd member beef is not healthy. One more failure will stop the cluster -> " +
 				"to see the cause, run on its host: etcdha host log etcd",
-			"warning never-started beef: the voter beef was added at https://192.0.2.3:2380 and its etcd has never run, which counts as a failure -> start its etcd, or etcdha member remove beef",
+			"warning never-started beef: the voter beef was added at https://192.0.2.3:2380 and its etcd has never run, so it counts " +
+				"as a failed voter -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a learner that waits", "m1 leader\nm2\nm3\nm4 learner", []string{
-			"notice learner-ready m4: m4 has caught up and does not vote yet -> etcdha member promote m4",
+			"notice learner-ready m4: m4 has caught up, but is still a learner -> etcdha member promote m4",
 		}},
 		{"quorum is lost", "m1 behind=7\nm2 stopped\nm3\nm4 stopped\nm5 stopped", []string{
 			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. You can recover from these members, " +
 				"newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
-				"Writes that only the others have received are not visible -> 1. back up the surviving members, newest first: " +
+				"They may lack writes that reached only the other members -> 1. back up the surviving members, newest first: " +
 				"etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
 				"docs/restore.md has the steps without ssh",
@@ -108,7 +109,7 @@ func TestFindings(t *testing.T) {
 			"notice never-started *",
 		}},
 		{"a name that a shell would take apart", "m1 leader\nm2\nm3\nm(4) learner", []string{
-			"notice learner-ready m(4): m(4) has caught up and does not vote yet -> etcdha member promote 'm(4)'",
+			"notice learner-ready m(4): m(4) has caught up, but is still a learner -> etcdha member promote 'm(4)'",
 		}},
 		{"a member that is gone has left its alarm", "m1 leader\nm2\nm3\nx ghost id=beef corrupt", []string{
 			"critical alarm-corrupt: all voters have the same data, but the CORRUPT alarm still blocks writes -> etcdha alarm disarm",
@@ -120,7 +121,7 @@ func TestFindings(t *testing.T) {
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{
-			"critical alarm-nospace m1: the db of m1 had reached its quota and has free space again (24 MiB of 2.0 GiB): " +
+			"critical alarm-nospace m1: the db of m1 is below its quota again (24 MiB of 2.0 GiB), but " +
 				"the cluster accepts no writes until the alarm is disarmed -> etcdha alarm disarm",
 		}},
 		{"a corrupt member", "m1 leader\nm2 corrupt\nm3", []string{
@@ -140,7 +141,7 @@ func TestFindings(t *testing.T) {
 				"spread the voters over three zones or more: *",
 		}},
 		{"one zone", "m1 leader zone=a\nm2 zone=a\nm3 zone=a", []string{
-			"warning zone-quorum: all voters whose zone is known are in zone a -> *",
+			"warning zone-quorum: all voters with a known zone are in zone a -> *",
 		}},
 		{"three zones", "m1 leader zone=a\nm2 zone=b\nm3 zone=c", nil},
 		{"two minor versions apart", "m1 leader version=3.5.30\nm2 version=3.6.16\nm3 version=3.7.3", []string{
@@ -161,12 +162,13 @@ func TestFindings(t *testing.T) {
 		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
 			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
 				"set --advertise-client-urls of m1 to an address that other hosts can reach, and restart it: *",
-			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address -> *",
+			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address that they can " +
+				"connect to -> *",
 			"warning client-url-loopback m3: *",
 		}},
 		{"all on one host", "m1 leader peer=http://127.0.0.1:1 client=http://127.0.0.1:2\nm2 peer=http://127.0.0.1:3 client=http://127.0.0.1:4\nm3 peer=http://127.0.0.1:5 client=http://localhost:6", nil},
 		{"clocks", "m1 leader clock=-4s\nm2 clock=300ms\nm3 clock=-100ms", []string{
-			"warning clock-skew m2: the clock of m2 is ahead of that of m1 by about 4s -> " +
+			"warning clock-skew m2: the clock of m2 is ahead of the clock of m1 by about 4s -> " +
 				"look at the time synchronisation (NTP) of both hosts: timedatectl status",
 		}},
 		{"clocks that may be right", "m1 leader clock=-900ms\nm2 clock=900ms\nm3", nil},
@@ -317,7 +319,8 @@ func TestSummaryWithoutALeader(t *testing.T) {
 		"m1\nm2 stopped\nm3 stopped":             "3 voters, 1 answers, quorum 2: quorum is lost, 1 more has to come back",
 		"m1\nm2 stopped\nm3 stopped\nm4 stopped": "4 voters, 1 answers, quorum 3: quorum is lost, 2 more have to come back",
 		"m1 cut\nm2 cut\nm3 stopped":             "3 voters, 2 answer, quorum 2: quorum is lost, because there is no leader",
-		"m1 leader unreachable\nm2\nm3":          "3 voters, 2 answer, quorum 2: there is quorum, but its leader does not answer here",
+		"m1 leader unreachable\nm2\nm3": "3 voters, 2 answer, quorum 2: there is quorum, but the leader is unreachable from " +
+			"this host",
 	} {
 		if got := lookFrom(t, membershiptest.New(t, cluster)).Summary(); got != want {
 			t.Errorf("%q: %s, want %s", cluster, got, want)

@@ -161,7 +161,8 @@ func (o *Observation) checkJoin(peerURLs []string) error {
 	if local == nil || onlyLoopback(peerURLs) {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("member %s is known to the others as %s, which no other host reaches", local.Label(), strings.Join(local.PeerURLs, ",")),
+	return fail.WithHint(fail.Usagef("member %s advertises the peer URL %s, which other hosts cannot reach", local.Label(),
+		strings.Join(local.PeerURLs, ",")),
 		"first set its peer URL to the address of its host: etcdha member update %s --peer-urls=URL", shellQuote(local.Label()))
 }
 
@@ -180,8 +181,8 @@ func (o *Observation) checkPorts(peerURLs []string) error {
 		if m == nil || o.find(func(m *Member) bool { return serves(m.PeerURLs) }) != nil {
 			continue
 		}
-		return fail.WithHint(fail.Usagef("%s is not a peer URL: %s is the port at which %s serves clients", peer, at, m.Label()),
-			"members reach each other at another port, such as %s", portOf(m.PeerURLs[0]))
+		return fail.WithHint(fail.Usagef("%s is not a peer URL: %s is the client port of %s", peer, at, m.Label()),
+			"use the peer port, such as %s", portOf(m.PeerURLs[0]))
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (r replacement) settle(o *Observation) (decider, error) {
 	case old.Learner || old.Name == r.name: // it is the new one
 	default:
 		return nil, fail.WithHint(fail.Usagef("member %s is still running at the new member's peer URLs", old.Label()),
-			"give the new member --peer-urls of its own, or stop the old one first")
+			"use different --peer-urls for the new member, or stop the old member first")
 	}
 	return r, nil
 }

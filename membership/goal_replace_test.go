@@ -72,8 +72,8 @@ func TestReplace(t *testing.T) {
 		},
 		{
 			name: "a live one in its place", cluster: threeVoters, goal: membership.Replace("m3", "m4", nil),
-			wantErr: "member m3 is still running at the new member's peer URLs | give the new member --peer-urls of its own, " +
-				"or stop the old one first",
+			wantErr: "member m3 is still running at the new member's peer URLs | use different --peer-urls for the new member, " +
+				"or stop the old member first",
 		},
 		{
 			name: "a live one by one of its name", cluster: threeVoters, goal: membership.Replace("m3", "m3", []string{url(4)}),

@@ -102,16 +102,17 @@ func TestAdd(t *testing.T) {
 		},
 		{
 			name: "it has lost its disk", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(2)}, false),
-			wantErr: "member m2 is a voter already, and does not answer | start its etcd; if its data is lost: etcdha member replace m2 m2 --peer-urls=https://192.0.2.2:2380",
+			wantErr: "member m2 is already a voter, but does not answer | start its etcd; if its data is lost: etcdha member replace " +
+				"m2 m2 --peer-urls=https://192.0.2.2:2380",
 		},
 		{name: "a learner that is down", cluster: threeVoters + "\nm4 learner stopped", goal: m4},
 		{
 			name: "no name", cluster: threeVoters, goal: membership.Add("", []string{url(4)}, false),
-			wantErr: `a member name cannot be "": it has to be written in an initial cluster, name=URL,name=URL | `,
+			wantErr: `invalid member name "": the name must be usable in --initial-cluster (name=URL,name=URL) | `,
 		},
 		{
 			name: "a name that would be two members", cluster: threeVoters, goal: membership.Add("m4=x,m5", []string{url(4)}, false),
-			wantErr: `a member name cannot be "m4=x,m5": it has to be written in an initial cluster, name=URL,name=URL | `,
+			wantErr: `invalid member name "m4=x,m5": the name must be usable in --initial-cluster (name=URL,name=URL) | `,
 		},
 		{
 			name: "no port", cluster: threeVoters, goal: membership.Add("m4", []string{"https://host"}, false),

@@ -10,11 +10,11 @@ import (
 func TestPeerURLsThatCannotWork(t *testing.T) {
 	const (
 		restored    = "m1 leader peer=http://localhost:2380 client=http://localhost:2379"
-		unreachable = "member m1 is known to the others as http://localhost:2380, which no other host reaches | " +
+		unreachable = "member m1 advertises the peer URL http://localhost:2380, which other hosts cannot reach | " +
 			"first set its peer URL to the address of its host: etcdha member update m1 --peer-urls=URL"
 	)
 	clients := []string{"https://192.0.2.4:2379"}
-	clientPort := "https://192.0.2.4:2379 is not a peer URL: 2379 is the port at which m1 serves clients | members reach each other at another port, such as 2380"
+	clientPort := "https://192.0.2.4:2379 is not a peer URL: 2379 is the client port of m1 | use the peer port, such as 2380"
 	for _, s := range []situation{
 		{name: "add beside one that was restored alone", cluster: restored, goal: membership.Add("m2", []string{url(2)}, false), wantErr: unreachable},
 		{name: "replace it", cluster: restored, goal: membership.Replace("m1", "m2", []string{url(2)}), wantErr: unreachable},

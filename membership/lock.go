@@ -226,7 +226,7 @@ func (l *etcdLock) put(ctx context.Context, conn *grpc.ClientConn) (*mvccpb.KeyV
 	}
 	kvs := r.Responses[0].GetResponseRange().GetKvs()
 	if len(kvs) == 0 {
-		return nil, errors.New("the lock is neither free nor held")
+		return nil, errors.New("cannot determine who holds the lock")
 	}
 	if kvs[0].Lease == l.lease {
 		return nil, nil

@@ -119,7 +119,7 @@ func (l *etcdLock) Release(ctx context.Context) error {
 	l.keeping.Wait()
 	l.extend(time.Time{}, 0)
 	if err := l.try(ctx, l.end); err != nil {
-		return fmt.Errorf("release lock, which expires by itself within %s: %w", l.ttl, err)
+		return fmt.Errorf("cannot release the lock (it expires by itself within %s): %w", l.ttl, err)
 	}
 	return nil
 }

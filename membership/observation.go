@@ -148,9 +148,9 @@ func (e *CutOffError) Unwrap() error { return e.Err }
 type proxyError struct{ endpoint string }
 
 func errProxy(endpoint string) error {
-	return fail.WithHint(&proxyError{endpoint}, "give the client URLs of the members themselves as endpoints")
+	return fail.WithHint(&proxyError{endpoint}, "pass the client URLs of the members themselves as endpoints")
 }
 
 func (e *proxyError) Error() string {
-	return e.endpoint + ": a proxy answers there instead of a cluster member"
+	return e.endpoint + ": the endpoint is a proxy, not a cluster member"
 }

@@ -41,7 +41,8 @@ func (l *look) isFounder(id quorum.ID) bool {
 func (l *look) foundersIn(list *List, newest answer) string {
 	var words []string
 	for _, a := range l.founders {
-		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: at %s it has revision %d, and %s had reached %d",
+		words = append(words, fmt.Sprintf("%s has lost its data and bootstrapped a cluster of its own: %s is at revision %d, but %s "+
+			"had already reached %d",
 			list.label(a.id), a.endpoint, a.status.Revision, newest.endpoint, newest.status.Revision))
 	}
 	return strings.Join(words, "; ")

@@ -15,7 +15,8 @@ import (
 func TestAMemberFoundsItsOwnCluster(t *testing.T) {
 	for _, story := range []struct{ name, cluster, founded, first, remedy string }{
 		{"the others have a quorum", "m1\nm2 leader\nm3", "m1 leader",
-			"m1 has lost its data and bootstrapped a cluster of its own: at https://192.0.2.1:2379 it has revision 90000, and https://192.0.2.2:2379 had reached 90005",
+			"m1 has lost its data and bootstrapped a cluster of its own: https://192.0.2.1:2379 is at revision 90000, but " +
+				"https://192.0.2.2:2379 had already reached 90005",
 			"stop the etcd of m1, and every kube-apiserver that uses it\non its host: etcdha host stop etcd\n" +
 				"then, on the host of another member:\netcdha member replace m1 m1 --peer-urls=https://192.0.2.1:2380"},
 		{"the others have another id", "m1\nm2 leader\nm3", "cluster id=beef\nm1 leader",
@@ -24,7 +25,8 @@ func TestAMemberFoundsItsOwnCluster(t *testing.T) {
 			"stop the etcd of m1, and every kube-apiserver that uses it\non its host: etcdha host stop etcd\n" +
 				"then, on the host of another member:\netcdha member replace m1 m1 --peer-urls=https://192.0.2.1:2380"},
 		{"it was one of two", "m1\nm2 leader", "m1 leader",
-			"m1 has lost its data and bootstrapped a cluster of its own: at https://192.0.2.1:2379 it has revision 90000, and https://192.0.2.2:2379 had reached 90005",
+			"m1 has lost its data and bootstrapped a cluster of its own: https://192.0.2.1:2379 is at revision 90000, but " +
+				"https://192.0.2.2:2379 had already reached 90005",
 			"stop the etcd of m1, and every kube-apiserver that uses it\non its host: etcdha host stop etcd"},
 	} {
 		t.Run(story.name, func(t *testing.T) {

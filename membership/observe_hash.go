@@ -50,7 +50,7 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),
-						Text: fmt.Sprintf("%s was not asked: %s may still be computing its hash, and applies no writes until it "+
+						Text: fmt.Sprintf("%s was skipped: %s may still be computing its hash, and applies no writes until it "+
 							"finishes", next.Label(), m.Label())})
 				}
 				break
@@ -132,8 +132,8 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
 				found = append(found, Finding{Severity: Notice, Code: "hash-not-comparable", Member: labels(hashes[h], ","),
-					Text: fmt.Sprintf("the hash of %s is not comparable: it was computed at compaction revision %d, unlike the "+
-						"others", labels(hashes[h], " and "), compacted),
+					Text: fmt.Sprintf("the hash of %s is not comparable: its compaction revision, %d, differs from that of the other "+
+						"members", labels(hashes[h], " and "), compacted),
 					Remedy: "try again in a minute"})
 			}
 		}

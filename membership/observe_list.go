@@ -112,7 +112,8 @@ func (l *look) forked(ctx context.Context, before answer) []Finding {
 		Text: fmt.Sprintf("members have different data: %s had reached revision %d, and %s", before.endpoint, before.status.Revision, strings.Join(lack, ", ")),
 		Remedy: "1. back up the member with the newest revision: etcdha snapshot save FILE --emergency " +
 			"--endpoints=" + before.endpoint + "\n" +
-			"2. if a majority has that revision, stop the others and replace them; if not, stop every kube-apiserver and every etcd, and restore FILE on each host: etcdha restore --help"}}
+			"2. if a majority has that revision, stop the other members and replace them\n3. if no majority has it, stop every " +
+			"kube-apiserver and every etcd, and restore FILE on each host: etcdha restore --help"}}
 }
 
 // newer reports whether a has a newer raft log than b.

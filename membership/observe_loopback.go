@@ -56,7 +56,7 @@ func (l *look) findConnected(ctx context.Context, o *Observation) {
 	for _, m := range o.Listed() {
 		m.connected = m.ID == own.id || peers[m.ID]
 		if !m.connected && m.Started() {
-			m.Err = fmt.Errorf("%s has no connection to it", o.Label(own.id))
+			m.Err = fmt.Errorf("%s has no connection to this member", o.Label(own.id))
 		}
 	}
 }
@@ -85,4 +85,5 @@ const localOnlyText = "all members advertise loopback, so only the local member 
 	"from its peer connections"
 
 // errLocalOnly refuses a change that needs the state of every member.
-var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText), "change members with the tool that has set them up; to defragment, run etcdctl defrag on one host after the other")
+var errLocalOnly = fail.WithHint(fail.Unsafef(localOnlyText),
+	"change members with the tool that installed the cluster. To defragment, run etcdctl defrag on one host at a time")

@@ -79,7 +79,7 @@ func (m *Member) peerURLsAt(host string) []string {
 }
 
 // outOfReach is for a host that does not reach the peer URLs, though the members do.
-const outOfReach = "if it is only out of reach from here, repeat your command on its host"
+const outOfReach = "if the peer URL is unreachable only from this host, repeat the command on the member's host"
 
 // moved describes a member that has moved, and what to run.
 func (m *Member) moved() (what, command string) {

@@ -96,7 +96,7 @@ func noLock(o *Observation, s Step) error {
 	if !o.State().NeedsLock(s.Step) {
 		return nil
 	}
-	return fmt.Errorf("%s: an alarm is on, so etcd cannot lock out other operators", s)
+	return fmt.Errorf("%s: an alarm is on, so the cluster lock cannot be taken", s)
 }
 
 // decider is a goal that returns one step at a time. A plan results from calling next repeatedly, each time with the
@@ -114,7 +114,7 @@ type goal struct{ decider }
 // maxSteps is more than any plan needs.
 const maxSteps = 500
 
-var errEndless = errors.New("the plan does not converge")
+var errEndless = errors.New("cannot find a sequence of steps that reaches the requested membership")
 
 func (g goal) Steps(o *Observation) ([]Step, error) {
 	d, err := g.settle(o)

@@ -67,11 +67,11 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
-			  add a learner: no leader answers, so none of 3 voters is known to take part, quorum is 2; ` +
+			  add a learner: no leader answers, so none of 3 voters is known to be active (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
-			  promote m4: no leader answers, so none of 3 voters is known to take part, quorum is 2; ` +
+			  promote m4: no leader answers, so none of 3 voters is known to be active (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
 			  4 voters can lose 1, no more than 3 voters can`,
 		},
@@ -81,7 +81,7 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			heal m4 0: 3/3 3/3 3/3
 			promote m4 0: 3/3 3/3 4/4
 			remove m3 deadbeef00000003: 4/4 4/4 3/3
-			  remove m3: an alarm is on, so etcd cannot lock out other operators; clear the alarm first: etcdha alarm list shows it`,
+			  remove m3: an alarm is on, so the cluster lock cannot be taken; clear the alarm first: etcdha alarm list shows it`,
 		},
 		{
 			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004", membership.Update("m4", []string{url(9)}), `

@@ -200,7 +200,8 @@ func (n StartedMember) notSeen() string {
 	if len(n.unseen) == 0 {
 		return ""
 	}
-	return "# Not seen on the other members: " + strings.Join(n.unseen, " ") + "\n# If they are set there, set them here to the same values.\n"
+	return "# Not seen on the other members: " + strings.Join(n.unseen,
+		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 
 // commandLine is for a shell.

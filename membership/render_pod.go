@@ -30,8 +30,8 @@ func (n StartedMember) staticPod() (string, error) {
 		return "", fmt.Errorf("render the static pod of %s: the path of its data directory %s is relative", n.Name, n.DataDir)
 	}
 	if n.WALDir != "" && path.Dir(n.WALDir) == "/" {
-		return "", fmt.Errorf("render the static pod of %s: a pod cannot mount the parent of its WAL directory %s, which etcd needs to "+
-			"write to", n.Name, n.WALDir)
+		return "", fmt.Errorf("render the static pod of %s: etcd must write to the parent of its WAL directory %s, but a pod cannot "+
+			"mount that parent", n.Name, n.WALDir)
 	}
 	var volumes, mounts []object
 	for _, d := range n.directories() {

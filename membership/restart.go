@@ -59,7 +59,7 @@ func Restart(ctx context.Context, o RestartOptions) error {
 	if again := r.back(ctx, ended); again != nil {
 		return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was taken back, and %w", err, again))
 	}
-	return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was taken back, and it is healthy again", err))
+	return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was taken back, and the member is healthy again", err))
 }
 
 // restart is one call of Restart. It is the [Reporter] of its own run, to report what it waits for.
@@ -121,7 +121,7 @@ func (r *restart) back(ctx context.Context, ended int) error {
 }
 
 // errNoLeader is the error of whatever stops a member for a while.
-var errNoLeader = fail.WithHint(fail.Unsafef("no leader answers, so no member may stop serving"),
+var errNoLeader = fail.WithHint(fail.Unsafef("no leader answers, so it is not safe to take a member out of service"),
 	"see the state of each member: etcdha member status")
 
 // CheckRestart returns an unsafe error unless a member is healthy, and the cluster can do without it for a while. The warning is "", or
@@ -132,7 +132,7 @@ func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
 	case o.Leader == 0:
 		return "", errNoLeader
 	case len(o.Alarms) > 0:
-		return "", fail.WithHint(fail.Unsafef("an alarm is on, so etcd cannot lock out other operators"), "etcdha alarm list")
+		return "", fail.WithHint(fail.Unsafef("an alarm is on, so the cluster lock cannot be taken"), "etcdha alarm list")
 	case m == nil || !o.able(id):
 		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(id), o.missing(m)), "etcdha member status")
 	}
@@ -146,7 +146,8 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	left := state.Lose(m.ID).Count()
 	for _, other := range state.Members {
 		if other.ID != m.ID && !other.Able() && !o.Alarmed(NoSpace) {
-			return "", fail.WithHint(fail.Unsafef("%s is not healthy, so %s must not stop serving", o.Label(other.ID), m.Label()),
+			return "", fail.WithHint(fail.Unsafef("%s is not healthy, so it is not safe to take %s out of service", o.Label(other.ID),
+				m.Label()),
 				"find the cause: etcdha member status")
 		}
 	}
@@ -154,9 +155,9 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	case left.Tolerates() >= 0:
 		return "", nil
 	case left.Voters == 1:
-		return fmt.Sprintf("%s is the only voter: nothing is served while it %s", m.Label(), does), nil
+		return fmt.Sprintf("%s is the only voter: etcd is unavailable while it %s", m.Label(), does), nil
 	case o.Alarmed(NoSpace):
-		return fmt.Sprintf("without %s there is no quorum: nothing is served while it %s. The full db already blocks writes",
+		return fmt.Sprintf("without %s there is no quorum: etcd is unavailable while it %s. The full db already blocks writes",
 			m.Label(), does), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("without %s there is no quorum: %s", m.Label(), left),

@@ -72,7 +72,8 @@ func TestRestart(t *testing.T) {
 func TestARestartThatFailsIsTakenBack(t *testing.T) {
 	r := &restarted{Cluster: membershiptest.New(t, "m1 leader\nm2\nm3"), name: "m2", breaks: true}
 	err := r.restart(t.Context())
-	const want = "m2 is not healthy after 1m0s: its etcd has not been started again yet; the change was taken back, and it is healthy again"
+	const want = "m2 is not healthy after 1m0s: its etcd has not been started again yet; the change was taken back, and the member is " +
+		"healthy again"
 	if !errors.Is(err, membership.ErrTakenBack) || err.Error() != want || r.process != 200 {
 		t.Errorf("%v, process %d", err, r.process)
 	}
@@ -97,11 +98,11 @@ func TestAnInterruptedRestart(t *testing.T) {
 // Nothing is changed while the cluster needs the member.
 func TestRefusedRestarts(t *testing.T) {
 	for _, c := range []struct{ cluster, refused string }{
-		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so m2 must not stop serving"},
+		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so it is not safe to take m2 out of service"},
 		{"m1 leader\nm2", "without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"m1 leader\nm2 stopped\nm3", "m2 is not healthy: https://192.0.2.2:2379: connection refused"},
-		{"m1 stopped\nm2\nm3 stopped", "no leader answers, so no member may stop serving"},
-		{"m1 leader nospace\nm2\nm3", "an alarm is on, so etcd cannot lock out other operators"},
+		{"m1 stopped\nm2\nm3 stopped", "no leader answers, so it is not safe to take a member out of service"},
+		{"m1 leader nospace\nm2\nm3", "an alarm is on, so the cluster lock cannot be taken"},
 	} {
 		r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
 		if err := r.restart(t.Context()); !errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused || fail.Hint(err) == "" || len(r.told) > 1 && r.told[1] == "changed" {

@@ -42,7 +42,7 @@ func ParseTarget(data []byte) (Target, error) {
 	var t Target
 	if err := yaml.UnmarshalStrict(data, &t); err != nil {
 		return Target{}, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("read target: %w", err)),
-			"docs/membership.md shows such a file; the peer URLs of a member are a list, as in [https://10.0.0.1:2380]")
+			"see docs/membership.md for an example file. Write each member's peer URLs as a list, as in [https://10.0.0.1:2380]")
 	}
 	for i := range t.Members { // they may have been pasted as one text, as flags of etcd have them
 		urls := &t.Members[i].PeerURLs
@@ -78,7 +78,7 @@ func (t Target) check() error {
 		}
 		for _, u := range m.PeerURLs {
 			if other, taken := urls[u]; taken {
-				return fail.Usagef("target: peer URL %s of member %s is also that of %s", u, m.Name, other)
+				return fail.Usagef("target: peer URL %s of member %s is also used by %s", u, m.Name, other)
 			}
 			urls[u] = m.Name
 		}
@@ -87,7 +87,7 @@ func (t Target) check() error {
 	case learners == len(t.Members):
 		return fail.Usagef("target: no voter")
 	case learners > 1:
-		return fail.Usagef("target: %d learners, but etcd allows one", learners)
+		return fail.Usagef("target: %d learners, but etcd allows only one", learners)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (t Target) check() error {
 // started.
 func checkNew(name string, peerURLs []string) error {
 	if name == "" || strings.ContainsAny(name, ",=") || strings.ContainsFunc(name, unicode.IsControl) {
-		return fail.Usagef("a member name cannot be %q: it has to be written in an initial cluster, name=URL,name=URL", name)
+		return fail.Usagef("invalid member name %q: the name must be usable in --initial-cluster (name=URL,name=URL)", name)
 	}
 	if len(peerURLs) == 0 {
 		return fail.Usagef("member %s has no peer URLs", name)

@@ -23,11 +23,12 @@ func TestAPIServerBehindProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := e2etest.MustEtcdha(t, "apiserver", "show", "--file", manifest)
-	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out, ": a proxy answers there") {
+	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out, ": the endpoint is a proxy") {
 		t.Errorf("shown:\n%s", out)
 	}
 	_, stderr, code := e2etest.Etcdha(t, "apiserver", "rewire", "--from-members", "--file", manifest)
-	if code != 1 || !strings.Contains(stderr, ": a proxy answers there") || !strings.Contains(stderr, "hint: give the client URLs of the members") {
+	if code != 1 || !strings.Contains(stderr, ": the endpoint is a proxy") || !strings.Contains(stderr,
+		"hint: pass the client URLs of the members") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
 	if data, err := os.ReadFile(manifest); err != nil || string(data) != text {

@@ -114,7 +114,7 @@ func TestDefragAsEtcdctl(t *testing.T) {
 	}
 	c.KillMember(c.Members[2])
 	stdout, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "defrag", "--endpoints="+all[0])...)
-	if code != 11 || stdout != "" || !strings.Contains(stderr, "must not stop serving") {
+	if code != 11 || stdout != "" || !strings.Contains(stderr, "out of service") {
 		t.Errorf("while another member is down: exit %d\n%s%s", code, stdout, stderr)
 	}
 }

@@ -27,7 +27,8 @@ var (
 	// ErrKubeadmStacked means that kubeadm's configuration describes a stacked etcd.
 	ErrKubeadmStacked = errors.New(kubeadmConfig + " describes a stacked etcd: kubeadm upgrade would point this apiserver at 127.0.0.1 again")
 	// ErrKubeadmExternal means that kubeadm's configuration describes an external etcd.
-	ErrKubeadmExternal = errors.New(kubeadmConfig + " describes an external etcd: kubeadm upgrade would point this apiserver at its endpoints again")
+	ErrKubeadmExternal = errors.New(kubeadmConfig + " describes an external etcd: kubeadm upgrade would point this apiserver at the " +
+		"external endpoints again")
 	// ErrKubeadmLoopback means that a list is not written to kubeadm's configuration, because other hosts cannot use it.
 	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed: it applies to all hosts, but this host's server list has a " +
 		"loopback address")
@@ -127,7 +128,7 @@ func isStatus(err error, code int) bool {
 // withRights adds a hint to an error about missing permissions.
 func withRights(err error) error {
 	if isStatus(err, http.StatusForbidden) || isStatus(err, http.StatusUnauthorized) {
-		return fail.WithHint(err, "the user of the kubeconfig needs permission to get and update that ConfigMap; kubeadm's admin.conf has it")
+		return fail.WithHint(err, "use a kubeconfig with permission to get and update that ConfigMap, such as kubeadm's admin.conf")
 	}
 	return err
 }

@@ -39,7 +39,7 @@ func (c copies) outside(manifests ...string) error {
 	}
 	dir, err := resolved(c.dir)
 	if err != nil {
-		return fmt.Errorf("find the directory for copies: %w", err)
+		return fmt.Errorf("find the directory for backup copies: %w", err)
 	}
 	for _, m := range manifests {
 		m, err := resolved(m)
@@ -47,7 +47,8 @@ func (c copies) outside(manifests ...string) error {
 			return err
 		}
 		if rel, err := filepath.Rel(m, dir); err == nil && rel != ".." && !strings.HasPrefix(rel, "../") {
-			return fail.Unsafef("the directory for copies, %s, is in the directory of the manifests, where kubelet would run a copy", c.dir)
+			return fail.Unsafef("cannot keep backup copies in %s: it is in the manifest directory, so kubelet would run them as static "+
+				"pods", c.dir)
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func (f *Follower) Listen(address string) (net.Listener, error) {
 }
 
 // errNoCertificate means that the flags name no certificate, so a retry does not help.
-var errNoCertificate = errors.New("the apiserver has no --tls-cert-file and --tls-private-key-file, which HTTPS needs")
+var errNoCertificate = errors.New("cannot serve HTTPS: the apiserver has no --tls-cert-file and --tls-private-key-file")
 
 // certificates reads the serving certificate of the apiserver.
 func (f *Follower) certificates() (*tls.Config, error) {

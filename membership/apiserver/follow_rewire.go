@@ -17,7 +17,7 @@ func (v *visit) rewire(ctx context.Context, choice Choice) error {
 	}
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, ErrChanged):
-		v.Log.Info("file or members have changed meanwhile; checking again", "file", v.file.Path, "what", err)
+		v.Log.Info("the file or the member list has changed; checking again", "file", v.file.Path, "what", err)
 		v.pending = pending{}
 		return nil
 	case err != nil && ctx.Err() != nil:
@@ -38,7 +38,7 @@ func (v *visit) rewire(ctx context.Context, choice Choice) error {
 }
 
 // errMoved means that the members, read under the lock, require another list.
-var errMoved = errors.New("the members have changed during the wait for the lock")
+var errMoved = errors.New("the member list changed while waiting for the lock")
 
 // recheck returns an error unless these members still require the list.
 func (v *visit) recheck(m *Membership, servers []string) error {

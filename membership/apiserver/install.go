@@ -41,7 +41,8 @@ func (a *Agent) stopGrace() time.Duration {
 // check refuses a file that does not run an apiserver.
 func (a *Agent) check() error {
 	if a.File.Form == etcdservers.KubeadmConfig {
-		return fail.WithHint(fail.Usagef("%s does not run an apiserver", a.File.Path), "give the manifest or the unit of the apiserver as --file")
+		return fail.WithHint(fail.Usagef("%s does not run an apiserver", a.File.Path),
+			"pass the apiserver's manifest or systemd unit with --file")
 	}
 	return nil
 }

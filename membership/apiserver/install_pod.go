@@ -22,9 +22,10 @@ func (a *Agent) StaticPod() ([]byte, error) {
 	}
 	switch {
 	case a.File.Form != etcdservers.StaticPod:
-		return nil, fail.WithHint(fail.Usagef("kubelet does not run the apiserver of %s, and a pod cannot restart it", a.File.Path), "--render systemd")
+		return nil, fail.WithHint(fail.Usagef("the apiserver in %s is not a static pod, so an agent in a pod cannot restart it",
+			a.File.Path), "--render systemd")
 	case a.Image == "":
-		return nil, fail.WithHint(fail.Usagef("a static pod needs the image of etcdha"), "--image IMAGE")
+		return nil, fail.WithHint(fail.Usagef("a static pod needs an etcdha container image"), "--image IMAGE")
 	case strings.HasPrefix(a.Listen, listen.UnixScheme):
 		return nil, fail.Usagef("--listen %s: kubelet needs a host:port address to probe the pod", a.Listen)
 	}

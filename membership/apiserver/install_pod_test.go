@@ -191,8 +191,8 @@ func TestOptionalMountsOfThePod(t *testing.T) {
 
 func TestRefusedPods(t *testing.T) {
 	for name, spoil := range map[string]func(*Agent){
-		"needs the image":           func(a *Agent) { a.Image = "" },
-		"kubelet does not":          func(a *Agent) { a.File.Form = etcdservers.SystemdUnit },
+		"container image":           func(a *Agent) { a.Image = "" },
+		"not a static pod":          func(a *Agent) { a.File.Form = etcdservers.SystemdUnit },
 		"does not run an apiserver": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
 		"to probe the pod":          func(a *Agent) { a.Listen = "unix:///run/etcdha.sock" },
 		"is not host:port":          func(a *Agent) { a.Listen = "8383" },

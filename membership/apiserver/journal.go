@@ -70,7 +70,7 @@ func (c copies) record() (r record, ok bool, err error) {
 	}
 	if err != nil {
 		return record{}, false, fail.WithHint(fmt.Errorf("read the record of an interrupted change, %s: %w", c.journal(), err),
-			"check that the file is correct and that kube-apiserver is ready, then remove the record")
+			"check that kube-apiserver is ready and has the right server list, then remove the record")
 	}
 	return r, true, nil
 }

@@ -92,8 +92,8 @@ func checkContext(c *api.Config) error {
 	case user == nil || c.Clusters[current.Cluster] == nil:
 		return fmt.Errorf("context %q names a cluster or a user that does not exist", c.CurrentContext)
 	case user.Exec != nil || user.AuthProvider != nil:
-		return fail.WithHint(errors.New("its user logs in with a program, which etcdha does not run"),
-			"give a kubeconfig with a client certificate or a token, such as /etc/kubernetes/admin.conf")
+		return fail.WithHint(errors.New("it uses a credential plugin, which etcdha does not run"),
+			"pass a kubeconfig with a client certificate or a token, such as /etc/kubernetes/admin.conf")
 	}
 	return nil
 }

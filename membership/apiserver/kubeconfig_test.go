@@ -44,8 +44,8 @@ func TestKubeconfigThatIsRefused(t *testing.T) {
 	ca := "certificate-authority: ca.crt"
 	for name, c := range map[string]struct{ cluster, user, want, hint string }{
 		"no verification": {"insecure-skip-tls-verify: true", "token: s3cret", "insecure-skip-tls-verify", "name the CA"},
-		"a program":       {ca, "exec: {command: aws, apiVersion: client.authentication.k8s.io/v1}", "logs in with a program", "admin.conf"},
-		"a plugin":        {ca, "auth-provider: {name: oidc}", "logs in with a program", "admin.conf"},
+		"a program":       {ca, "exec: {command: aws, apiVersion: client.authentication.k8s.io/v1}", "credential plugin", "admin.conf"},
+		"a plugin":        {ca, "auth-provider: {name: oidc}", "credential plugin", "admin.conf"},
 		"no key":          {ca, "client-certificate: ca.crt", "client-key", ""},
 		"no such file":    {ca, "client-certificate: gone.crt\nclient-key: gone.key", "gone.crt", ""},
 		"no CA in it":     {"certificate-authority: admin.conf", "token: s3cret", "root certificates", ""},

@@ -118,11 +118,11 @@ func judge(address string, status int, body string) error {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fail.WithHint(fmt.Errorf("ask %s: %w (status %d)", address, errNotAllowed, status),
-			"if anonymous requests are disabled, the apiserver must accept the certificate of its own --kubelet-client-certificate")
+			"if anonymous requests are disabled, the apiserver must accept its own --kubelet-client-certificate as a client certificate")
 	case status == http.StatusOK && slices.Contains(lines(body), etcdPassed):
 		return nil
 	case status == http.StatusOK:
-		return fmt.Errorf("%s is ready, but does not say that it has checked etcd", address)
+		return fmt.Errorf("%s is ready, but its readiness report does not include an etcd check", address)
 	}
 	if failed := anonymous.FailedChecks(body); len(failed) > 0 {
 		return fail.As(ErrNotReady, fmt.Errorf("%s is not ready: %s failed", address, strings.Join(failed, ", ")))

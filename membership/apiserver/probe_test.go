@@ -97,8 +97,8 @@ func TestAnswersOfReadyz(t *testing.T) {
 		{"ready, with other line ends", says(200, strings.ReplaceAll(allPassed, "\n", "\r\n")), nil, false},
 		{"etcd fails", says(500, etcdFailed), []string{" is not ready: etcd, etcd-readiness failed"}, true},
 		{"it starts", says(500, "[-]poststarthook/rbac/bootstrap-roles failed: not finished\n"), []string{"poststarthook/rbac/bootstrap-roles failed"}, true},
-		{"it tells no check", says(200, "ok"), []string{"does not say that it has checked etcd"}, false},
-		{"another check of etcd", says(200, "[+]etcd-readiness ok\n"), []string{"does not say that it has checked etcd"}, false},
+		{"it tells no check", says(200, "ok"), []string{"does not include an etcd check"}, false},
+		{"another check of etcd", says(200, "[+]etcd-readiness ok\n"), []string{"does not include an etcd check"}, false},
 		{"something else", says(503, "try later"), []string{"is not ready: status 503"}, true},
 		{"it leads elsewhere", func(w http.ResponseWriter, _ *x509.Certificate) {
 			http.Redirect(w, &http.Request{}, "https://192.0.2.1/readyz", http.StatusFound)

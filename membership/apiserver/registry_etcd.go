@@ -221,8 +221,8 @@ func (r *EtcdRegistry) once(ctx context.Context, endpoint string, request func(c
 func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 	cluster := list.GetHeader().GetClusterId()
 	if cluster == 0 {
-		return fail.WithHint(fmt.Errorf("%s: a proxy answers there, which does not report its cluster ID", endpoint),
-			"give the client URLs of the members themselves")
+		return fail.WithHint(fmt.Errorf("%s: the endpoint is a proxy and does not report a cluster ID", endpoint),
+			"pass the client URLs of the members themselves")
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

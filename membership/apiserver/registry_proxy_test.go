@@ -35,6 +35,6 @@ func TestRegistryBehindProxy(t *testing.T) {
 
 	r := NewRegistry(func(string) (*grpc.ClientConn, error) { return conn, nil }, []string{"http://proxy"}, "")
 	_, _, err = r.Withdrawals(t.Context())
-	wantError(t, err, "http://proxy: a proxy answers there", "hint: give the client URLs of the members")
-	wantError(t, r.Withdraw(t.Context(), Withdrawal{ID: 1}), "http://proxy: a proxy answers there")
+	wantError(t, err, "http://proxy: the endpoint is a proxy", "hint: pass the client URLs of the members")
+	wantError(t, r.Withdraw(t.Context(), Withdrawal{ID: 1}), "http://proxy: the endpoint is a proxy")
 }

@@ -36,7 +36,7 @@ func replaceable(path string) error {
 		return fail.Unsafef("%s is not a regular file", path)
 	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink > 1 {
-		return fail.WithHint(fail.Unsafef("%s has %d names (hard links), of which only one would get the new content", path, stat.Nlink),
+		return fail.WithHint(fail.Unsafef("%s has %d hard links, and only one of them would be updated", path, stat.Nlink),
 			"replace the hard link with a copy: cp -p, then mv")
 	}
 	return nil

@@ -51,7 +51,7 @@ func withoutList(f *os.File, names []string) error {
 	}
 	err := unix.Fremovexattr(int(f.Fd()), accessList)
 	if err != nil && !errors.Is(err, unix.ENODATA) && !errors.Is(err, unix.ENOTSUP) {
-		return fmt.Errorf("remove the inherited access list from %s: %w", f.Name(), err)
+		return fmt.Errorf("remove the inherited ACL from %s: %w", f.Name(), err)
 	}
 	return nil
 }

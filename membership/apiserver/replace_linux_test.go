@@ -121,7 +121,7 @@ func TestReplaceRefuses(t *testing.T) {
 	if err := errors.Join(os.WriteFile(path, []byte("old"), 0o600), os.Link(path, second), unix.Mkfifo(pipe, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if err := ReplaceFile(path, []byte("new")); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "has 2 names (hard links)") {
+	if err := ReplaceFile(path, []byte("new")); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "has 2 hard links") {
 		t.Error(err)
 	}
 	if err := ReplaceFile(pipe, []byte("new")); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "not a regular file") {

@@ -40,7 +40,7 @@ func (c *rewrite) putBack() error {
 		return nil
 	case c.record.New:
 	default:
-		return errors.Join(fmt.Errorf("%s was changed by somebody else, and is not restored", c.path), c.forget())
+		return errors.Join(fmt.Errorf("%s was changed by somebody else, so the old version was not restored", c.path), c.forget())
 	}
 	if spare, err := textfile.Read(c.record.Spare); err == nil && sum(spare) == c.record.Old {
 		if err := os.Rename(c.record.Spare, c.path); err == nil {
@@ -160,7 +160,7 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	}
 	if !slices.ContainsFunc(answers, func(a answer) bool { return checkAnswer(a) == nil }) {
 		err := fail.WithHint(fmt.Errorf("no server of the old list answers: %w", checkAnswer(answers[0])),
-			"%s is not changed: rewire it with a list that works", c.path)
+			"%s was not changed. Rewire the apiserver with a working server list", c.path)
 		return errors.Join(err, c.forget())
 	}
 	if err := sameHistory(c.askAll(ctx, slices.Concat(c.record.From, c.record.To))); err != nil {

@@ -18,7 +18,8 @@ func TestNeverReady(t *testing.T) {
 	n := newNode(t, three)
 	n.Broken = five[4:]
 	err := n.site().Rewire(t.Context(), n.file(), five)
-	if err == nil || !strings.Contains(err.Error(), "kube-apiserver is not ready after 3m0s: 127.0.0.1:6443 is not ready: etcd failed; the old file was restored, and kube-apiserver is ready with it") ||
+	if err == nil || !strings.Contains(err.Error(), "kube-apiserver is not ready after 3m0s: 127.0.0.1:6443 is not ready: etcd failed; "+
+		"the old file was restored, and kube-apiserver is ready again") ||
 		!strings.Contains(fail.Hint(err), "--wait") {
 		t.Errorf("%v (hint: %s)", err, fail.Hint(err))
 	}
@@ -66,7 +67,8 @@ func TestInterrupted(t *testing.T) {
 		want := three
 		if err == nil {
 			want = five
-		} else if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "the old file was restored, and kube-apiserver is ready with it") {
+		} else if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(),
+			"the old file was restored, and kube-apiserver is ready again") {
 			t.Errorf("after %s: %v", after, err)
 		}
 		n.wantFile(want)
@@ -139,7 +141,7 @@ func TestOldProcessWithNewList(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.wantServing(five)
-	if n.Running[0].PID == old || !slices.Contains(n.waits, fmt.Sprintf("process %d from before the change still runs", old)) {
+	if n.Running[0].PID == old || !slices.Contains(n.waits, fmt.Sprintf("the old process %d is still running", old)) {
 		t.Errorf("process %d runs, waits %q", n.Running[0].PID, n.waits)
 	}
 }
@@ -186,7 +188,8 @@ func TestListWithExtraComma(t *testing.T) {
 	n.pass(2 * time.Minute)
 	before := n.file().Data()
 	n.Broken = five[4:]
-	if err := n.site().Rewire(t.Context(), n.file(), five); err == nil || !strings.Contains(err.Error(), "the old file was restored, and kube-apiserver is ready with it") {
+	if err := n.site().Rewire(t.Context(), n.file(), five); err == nil || !strings.Contains(err.Error(),
+		"the old file was restored, and kube-apiserver is ready again") {
 		t.Error(err)
 	}
 	if now := n.file().Data(); string(now) != string(before) {

@@ -43,7 +43,7 @@ type rewrite struct {
 // recognised by that.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("%s does not say how its kube-apiserver is run", f.Path),
+		return nil, fail.WithHint(fail.Usagef("cannot determine from %s how kube-apiserver is started", f.Path),
 			"pass the systemd unit that reads this file")
 	}
 	return s.prepare(f)
@@ -91,7 +91,7 @@ func (c *rewrite) restarted(ctx context.Context) error {
 		return err
 	}
 	if err := c.Serving(ctx, c.file); errors.Is(err, ErrOldList) {
-		return fmt.Errorf("%s has these servers already, but %w", c.file.Path, err)
+		return fmt.Errorf("%s already lists these servers, but %w", c.file.Path, err)
 	}
 	return nil
 }
@@ -138,9 +138,9 @@ func (c *rewrite) make(ctx context.Context) error {
 		cause = fmt.Errorf("%w; meanwhile %w, so another apiserver may restart as well", cause, lost)
 	}
 	if err := c.restore(ctx); err != nil {
-		return fail.As(ErrTakenBack, fmt.Errorf("%w; then, restoring the old file: %w", cause, err))
+		return fail.As(ErrTakenBack, fmt.Errorf("%w; restoring the old file also failed: %w", cause, err))
 	}
-	return fail.As(ErrTakenBack, fmt.Errorf("%w; the old file was restored, and kube-apiserver is ready with it", cause))
+	return fail.As(ErrTakenBack, fmt.Errorf("%w; the old file was restored, and kube-apiserver is ready again", cause))
 }
 
 // note keeps a copy of the file, and writes the record of the change.

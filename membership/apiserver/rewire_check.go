@@ -34,7 +34,7 @@ func (a answers) unproven(present []string) string {
 	if slices.ContainsFunc(a.all, func(a answer) bool { return a.err == nil && containsServer(present, a.server) }) {
 		return ""
 	}
-	return "; no server of the old list answers, so their cluster cannot be compared"
+	return "; no server of the old list answers, so the old and new servers may belong to different clusters"
 }
 
 // permitted returns an error unless the change may be made now.
@@ -67,7 +67,7 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		return fmt.Errorf("observe the members: %w", err)
 	}
 	if m.ClusterID != a.clusterID {
-		return fail.Unsafef("the lock is in cluster %s, but the servers belong to %s", formatID(m.ClusterID), formatID(a.clusterID))
+		return fail.Unsafef("the lock was taken in cluster %s, but the servers belong to %s", formatID(m.ClusterID), formatID(a.clusterID))
 	}
 	for _, added := range a.all {
 		if containsServer(c.file.Servers, added.server) {
@@ -102,7 +102,7 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 			continue
 		}
 		if err := checkAnswer(a); err != nil && !inOld {
-			return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("a new server cannot serve the apiserver: %w", err))
+			return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("the apiserver cannot use one of the new etcd servers: %w", err))
 		}
 		id = cmp.Or(id, a.ClusterID)
 	}
@@ -167,8 +167,8 @@ func sameHistory(all []answer) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(each, ", ")),
-		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop it. "+
-			"To move apiservers to other data on purpose, stop them all and change their files with --offline")
+		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop it. To switch to different "+
+			"data on purpose, stop all apiservers and change their files with --offline")
 }
 
 // checkOthers refuses to restart this apiserver if there are others and none of them is
@@ -207,7 +207,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 		return nil
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, fmt.Errorf("no other apiserver is ready: %w", errors.Join(errs...))),
-		"this is the last apiserver that is ready: repair another one first")
+		"this is the last apiserver that is ready: repair another apiserver first")
 }
 
 // ownWait is how long an apiserver may take to say whether it is ready. After its start, it refuses to until it has read the
@@ -237,5 +237,5 @@ func (c *rewrite) visible(ctx context.Context, ready bool) error {
 		return err
 	}
 	return fail.WithHint(fail.Unsafef("kube-apiserver answers at %s, but no process with the flags of %s is visible here", c.Own, c.file.Path),
-		"in a container, etcdha needs the host's processes (hostPID)")
+		"in a container, etcdha needs access to the host's processes (hostPID)")
 }

@@ -36,7 +36,7 @@ type Holder struct {
 // returned function releases them. The lock outlives ctx, because an interrupted change
 // has to be reverted under it.
 func (c *rewrite) takeLock(ctx context.Context) (unlock func(), err error) {
-	c.Reporter.Doing("wait for the lock, so that one apiserver restarts at a time")
+	c.Reporter.Doing("wait for the lock, so that only one apiserver restarts at a time")
 	host, owner, err := c.takeHost(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s on this host: %w", c.path, err)

@@ -21,9 +21,10 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 		otherKind bool
 	}{
 		"a new server refuses the certificate": {func(n *node, _ *Site) { n.BadCert = five[3:4] },
-			"a new server cannot serve the apiserver: https://10.0.0.4:2379: the server refuses this client certificate", "", false},
+			"the apiserver cannot use one of the new etcd servers: https://10.0.0.4:2379: the server refuses this client certificate",
+			"", false},
 		"a new server is a learner": {func(n *node, _ *Site) { n.Learners = five[4:] },
-			"a new server cannot serve the apiserver: https://10.0.0.5:2379 is a learner", "", false},
+			"the apiserver cannot use one of the new etcd servers: https://10.0.0.5:2379 is a learner", "", false},
 		"a new server is of another cluster": {func(n *node, _ *Site) { n.Clusters[five[4]] = 0xc2 },
 			"the servers have different data: https://10.0.0.1:2379 has revision 48213 of cluster c1, https://10.0.0.2:2379", "it has bootstrapped a new cluster: stop it", false},
 		"a present server is of another cluster": {func(n *node, _ *Site) { n.Clusters[three[2]] = 0xc2 },
@@ -34,7 +35,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 		"the present servers joined without data": {func(n *node, _ *Site) { n.Empty = three[:2] },
 			"https://10.0.0.1:2379 has revision 1 of cluster c1, https://10.0.0.2:2379 has revision 1 of cluster c1, https://10.0.0.3:2379 has revision 48213", "", false},
 		"no other apiserver is ready": {func(n *node, _ *Site) { n.DownOther = true },
-			"no other apiserver is ready: 192.0.2.11:6443: connection refused", "repair another one", false},
+			"no other apiserver is ready: 192.0.2.11:6443: connection refused", "repair another apiserver", false},
 		"the process is not to be seen": {func(_ *node, s *Site) { s.Host = noProcesses{} },
 			"no process with the flags of", "hostPID", false},
 		"it does not say whether it is ready": {func(n *node, s *Site) {
@@ -42,18 +43,18 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 			s.Prober = probes(func(string) error { return errNotAllowed })
 		}, "check whether this apiserver is ready: not allowed to check", "", false},
 		"copies among the manifests": {func(n *node, s *Site) { s.Copies = filepath.Join(n.manifests(), "copies") },
-			"kubelet would run a copy", "", false},
+			"kubelet would run them", "", false},
 		"a link leads among the manifests": {func(n *node, s *Site) {
 			s.Copies = filepath.Join(n.Dir, "link", "copies")
 			if err := os.Symlink(n.manifests(), filepath.Dir(s.Copies)); err != nil {
 				n.t.Fatal(err)
 			}
-		}, "kubelet would run a copy", "", false},
+		}, "kubelet would run them", "", false},
 		"the file has two names": {func(n *node, _ *Site) {
 			if err := os.Link(n.path(), filepath.Join(n.Dir, "second")); err != nil {
 				n.t.Fatal(err)
 			}
-		}, "2 names (hard links)", "with a copy", false},
+		}, "2 hard links", "with a copy", false},
 		"somebody has changed the file": {func(n *node, _ *Site) {
 			f, err := os.OpenFile(n.path(), os.O_APPEND|os.O_WRONLY, 0)
 			if err == nil {

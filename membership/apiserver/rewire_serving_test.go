@@ -45,7 +45,7 @@ func TestServing(t *testing.T) {
 	}{
 		{"it serves", [][]Process{{own}, {own}}, nil, ""},
 		{"another apiserver on the same host", [][]Process{{own, other}, {other, own}}, nil, ""},
-		{"none", [][]Process{{other}}, nil, "no process of kube-apiserver runs with this list yet"},
+		{"none", [][]Process{{other}}, nil, "kube-apiserver is not running with the expected server list yet"},
 		{"the old one still ends", [][]Process{{own, old}}, nil, "process 2 still runs with another list"},
 		{"two with the same list", [][]Process{{own, next}, {own, next}}, nil, ""},
 		{"not ready", [][]Process{{own}, {own}}, errors.New("etcd failed"), "etcd failed"},

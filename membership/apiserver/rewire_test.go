@@ -77,7 +77,8 @@ func TestChangedWithoutRestart(t *testing.T) {
 	}
 	s := n.site()
 	for _, err := range []error{s.Rewire(t.Context(), f, five), s.Try(t.Context(), f, five)} {
-		if !errors.Is(err, ErrOldList) || err.Error() != unit+" has these servers already, but process 4712 still runs with another list" ||
+		if !errors.Is(err,
+			ErrOldList) || err.Error() != unit+" already lists these servers, but process 4712 still runs with another list" ||
 			!strings.HasSuffix(fail.Hint(err), "systemctl restart kube-apiserver.service") {
 			t.Errorf("%v (hint: %s)", err, fail.Hint(err))
 		}

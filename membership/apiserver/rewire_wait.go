@@ -78,7 +78,7 @@ func (s *Site) Serving(ctx context.Context, f *etcdservers.File) error {
 	case f.Restart == "": // kubelet restarts it
 		return fail.As(ErrOldList, errors.New(why))
 	}
-	return fail.WithHint(fail.As(ErrOldList, errors.New(why)), "restart it, one host at a time: %s", f.Restart)
+	return fail.WithHint(fail.As(ErrOldList, errors.New(why)), "restart kube-apiserver, one host at a time: %s", f.Restart)
 }
 
 // settled returns the process that has reached the goal, or what is missing.
@@ -108,7 +108,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 		case !SameServers(serversOf(p), g.servers):
 			return p, fmt.Sprintf("process %d still runs with another list", p.PID)
 		case old && g.staying.IsZero():
-			return p, fmt.Sprintf("process %d from before the change still runs", p.PID)
+			return p, fmt.Sprintf("the old process %d is still running", p.PID)
 		case old && g.staying.After(c.Now()):
 			left := g.staying.Sub(c.Now()).Round(time.Second)
 			return p, fmt.Sprintf("process %d may be about to exit: waiting up to %s", p.PID, left)
@@ -116,11 +116,11 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 	}
 	switch {
 	case len(processes) == 0:
-		return Process{}, "no process of kube-apiserver runs with this list yet"
+		return Process{}, "kube-apiserver is not running with the expected server list yet"
 	case len(processes) == 1 || g.several:
 		return processes[0], ""
 	}
-	return processes[0], fmt.Sprintf("%d processes run with this list", len(processes))
+	return processes[0], fmt.Sprintf("%d processes are running with this server list", len(processes))
 }
 
 // processes returns the processes of the file's apiserver.

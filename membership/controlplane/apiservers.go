@@ -87,7 +87,7 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	}
 	a.noneTold = true
 	if kept, err := a.Registry.Kubernetes(ctx); err == nil && kept {
-		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver is known: not waiting for any")
+		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver is known: not waiting for any apiserver")
 	}
 	return nil, nil
 }

@@ -41,7 +41,7 @@ func Open(config etcdclient.Config, prefix string, o membership.ObserveOptions) 
 func (e *Etcd) Close() { e.client.Close() }
 
 // errNoQuorum means that only an outdated list of members may be available.
-var errNoQuorum = errors.New("etcd has no quorum, so its members are not known for certain")
+var errNoQuorum = errors.New("etcd has no quorum, so the member list may be out of date")
 
 // Observe implements [apiserver.Cluster].
 func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {

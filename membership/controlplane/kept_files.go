@@ -70,11 +70,11 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			return nil
 		}
 	}
-	return fail.WithHint(fmt.Errorf("cannot check that the files of this host belong to the cluster, because no etcd server of its "+
-		"kube-apiserver answers: %w", errors.Join(silent...)), keptHint)
+	return fail.WithHint(fmt.Errorf("cannot check that the files of this host belong to the cluster, because the local "+
+		"kube-apiserver's etcd servers are unreachable: %w", errors.Join(silent...)), keptHint)
 }
 
-const keptHint = "back up the files of a control plane from one of its own hosts"
+const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"
 
 // reachable returns the etcd servers of an apiserver. A loopback address is followed by those of the host, because a pod has its own loopback.
 func reachable(f *etcdservers.File) ([]string, error) {

@@ -123,7 +123,7 @@ func (r *Rewiring) Recheck(ctx context.Context) func(*apiserver.Membership) erro
 			return err
 		}
 		if !apiserver.SameServers(choice.Servers, r.Choice.Servers) {
-			return fail.WithHint(errors.New("the members have changed meanwhile, and the list is outdated"), "repeat the command")
+			return fail.WithHint(errors.New("the etcd members have changed, so the server list is out of date"), "repeat the command")
 		}
 		return nil
 	}

@@ -142,7 +142,8 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
 			Text: fmt.Sprintf("%s was withdrawn from kube-apiservers by %s at %s", m.Label(), mark.Who,
 				mark.Since.UTC().Format(time.RFC3339)),
-			Remedy: "if that removal no longer runs: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, interrupt the removal while it waits",
+			Remedy: "if that removal has stopped, resume it: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, " +
+				"interrupt the removal while it waits",
 		})
 	}
 	return found

@@ -64,7 +64,7 @@ func (c *Control) awaitStart(ctx context.Context, p *Program, before state) erro
 	case err != nil:
 		c.Did("kubelet keeps trying to start " + p.Name + ": " + err.Error())
 	case p.foreign:
-		c.Did(p.Name + " was restarted, because it mounts a certificate of kubeadm")
+		c.Did(p.Name + " was restarted, because it mounts a certificate managed by kubeadm")
 	}
 	return ctx.Err()
 }

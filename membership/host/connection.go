@@ -64,7 +64,7 @@ func CheckHasEtcd() error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("this %s has no etcd: it keeps its data in SQLite, in %s", setup.Installer.Name, setup.Installer.SQLite),
-		"see %s; for another etcd, give --endpoints", setup.Installer.Page)
+		"see %s; to use a different etcd, pass --endpoints", setup.Installer.Page)
 }
 
 // FindEtcd returns how the programs of a host reach etcd, and what says so, or "" if nothing does. An installer comes first, and then the apiserver: the host may

@@ -94,7 +94,7 @@ func (c *Control) ending(ctx context.Context, p *Program) string {
 	}
 	sign := p.sign()
 	if sign != "" && unknown != nil {
-		return fmt.Sprintf("%s, and its container is not known: %v", sign, unknown)
+		return fmt.Sprintf("%s, and its container could not be identified: %v", sign, unknown)
 	}
 	return sign
 }
@@ -166,7 +166,7 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 		if err := p.manager.end(ctx, c, 0); err != nil {
 			return fmt.Errorf("restart %s: %w", p.Name, err)
 		}
-		c.Did(p.Name + " restarts, too: it has lost its only etcd")
+		c.Did(p.Name + " is also restarting, because it lost its only etcd server")
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 }
 
 func (c *Control) end(ctx context.Context, p *Program) error {
-	c.Waiting(fmt.Sprintf("%s ends, or is killed after %s", p.Name, p.grace))
+	c.Waiting(fmt.Sprintf("%s is shutting down, and will be killed after %s", p.Name, p.grace))
 	return p.manager.end(ctx, c, p.grace)
 }
 

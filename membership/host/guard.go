@@ -29,7 +29,7 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 	const byHand = "edit the etcd configuration by hand: --initial-cluster-state=existing"
 	bootstraps, known := Bootstraps(s)
 	if !known {
-		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which was not read", s.Path), byHand)
+		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which etcdha has not read", s.Path), byHand)
 	}
 	for _, flag := range []string{"discovery", "discovery-srv", "discovery-endpoints"} {
 		if s.Value(flag) != "" {

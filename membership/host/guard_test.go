@@ -63,7 +63,8 @@ func TestSetupsThatCannotBeGuarded(t *testing.T) {
 		{"discovery", unit,
 			start + "--name=m1 --discovery-srv=example.com\n",
 			"--discovery-srv, which cannot be combined with --initial-cluster"},
-		{"a file in a container", manifest, "spec:\n  containers:\n  - command: [etcd, --name=m1, --config-file=/etcd.yml]\n    image: etcd\n", "a configuration file, which was not read"},
+		{"a file in a container", manifest, "spec:\n  containers:\n  - command: [etcd, --name=m1, --config-file=/etcd.yml]\n    image: " +
+			"etcd\n", "a configuration file, which etcdha has not read"},
 	} {
 		path, _, err := host.Guarded(boot(t, c.file, c.text), &membership.Member{Listed: membership.Listed{Name: "m1"}})
 		if err == nil || path != "" || !strings.Contains(err.Error(), c.reason) || !strings.Contains(fail.Hint(err), "--initial-cluster-state=existing") {

@@ -55,7 +55,7 @@ func Decide(s Seen) Decision {
 	}
 	switch {
 	case s.Data:
-		return Decision{Action: Start, Why: "etcd has its data, and no cluster answers"}
+		return Decision{Action: Start, Why: "etcd has its data, but no cluster answers"}
 	case o == nil:
 		return Decision{Action: Wait, Why: "this host has no data, and no other member answers"}
 	}
@@ -66,7 +66,7 @@ func Decide(s Seen) Decision {
 }
 
 func mistaken(m *membership.Member) Decision {
-	return Decision{Action: Mistaken, Why: m.Label() + " runs, and its data are not in the directory"}
+	return Decision{Action: Mistaken, Why: m.Label() + " is running, but its data is not in the expected data directory"}
 }
 
 // at returns the listed member with one of these peer URLs, or nil.
@@ -91,8 +91,9 @@ func withData(s Seen) Decision {
 		}
 		return Decision{Action: Nothing, Why: m.Label() + " is a member, and has its data"}
 	case s.isAhead():
-		return Decision{Action: Start, Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": " +
-			"was that cluster bootstrapped on an empty disk?"}
+		return Decision{Action: Start,
+			Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": " +
+				"was that cluster bootstrapped on an empty disk?"}
 	case !own:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
@@ -132,7 +133,7 @@ func withoutData(o *membership.Observation, peerURLs []string) Decision {
 	case m.Status != nil:
 		return mistaken(m)
 	case m.Learner && !m.Started():
-		return Decision{Action: Join, Why: "it was added, and never started"}
+		return Decision{Action: Join, Why: "it was added, but has never started"}
 	}
 	return Decision{Action: Remove, Member: m.ID, Why: m.Label() + " has lost its data"}
 }

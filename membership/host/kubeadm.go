@@ -50,7 +50,7 @@ func guardKubeadm(configuration string, doc *yaml.Node) (bool, error) {
 		return false, fmt.Errorf("read kubeadm's configuration: %w", err)
 	}
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
-		return false, errors.New("kubeadm's configuration is not a mapping")
+		return false, errors.New("kubeadm's configuration is not a YAML mapping")
 	}
 	root := doc.Content[0]
 	if keyIn(valueIn(root, "etcd", yaml.MappingNode), "external") >= 0 {

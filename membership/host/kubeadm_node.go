@@ -135,7 +135,7 @@ func (n KubeadmNode) setMember(root *yaml.Node) error {
 		return nil
 	}
 	if !n.Address.IsValid() {
-		return errors.New("the peer URLs need the address of the node")
+		return errors.New("the peer URLs must contain the node's address")
 	}
 	at := func(port string) string { return "https://" + net.JoinHostPort(n.Address.String(), port) }
 	name, usual := cmp.Or(n.Member, n.Name), at(kubeadmPeerPort)
@@ -143,7 +143,7 @@ func (n KubeadmNode) setMember(root *yaml.Node) error {
 	for _, peer := range n.PeerURLs {
 		u, err := url.Parse(peer)
 		if err != nil || u.Scheme != "https" || u.Port() == "" {
-			return fmt.Errorf("invalid peer URL %q: the etcd of kubeadm needs https://HOST:PORT", peer)
+			return fmt.Errorf("invalid peer URL %q: kubeadm requires https://HOST:PORT", peer)
 		}
 		cluster = append(cluster, name+"="+peer)
 		if net.ParseIP(u.Hostname()) == nil { // etcd listens only on addresses

@@ -59,7 +59,7 @@ func etcdSection(configuration string, doc *yaml.Node) (*yaml.Node, error) {
 		return nil, fmt.Errorf("read kubeadm's configuration: %w", err)
 	}
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
-		return nil, errors.New("kubeadm's configuration is not a mapping")
+		return nil, errors.New("kubeadm's configuration is not a YAML mapping")
 	}
 	return valueIn(doc.Content[0], "etcd", yaml.MappingNode), nil
 }

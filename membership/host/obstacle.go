@@ -17,7 +17,7 @@ import (
 )
 
 // ErrObstacle means that etcd does not run because of its host. Other data would not help.
-var ErrObstacle = errors.New("the host prevents etcd from running")
+var ErrObstacle = errors.New("a problem on this host prevents etcd from running")
 
 const (
 	// walSegment is the size of the file that etcd allocates ahead of its WAL (wal.SegmentSizeBytes).
@@ -77,9 +77,9 @@ func checkPorts(flags []string) error {
 				_ = listener.Close() // it was not used
 			case errors.Is(err, unix.EADDRINUSE):
 				return fail.WithHint(fmt.Errorf("another program listens at %s", u.Host),
-					"stop it, and repeat the command; to find it: ss -ltnp sport = :%s", u.Port())
+					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
 			case errors.Is(err, unix.EADDRNOTAVAIL):
-				return fail.WithHint(fmt.Errorf("the host does not have the address %s of --%s", u.Hostname(), flag),
+				return fail.WithHint(fmt.Errorf("the host does not have the address %s, which is set in --%s", u.Hostname(), flag),
 					"assign that address to the host again, and repeat the command")
 			}
 		}

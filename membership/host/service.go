@@ -20,7 +20,7 @@ import (
 const UnitFile = "/etc/systemd/system/etcd.service"
 
 // ErrStartsLater ends a change in the ExecStartPre= of etcd's unit: systemd starts etcd only after that.
-var ErrStartsLater = errors.New("etcd starts after this command")
+var ErrStartsLater = errors.New("systemd will start etcd after this command exits")
 
 // Service is the etcd of a host that joins its cluster.
 type Service struct {
@@ -104,7 +104,7 @@ func (s *Service) join(cluster string) error {
 	if err := WriteFile(name, text); err != nil {
 		return err
 	}
-	s.Did(name + " now lets etcd join the cluster, and never bootstrap one")
+	s.Did(name + " now makes etcd join the existing cluster instead of bootstrapping a new one")
 	return nil
 }
 

@@ -109,8 +109,8 @@ func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	}
 	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
 	if len(all) != 1 {
-		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the ports of the endpoints do not identify one of "+
-			"them"), "give only the client URLs of the members of one cluster")
+		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the endpoint ports do not show which one to use"),
+			"pass the client URLs of only one cluster")
 	}
 	return all[0], nil
 }

@@ -37,7 +37,8 @@ func (p *staticPod) check(starts bool) error {
 	for _, other := range otherManifests(p.inPlace) {
 		if other.Name == own.name && other.Namespace == own.namespace {
 			return fail.WithHint(fail.Unsafef("kubelet can run %s from %s", p.name, other.Path),
-				"move that file out of %s, or name it %s if it is the only one", filepath.Dir(other.Path), p.inPlace)
+				"move that file out of %s, or rename it to %s if no other manifest runs this component", filepath.Dir(other.Path),
+				p.inPlace)
 		}
 	}
 	return nil
@@ -64,7 +65,7 @@ func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err er
 	}
 	s, _ := p.state(ctx)
 	if s.stale { // it holds the ports of the new one
-		c.Waiting("the " + p.name + " of an earlier manifest ends")
+		c.Waiting("the " + p.name + " started from the previous manifest is shutting down")
 		return true, p.end(ctx, c, etcdGrace)
 	}
 	return reread || s.run == "" || IsStopped(ctx, "kubelet"), nil

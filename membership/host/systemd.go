@@ -63,7 +63,7 @@ func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
 func (u unit) state(ctx context.Context) (state, error) {
 	p := properties(ctx, string(u))
 	if p["ActiveState"] == "" {
-		return state{exists: true}, fmt.Errorf("systemctl shows no state of %s", u)
+		return state{exists: true}, fmt.Errorf("systemctl reports no state for %s", u)
 	}
 	s := state{exists: p["LoadState"] != "not-found", active: p["ActiveState"] != "inactive" && p["ActiveState"] != "failed"}
 	if p["MainPID"] != "0" && p["ActiveState"] != "deactivating" {

@@ -84,7 +84,7 @@ func TestAgentUsage(t *testing.T) {
 		"follow --listen 256.0.0.1:1":                                  {nil, "--listen"},
 		"install":                                                      {fail.ErrUsage, "--render is missing: static-pod or systemd"},
 		"install --render helm":                                        {fail.ErrUsage, `--render "helm"`},
-		"install --render static-pod":                                  {fail.ErrUsage, "needs the image"},
+		"install --render static-pod":                                  {fail.ErrUsage, "container image"},
 		"install --render systemd --file /etc/kubernetes/kubeadm.yaml": {fail.ErrUsage, "does not say how its apiserver is started"},
 		"install --render static-pod --image e --listen unix:///run/e --file /etc/kubernetes/manifests/kube-apiserver.yaml": {fail.ErrUsage, "--listen"},
 	} {

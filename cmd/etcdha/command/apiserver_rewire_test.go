@@ -166,5 +166,5 @@ func TestReportFails(t *testing.T) {
 	}
 	_, _, err = w.run("rewire", "--etcd-servers", all)
 	w.wantError(err, controlplane.ErrAwaited,
-		"waiting for this apiserver's report, which could not be written: no process of kube-apiserver runs with this list yet")
+		"waiting for this apiserver's report, which could not be written: kube-apiserver is not running with the expected server list yet")
 }

@@ -34,7 +34,7 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	}
 	f, err := inVariable(src, all[found[0]])
 	if err == nil && len(found) > 1 {
-		err = src.refuse(0, "several variables contain the list",
+		err = src.refuse(0, "several variables contain the server list",
 			"pass the unit that reads this file: the unit shows which variable is used")
 	}
 	if err == nil {
@@ -64,7 +64,7 @@ func refuseOther(src *source) error {
 	default:
 		return nil
 	}
-	return src.refuse(line, "is not an environment file of systemd", "pass the unit that reads this file, or edit the file by hand")
+	return src.refuse(line, "is not a systemd environment file", "pass the unit that reads this file, or edit the file by hand")
 }
 
 // exported removes the "export" of a shell from a name.
@@ -79,7 +79,7 @@ func exported(name string) (rest string, ok bool) {
 // environmentOf returns the variables that systemd reads from a file. It refuses a file that is not text, or is meant for a shell.
 func environmentOf(src *source) (map[string]systemdunit.Assignment, error) {
 	if strings.IndexByte(src.data, 0) >= 0 || !utf8.ValidString(src.data) {
-		return nil, src.refuse(0, "contains bytes that systemd does not accept", "give the file that contains "+FlagName)
+		return nil, src.refuse(0, "contains bytes that systemd does not accept", "pass the file that contains "+FlagName)
 	}
 	assigned, _ := systemdunit.Assignments(src.data)
 	for _, a := range assigned {
@@ -125,7 +125,7 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 // checkList refuses a list that is empty, or that has something else than URLs in it.
 func checkList(src *source, line int, value string) error {
 	if strings.Contains(value, "$") && !strings.Contains(value, "@") {
-		return src.refuse(line, fmt.Sprintf("the list contains %q, which systemd does not expand", value),
+		return src.refuse(line, fmt.Sprintf("the server list contains %q, which systemd does not expand", value),
 			"write ${NAME} or the server URLs in ExecStart=")
 	}
 	if len(Split(value)) == 0 {

@@ -129,7 +129,7 @@ func (f *File) With(servers []string) ([]byte, error) {
 		why = cmp.Or(why, err)
 	}
 	why = cmp.Or(why, errors.New("it is composed from several places, or contains escapes"))
-	return nil, f.refuse(0, "the list cannot be changed safely: "+why.Error(), "edit the file by hand")
+	return nil, f.refuse(0, "the server list cannot be changed safely: "+why.Error(), "edit the file by hand")
 }
 
 // check reads the changed content, and returns an error if anything but the list differs.
@@ -139,7 +139,7 @@ func (f *File) check(after string, servers []string) error {
 		return err
 	}
 	if !slices.Equal(changed.Servers, servers) {
-		return fmt.Errorf("the list would be read as %q", changed.Servers)
+		return fmt.Errorf("the edited list would be read as %q", changed.Servers)
 	}
 	if !slices.Equal(withoutServers(changed.Args), withoutServers(f.Args)) {
 		return errors.New("another part of the command line would change")

@@ -25,7 +25,7 @@ func flagValue(words []string) (value string, ok bool, err error) {
 			found, rest = rest[0], rest[1:]
 		}
 		if len(rest) > 0 && strings.Contains(rest[0], "://") && !strings.HasPrefix(rest[0], "-") {
-			return "", false, errors.New("a URL follows the list after a space, which kube-apiserver does not accept")
+			return "", false, errors.New("the server URLs are separated by a space, but kube-apiserver requires commas")
 		}
 		if ok {
 			return "", false, fmt.Errorf("%s is given twice, and kube-apiserver uses both lists", FlagName)

@@ -11,7 +11,7 @@ import (
 // and files that are only the source of the real one, such as templates.
 func foreign(src *source) error {
 	if strings.HasPrefix(src.data, "#!") {
-		return src.refuse(1, "is a script", "change the list by hand, in the script or in the file that it reads")
+		return src.refuse(1, "is a script", "change the server list by hand, in the script or in the file that it reads")
 	}
 	content := uncommented(src.data)
 	for _, o := range owners {
@@ -116,7 +116,7 @@ var owners = []owner{
 			"For the embedded etcd, add or remove server nodes",
 	}, {
 		content: topKey(`datastore-endpoint|etcd-arg|kube-apiserver-arg|etcd-snapshot-[a-z-]+`),
-		reason:  "is a configuration of k3s or RKE2",
+		reason:  "is a k3s or RKE2 configuration file",
 		instead: "for an external etcd, change datastore-endpoint by hand and restart the service. For the embedded etcd, add or " +
 			"remove server nodes",
 	}, {
@@ -134,35 +134,35 @@ var owners = []owner{
 	}, {
 		content: regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
 		also:    regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
-		reason:  "is a machine configuration of Talos, which sets the list itself",
-		instead: "let Talos set the list. To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, " +
-			"`talosctl reset`)",
+		reason:  "is a machine configuration of Talos, which sets the server list itself",
+		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
+			"members`, `talosctl reset`)",
 	}, {
 		content: topKey(`cluster`),
 		also:    regexp.MustCompile(`(?m)^ +apiServer:`),
-		reason:  "is a patch for a machine configuration of Talos, which sets the list itself",
-		instead: "take the list out of the patch, and let Talos set it. To change the etcd members, add or remove control plane nodes " +
-			"(`talosctl etcd members`, `talosctl reset`)",
+		reason:  "is a patch for a machine configuration of Talos, which sets the server list itself",
+		instead: "remove the server list from the patch, and let Talos manage the list. To change the etcd members, add or remove " +
+			"control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		content: regexp.MustCompile(`\btalos\.dev/config-version\b`),
 		reason:  "belongs to Talos, which writes the manifests of its control plane itself",
-		instead: "let Talos set the list. To change the etcd members, add or remove control plane nodes (`talosctl etcd members`, " +
-			"`talosctl reset`)",
+		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
+			"members`, `talosctl reset`)",
 	}, {
 		path:    regexp.MustCompile(`/etc/kubernetes/static-pod-resources/`),
 		content: regexp.MustCompile(`["']?namespace["']?: *["']?openshift-kube-apiserver\b|["']?apiServerArguments["']?:|\bapiVersion["']?: *["']?[a-z.]+\.openshift\.io/`),
-		reason:  "belongs to OpenShift, whose operators write it",
+		reason:  "belongs to OpenShift, whose operators manage this file",
 		instead: "follow OpenShift's procedure to replace the control plane machine or member. The etcd and kube-apiserver operators " +
 			"then update the list",
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
 			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // also without DNS records
 		reason:  "belongs to kOps, which writes the manifests of its nodes at every boot",
-		instead: "change the cluster by `kops edit cluster`, `kops update cluster --yes` and `kops rolling-update cluster --yes`",
+		instead: "change the cluster with `kops edit cluster`, `kops update cluster --yes` and `kops rolling-update cluster --yes`",
 	}, {
 		content: apiGroup(`gardener\.cloud`),
 		reason:  "belongs to Gardener",
-		instead: "let Gardener set the list. A shoot's control plane runs in the seed cluster, where etcd-druid manages etcd",
+		instead: "let Gardener manage the server list. A shoot's control plane runs in the seed cluster, where etcd-druid manages etcd",
 	}, {
 		content: apiGroup(`cluster\.x-k8s\.io`),
 		reason:  "belongs to Cluster API",
@@ -182,7 +182,7 @@ var owners = []owner{
 		content: topKey(`services`),
 		also:    regexp.MustCompile(`(?m)^ +image:`),
 		reason:  "is a file of Docker Compose",
-		instead: "change it by hand and run `docker compose up -d`, on one host after the other",
+		instead: "edit the file by hand and run `docker compose up -d`, one host at a time",
 	}, {
 		content: regexp.MustCompile(`(?m)^#cloud-config\b|^variant: *["']?(fcos|flatcar|openshift)\b|^\s*\{?\s*"ignition" *: *\{`),
 		reason:  "configures a machine at its first boot (cloud-init, Butane or Ignition), and is not read again",

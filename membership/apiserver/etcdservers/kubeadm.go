@@ -114,7 +114,7 @@ func (c *configuration) read() (*File, error) {
 // check refuses an unknown version, and a configuration whose list is not in the endpoints.
 func (c *configuration) check() error {
 	if version := versionOf(c.doc); !kubeadmversion.IsKnownAPI(version) {
-		return c.refuse(version, "has version "+version+", which is not supported", "bring it up to date with `kubeadm config migrate`")
+		return c.refuse(version, "has version "+version+", which is not supported", "update the file with `kubeadm config migrate`")
 	}
 	flag, extra := strings.TrimPrefix(FlagName, "--"), dig(c.doc, "apiServer", "extraArgs")
 	byName, _ := extra.(map[string]any)
@@ -125,7 +125,8 @@ func (c *configuration) check() error {
 			"remove etcd-servers from extraArgs, or change it by hand")
 	}
 	if dig(c.doc, "etcd", "external") == nil {
-		refusal := c.refuse(configKey, "etcd is stacked: kubeadm connects each apiserver to the member on its own host, and has no list",
+		refusal := c.refuse(configKey,
+			"etcd is stacked: kubeadm connects each apiserver to the member on its own host, so there is no server list to edit",
 			"no change is needed; to use an external etcd, set etcd.external")
 		refusal.stacked = true
 		return refusal
@@ -137,7 +138,7 @@ func (c *configuration) check() error {
 // adds since v1.36: httpEndpoints, by which `kubeadm upgrade` asks for etcd's
 // version. They are changed together.
 func (c *configuration) readEndpoints() error {
-	const instead = "write it as a list of URLs, each on its own line"
+	const instead = "write the endpoints as a list of URLs, each on its own line"
 	external := dig(c.doc, "etcd", "external")
 	var err error
 	if c.servers, err = urls(dig(external, "endpoints")); err != nil {

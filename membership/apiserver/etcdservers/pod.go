@@ -89,7 +89,7 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 		return with[0], nil
 	case len(with) == 1:
 		return nil, src.refuse(line, fmt.Sprintf("container %s runs %s, not kube-apiserver", with[0].Name, with[0].words[0]),
-			"give the manifest of kube-apiserver")
+			"pass the manifest of kube-apiserver")
 	case mentionsFlag(src.data):
 		return nil, src.refuse(0, FlagName+" is not in the command of a container", "add the flag to the command, or edit the file by hand")
 	}
@@ -124,7 +124,7 @@ func (c *container) read(src *source) error {
 	default:
 		if i := slices.IndexFunc(words, braces.MatchString); i >= 0 {
 			return src.refuse(src.lineWith(braces),
-				"is a template, or meant for a shell: kubelet does not expand "+braces.FindString(words[i]),
+				"is a template, or needs a shell: kubelet does not expand "+braces.FindString(words[i]),
 				"render it, or write $(NAME)")
 		}
 	}
@@ -202,6 +202,6 @@ func (env environment) refuseVariable(src *source, value string) error {
 	if env.unknown[name] || env.open {
 		from = "set outside of the manifest"
 	}
-	return src.refuse(src.lineWith(flagMention), fmt.Sprintf("the list is in the variable %s, which is %s", name, from),
-		"change the value where it is set, or write the list into the manifest")
+	return src.refuse(src.lineWith(flagMention), fmt.Sprintf("the server list is in the variable %s, which is %s", name, from),
+		"change the variable where it is defined, or write the server list directly into the manifest")
 }

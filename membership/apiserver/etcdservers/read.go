@@ -68,7 +68,7 @@ func (s *source) hidden(err error) error {
 	}
 	if line := s.lineWith(mention); line > 0 {
 		return s.refuse(line, "mentions the etcd servers in a place that has no effect",
-			"give the manifest, unit or environment file that starts kube-apiserver, or edit this file by hand")
+			"pass the manifest, unit or environment file that starts kube-apiserver, or edit this file by hand")
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func readFile(fsys fs.FS, name string) ([]byte, error) {
 // converted returns an error of package systemdunit as one of this package.
 func converted(err error) error {
 	if e, ok := errors.AsType[*systemdunit.Error](err); ok {
-		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: cmp.Or(e.Hint, "give the file that contains "+FlagName)}
+		return &Refusal{Path: e.Path, Line: e.Line, Reason: e.Reason, Instead: cmp.Or(e.Hint, "pass the file that contains "+FlagName)}
 	}
 	if errors.Is(err, systemdunit.ErrMasked) {
 		return fmt.Errorf("%w: %w", err, ErrNotFound)

@@ -41,7 +41,7 @@ func CheckServers(servers []string) error {
 	for i, server := range servers {
 		if strings.Contains(server, "@") { // the URL may contain a password: do not show it
 			return fail.WithHint(fail.Usagef("server %d of the list has a user name or password in its URL", i+1),
-				"omit it: kube-apiserver authenticates to etcd with its certificate")
+				"omit the credentials: kube-apiserver authenticates to etcd with its certificate")
 		}
 		if why := flaw(server); why != "" {
 			return fail.WithHint(fail.Usagef("%q is not a valid etcd URL: %s", server, why), "example: https://10.0.0.1:2379")
@@ -114,10 +114,10 @@ func (s *source) checkServers(line int, servers []string) error {
 		_, host, isURL := strings.Cut(server, "://")
 		switch {
 		case isURL && strings.Contains(host, "@") && !strings.HasPrefix(host, "@"):
-			return s.refuse(line, "has a user name or password in a URL of the list, which kube-apiserver does not use",
-				"remove it by hand: kube-apiserver authenticates to etcd with its certificate")
+			return s.refuse(line, "has a user name or password in a server URL, but kube-apiserver does not use such credentials",
+				"remove the credentials by hand: kube-apiserver authenticates to etcd with its certificate")
 		case strings.Contains(server, "@"):
-			return s.refuse(line, "is a template: a server of the list has no value yet",
+			return s.refuse(line, "is a template: the server list contains a placeholder",
 				"change the template's values, then render it again")
 		case mark.MatchString(server) || variableName.MatchString(server):
 			return s.refuse(line, fmt.Sprintf("is a template: %s has no value yet", server),

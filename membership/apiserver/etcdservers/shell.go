@@ -154,7 +154,7 @@ func (w *shellWord) variable(raw string, quoted bool) error {
 	}
 	flag, _, ok := strings.Cut(w.text.String(), "=")
 	if !ok || isFlag(flag) || !strings.HasPrefix(flag, "-") {
-		return errors.New("only a shell can evaluate this")
+		return errors.New("only a shell can evaluate this expression")
 	}
 	w.text.WriteString(raw)
 	return nil

@@ -40,7 +40,7 @@ func TestRefusedUnits(t *testing.T) {
 	}{
 		"specifier in the list": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://%H:2379")},
-			reason: "kube-apiserver.service:5: the list is not known before the service runs: systemd replaces %H",
+			reason: "kube-apiserver.service:5: the server list is not known until the service runs: systemd replaces %H",
 		},
 		"list with a byte that is no character": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://10.0.0.1:2379\x9f")},
@@ -61,7 +61,7 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"variable without braces in a word": {
 			files:  map[string]string{unitPath: serviceWith("Environment=ETCD="+twoServers, "ExecStart=/usr/bin/kube-apiserver --etcd-servers=$ETCD")},
-			reason: `the list contains "$ETCD", which systemd does not expand`,
+			reason: `the server list contains "$ETCD", which systemd does not expand`,
 		},
 		"environment file of this host's name": {
 			files:  map[string]string{unitPath: serviceWith("EnvironmentFile=/etc/%H.env", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}")},
@@ -163,12 +163,12 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"URL behind the list": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://10.0.0.1:2379, https://10.0.0.2:2379")},
-			reason: "a URL follows the list after a space",
+			reason: "URLs are separated by a space",
 		},
 		"environment file with two lists": {
 			files:  map[string]string{"/etc/flags": "A=--etcd-servers=" + twoServers + "\nETCD_SERVERS=" + twoServers + "\n"},
 			read:   "/etc/flags",
-			reason: "several variables contain the list",
+			reason: "several variables contain the server list",
 		},
 		"environment file that is no text": {
 			files:  map[string]string{"/etc/flags": "A=\xff\nETCD_SERVERS=" + twoServers + "\n"},

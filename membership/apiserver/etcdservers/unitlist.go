@@ -96,7 +96,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 	wrapper, args, runs := unwrap(all)
 	if !runs && !runsAPIServer([]string{c.Program}) {
 		return nil, refuse("runs "+c.Program+" with "+FlagName+", but not kube-apiserver",
-			"change the list where kube-apiserver is started, by hand")
+			"edit the server list by hand in the file that starts kube-apiserver")
 	}
 	if len(Split(value)) == 0 {
 		reason := "the list is empty"
@@ -135,7 +135,7 @@ func (s service) holders() []holder {
 func (s service) check(c systemdunit.Command, holders []holder, value string) error {
 	src, line := sourceOf(c.File), c.Line
 	if why := s.WhyUnknown(value); why != "" {
-		return src.refuse(line, "the list is not known before the service runs: "+why, "edit the file by hand")
+		return src.refuse(line, "the server list is not known until the service runs: "+why, "edit the file by hand")
 	}
 	for _, h := range holders {
 		if at := h.lineOf(value); at > 0 {
@@ -185,7 +185,7 @@ func containerMounts(wrapper []string) []mount {
 func (s service) refuseHidden(c systemdunit.Command, all []string) error {
 	if script := s.Root() + c.Program; path.IsAbs(script) && isScript(s.fsys, script) {
 		return sourceOf(c.File).refuse(c.Line, "runs "+c.Program+", which is a script",
-			"change the list by hand, in the script or in the file that it reads")
+			"change the server list by hand, in the script or in the file that it reads")
 	}
 	for _, word := range all {
 		if why := s.WhyUnknown(word); why != "" && !strings.HasPrefix(word, "-") && runsAPIServer(all) {

@@ -42,7 +42,8 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	if name, _ := dig(docs[0], "kind").(string); name != "" {
 		kind = "a " + name
 	}
-	return nil, src.refuse(0, "is "+kind+", which kubelet does not run as a static pod", "change the list in the configuration of that system")
+	return nil, src.refuse(0, "is "+kind+", which kubelet does not run as a static pod",
+		"change the server list with the tool that manages this object")
 }
 
 // parseYAML parses all documents of a text with the parser of kubelet and kubeadm. JSON is YAML. Duplicate keys are an
