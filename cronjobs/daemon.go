@@ -185,7 +185,7 @@ func (d *Daemon) Ready() error {
 	if len(d.clusters) == 0 {
 		return nil
 	}
-	return fmt.Errorf("no jobs could be started, for any of %d clusters", len(d.clusters))
+	return fmt.Errorf("cannot start the jobs of any of the %d clusters", len(d.clusters))
 }
 
 // isOpen reports whether the worker is open. Then there is an elector, too.

@@ -27,9 +27,9 @@ func (c *cluster) tellLost() {
 	switch {
 	case !here || (lost == nil) == since.IsZero(): // nothing new
 	case lost == nil:
-		c.log.Info("the cluster has the data of its backups again, or a newer backup was accepted", "since", since)
+		c.log.Info("the data loss is resolved: the data were restored, or a newer backup was accepted", "since", since)
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Data, Since: since,
-			Text: c.config.Name + ": the cluster has the data of its backups again, or a newer backup was accepted"})
+			Text: c.config.Name + ": the data loss is resolved: the data were restored, or a newer backup was accepted"})
 	default:
 		hint := c.remedies().Lost()
 		c.log.Error("the cluster has lost its data", "members", lost.Members, "revision", lost.Revision,

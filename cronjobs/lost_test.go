@@ -23,7 +23,7 @@ func TestLostData(t *testing.T) {
 		w.change(func() { w.lost = lost })
 		w.until("09:11:00")
 		told := w.told()
-		text := "a emergency: c: the cluster has lost its data: m1 has revision 812, and backup b1 in s3 has 48,213"
+		text := "a emergency: c: the cluster has lost its data: m1 has revision 812, but backup b1 in s3 has revision 48,213"
 		if len(told) != 1 || !strings.Contains(told[0], text) || !strings.Contains(w.events[0].Hint, "etcdha recover") {
 			t.Errorf("after a minute: %q", told)
 		}

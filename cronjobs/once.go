@@ -44,7 +44,7 @@ func (d *Daemon) Once(ctx context.Context, cluster string, job jobname.Name) (st
 }
 
 // errLeft means that the active daemon runs the job itself.
-var errLeft = errors.New("the daemon runs it by itself")
+var errLeft = errors.New("the active daemon runs this job itself")
 
 func (d *Daemon) once(ctx context.Context, c *cluster, j *job) (record status.Record, err error) {
 	defer fail.Recover(c.log, &err)
@@ -151,7 +151,8 @@ func (d *Daemon) find(name string, wanted jobname.Name) (*cluster, *job, error) 
 		if j := c.job(wanted); j != nil {
 			return c, j, nil
 		}
-		return nil, nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", name, wanted), "give it a schedule in %s", d.file.Path)
+		return nil, nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", name, wanted), "add a schedule for the job in %s",
+			d.file.Path)
 	}
 	return nil, nil, fail.Usagef("no cluster %s in %s", name, d.file.Path)
 }
@@ -201,7 +202,8 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 func (c *cluster) awaitSlot(ctx context.Context, j *job, p plan) bool {
 	now := c.o.Now()
 	if p.at.After(now) {
-		c.log.Info("the run waits until this host's clock has passed the end of the last run", "job", j.Name, "until", p.at, "last", j.last.Slot, "instance", j.last.Instance)
+		c.log.Info("delaying the job: by this host's clock, its last run ended in the future", "job", j.Name, "until", p.at, "last",
+			j.last.Slot, "instance", j.last.Instance)
 	}
 	return c.sleep(ctx, p.at.Sub(now))
 }

@@ -72,7 +72,8 @@ func TestOnceWithClockAhead(t *testing.T) {
 		want, says string
 	}{
 		"a little": {4 * time.Minute, "09:04:08 for 09:04:08",
-			`level=INFO msg="the run waits until this host's clock has passed the end of the last run" cluster=c job=prune until=2026-03-10T09:04:08.000Z last=2026-03-10T09:00:00.000Z instance=other`},
+			`level=INFO msg="delaying the job: by this host's clock, its last run ended in the future" cluster=c ` +
+				`job=prune until=2026-03-10T09:04:08.000Z last=2026-03-10T09:00:00.000Z instance=other`},
 		"wrong": {20 * time.Minute, "09:00:07 for 09:00:07", ""},
 	} {
 		tell(t, "2026-03-10T09:00:07Z", func(w *world) {
@@ -320,7 +321,7 @@ func TestOnceBesideADaemon(t *testing.T) {
 		n := w.node("job", named("c", w.job(jobname.Prune, "0 * * * *")))
 		begin := time.Now()
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
-		if err == nil || err.Error() != "run prune of cluster c: a is active: the daemon runs it by itself" ||
+		if err == nil || err.Error() != "run prune of cluster c: a is active: the active daemon runs this job itself" ||
 			fail.Hint(err) != "beside it, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
 			t.Errorf("Once: %v, hint %q, after %s", err, fail.Hint(err), time.Since(begin))
 		}

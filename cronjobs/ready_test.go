@@ -34,7 +34,7 @@ func TestReady(t *testing.T) {
 		ready(n, "not started yet")
 		n.run()
 		w.until("08:51:00")
-		ready(n, "no jobs could be started, for any of 2 clusters")
+		ready(n, "cannot start the jobs of any of the 2 clusters")
 		w.change(func() {
 			missing["d"] = false
 			w.do = takes(2 * time.Hour) // longer than its deadline

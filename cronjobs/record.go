@@ -160,11 +160,11 @@ func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 	known := j.known
 	c.mu.Unlock()
 	if !known {
-		c.log.Warn("the record of a run is not written until older records can be read", "job", r.Job, "slot", r.Slot)
+		c.log.Warn("cannot record this job run until the records of earlier runs are readable", "job", r.Job, "slot", r.Slot)
 		return
 	}
 	if err := o.offer(context.WithoutCancel(ctx), j); err != nil {
-		c.log.Error("no store has accepted the record of a run yet", "job", r.Job, "slot", r.Slot, "error", err)
+		c.log.Error("cannot record this job run in any store yet", "job", r.Job, "slot", r.Slot, "error", err)
 	}
 }
 

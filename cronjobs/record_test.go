@@ -267,7 +267,8 @@ func TestUnsavedRecordsAreLogged(t *testing.T) {
 				said = append(said, strings.TrimSpace(line))
 			}
 		}
-		const kept = `level=ERROR msg="no store has accepted the record of a run yet" cluster=c job=verify slot=2026-03-10T%s:00.000Z error="no room for 09:00"`
+		const kept = `level=ERROR msg="cannot record this job run in any store yet" cluster=c job=verify ` +
+			`slot=2026-03-10T%s:00.000Z error="no room for 09:00"`
 		w.same("said", said, []string{fmt.Sprintf(kept, "09:00"), fmt.Sprintf(kept, "10:00"), fmt.Sprintf(kept, "11:00")})
 	})
 }

@@ -70,7 +70,8 @@ func (d *Daemon) try(file *config.File) error {
 		}
 		trying.Go(func() {
 			if err := d.tryOne(file, wanted); err != nil {
-				wrong[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err), "until then, the old configuration stays in use")}
+				wrong[i] = &config.Error{File: file.Path, Line: wanted.Line, What: err.Error(), Fix: cmp.Or(fail.Hint(err),
+					"the old configuration stays in use until you fix the error")}
 			}
 		})
 	}

@@ -111,12 +111,13 @@ func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest b
 	if errors.Is(err, dbfile.ErrCorrupt) {
 		err = fail.As(fail.ErrVerification, fmt.Errorf("verify snapshot: %w", err))
 		if file != nil && !hasDigest {
-			err = fail.WithHint(err, "a db that was copied while etcd ran is torn: take a snapshot, or stop etcd and copy the whole data directory")
+			err = fail.WithHint(err,
+				"copying a db while etcd runs can corrupt the copy: take a snapshot, or stop etcd and copy the whole data directory")
 		}
 	}
 	if err == nil && !hasDigest && !p.SkipHashCheck {
 		err = fail.WithHint(fail.Verificationf("the snapshot has %w, so its integrity cannot be verified", dbfile.ErrNoDigest),
-			"its pages and records are intact: if it is a copy of a data directory's db, --skip-hash-check restores it")
+			"the file's pages and records are intact; if it was copied from a data directory, restore it with --skip-hash-check")
 	}
 	return report, err
 }

@@ -112,7 +112,7 @@ func (t *target) holdsMember(revision int64) error {
 	db := datadir.In(t.dataDir).DB
 	if datadir.InUse(db) {
 		return fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", t.dataDir),
-			"stop that etcd, then add --set-aside, which renames its data")
+			"stop that etcd, then add --set-aside to move the existing data aside")
 	}
 	has := ""
 	if there := revisionOf(db); there > 0 {

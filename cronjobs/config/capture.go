@@ -67,7 +67,8 @@ func (r *reader) capturedStores(c *Cluster, from section, wanted []value) []stri
 	}
 	for _, v := range wanted {
 		if v.checkable() && !slices.ContainsFunc(own, func(store value) bool { return store.text == v.text || store.unknown() }) {
-			r.wrong(v, strconv.Quote(v.raw)+" is not a store of the cluster", "add it to stores of the cluster, or choose from: "+strings.Join(c.storeNames(), ", "))
+			r.wrong(v, strconv.Quote(v.raw)+" is not a store of the cluster",
+				"add it to the cluster's stores, or choose from: "+strings.Join(c.storeNames(), ", "))
 		}
 	}
 	return slices.DeleteFunc(c.storeNames(), func(name string) bool {

@@ -131,11 +131,11 @@ func (r *reader) checkCluster(c *Cluster) {
 		r.wrong(r.at(&c.Password), "the password has no user", "set user beside it")
 	}
 	if len(c.WithFiles) > 0 && !c.Encryption.encrypts() {
-		r.wrong(r.at(&c.WithFiles), "files are kept only in encrypted backups, but this cluster's backups are not encrypted",
+		r.wrong(r.at(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove the key")
 	}
 	if n := c.Rehearsal.Members; n != 1 && n != 3 && n != 5 {
-		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "use the number of the cluster's voters; the default is 3")
+		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "set it to the number of voters in the cluster; the default is 3")
 	}
 }
 
@@ -204,7 +204,7 @@ func (r *reader) storesOf(from section, stores []Store) ([]Store, bool) {
 		case at < 0:
 			r.wrong(v, "unknown store "+strconv.Quote(v.raw), fixStore(v.text, stores))
 		case samePlace(stores[at], all) != "":
-			r.wrong(v, "the store "+strconv.Quote(v.raw)+" is at the same place as "+strconv.Quote(samePlace(stores[at], all)),
+			r.wrong(v, "the store "+strconv.Quote(v.raw)+" has the same location as "+strconv.Quote(samePlace(stores[at], all)),
 				"remove one of them: two names do not make a second copy")
 		default:
 			all = append(all, stores[at])

@@ -106,7 +106,7 @@ func zone(name string, field **time.Location) key {
 		loc, err := time.LoadLocation(v.text)
 		switch {
 		case v.text == time.Local.String():
-			r.wrong(v, "the time zone Local can differ on each host", "use the name of the zone, as in Europe/Berlin")
+			r.wrong(v, "the Local time zone can differ from host to host", "use the name of the zone, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
 			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin, with the same capital letters")

@@ -45,7 +45,7 @@ func (r *reader) checkFiles(all []Cluster) {
 		case first != "":
 			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would both include the %s files of the daemon's host",
 				first, c.Name, c.WithFiles[word]),
-				"set files only for the cluster of that host")
+				"set the files key only for the cluster that runs on the daemon's host")
 		default:
 			first = c.Name
 		}

@@ -33,7 +33,7 @@ func (f *Foreign) shape() *shape {
 		}),
 		scalar("match", aText, &f.Match, func(r *reader, v value) (string, bool) {
 			if _, err := path.Match(v.text, ""); err != nil || strings.Contains(v.text, "/") {
-				r.wrong(v, "must be a pattern for the name of a file, without its directory", `write for example match: "etcd-snapshot-*"`)
+				r.wrong(v, "must be a file name pattern without a directory", `write for example match: "etcd-snapshot-*"`)
 			}
 			return v.text, true
 		}),
@@ -67,7 +67,8 @@ func (r *reader) checkForeign(c *Cluster) {
 	case store.given() && !scheduled:
 		r.wrong(store, "no job reads this store", `write verify-foreign: {schedule: "0 * * * *"} below jobs`)
 	case c.IsOffline() && needsMembers:
-		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the job verify-foreign can run", "add endpoints, or remove local, capture and the other jobs")
+		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the job verify-foreign can run",
+			"add endpoints, or remove the other jobs and the keys local and capture")
 	}
 }
 
@@ -85,7 +86,7 @@ func (r *reader) separateForeign(f *File) {
 		for _, other := range f.Clusters {
 			if slices.ContainsFunc(other.Stores, isInside) {
 				r.fail(other.Line, "cluster "+other.Name+" would write into the store "+theirs.Name+", "+
-					"which has the snapshots of another tool", "configure a separate store for this cluster")
+					"which contains another tool's snapshots", "configure a separate store for this cluster")
 			}
 		}
 	}

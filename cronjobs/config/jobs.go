@@ -53,7 +53,7 @@ func (c *Cluster) jobs() key {
 		r.fill(s, jobs)
 		c.Jobs = r.jobs(jobs, s, timeZone)
 		if len(c.Jobs) == 0 && len(r.errors) == before {
-			r.fail(e.line, e.path+": no job has a schedule", `write for example snapshot: {schedule: "0 * * * *"} below it`)
+			r.fail(e.line, e.path+": no job has a schedule", `add a job, such as snapshot: {schedule: "0 * * * *"}`)
 		}
 		r.checkJobs(c, from[0], jobs)
 		return true
@@ -133,11 +133,12 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 		switch job.Name {
 		case jobname.Prune:
 			if c.Keep.Check() != nil && !r.keepIsUnknown(&c.Keep) {
-				r.fail(e.line, e.path+": keep has no rules", "set for example keep: {last: 3, daily: 14}, or set the schedule to off")
+				r.fail(e.line, e.path+": keep has no rules",
+					"add a retention policy, such as keep: {last: 3, daily: 14}, or set the schedule to off")
 			}
 		case jobname.Verify, jobname.Rehearse:
 			if c.Encryption.encrypts() && len(c.Encryption.IdentityFiles) == 0 {
-				r.fail(e.line, e.path+": the job cannot open encrypted backups without a private key",
+				r.fail(e.line, e.path+": the job cannot decrypt backups without a private key",
 					"set encryption.identityFiles, or set the schedule to off")
 			}
 		}

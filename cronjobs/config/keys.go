@@ -72,11 +72,11 @@ func (s *shape) fix(name string) string {
 	}
 	for _, kind := range kinds.All {
 		if s.name == storeShape && slices.ContainsFunc(kind.Params, func(p storage.Param) bool { return normalized(p.Name) == normalized(name) }) {
-			return "it is a parameter of the URL, as in url: " + kind.Example
+			return "set it as a parameter of the store's URL, as in url: " + kind.Example
 		}
 	}
 	if s.name == defaultsShape && new(Cluster).shape().has(name) {
-		return "this key belongs to each cluster; move it there"
+		return "this key is set per cluster; move it into the cluster's entry"
 	}
 	var elsewhere []string
 	for _, other := range shapes() {

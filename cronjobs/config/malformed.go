@@ -19,7 +19,7 @@ const (
 func (r *reader) malformed(data []byte) {
 	bad := syntaxError(data)
 	if _, text := split(data, bad.Mark.Line); bytes.ContainsRune(text[:len(text)-len(bytes.TrimLeft(text, " \t"))], '\t') {
-		r.fail(bad.Mark.Line, "a tab indents the line", "YAML is indented with spaces")
+		r.fail(bad.Mark.Line, "the line is indented with a tab", "YAML is indented with spaces")
 		return
 	}
 	line := lineOf(data, bad)
@@ -34,7 +34,7 @@ func (r *reader) malformed(data []byte) {
 	_, text := split(data, line)
 	switch {
 	case bytes.Count(text, []byte(`"`))%2 == 1:
-		r.fail(line, "a quote is probably not closed", `write a second " in this line`)
+		r.fail(line, "a quote is probably not closed", `add the closing " to this line`)
 	case strings.Contains(bad.Message, "unknown anchor"), // the library quotes the text, which may be a secret
 		strings.Contains(bad.Message, "expected alphabetic or numeric"):
 		r.fail(line, "a value begins with * or &, which are special in YAML", `quote it, as in "* * * * *"`)

@@ -108,7 +108,8 @@ func (r *Run) scope(f *File) (*scope, error) {
 	for _, c := range f.Clusters {
 		named := slices.Contains(r.Clusters, c.Name)
 		if named && !c.Has(r.Job) {
-			return nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", c.Name, r.Job), "give it a schedule below jobs in %s", f.Path)
+			return nil, fail.WithHint(fail.Usagef("cluster %s has no job %s", c.Name, r.Job),
+				"add a schedule for the job under the jobs key in %s", f.Path)
 		}
 		chosen := named || len(r.Clusters) == 0 && c.Has(r.Job)
 		all, s.clusters = append(all, c.Name), append(s.clusters, chosen)
@@ -124,7 +125,8 @@ func (r *Run) scope(f *File) (*scope, error) {
 		}
 	}
 	if !slices.Contains(s.clusters, true) {
-		return nil, fail.WithHint(fail.Usagef("no cluster in %s has the job %s", f.Path, r.Job), "give it a schedule below jobs")
+		return nil, fail.WithHint(fail.Usagef("no cluster in %s has the job %s", f.Path, r.Job),
+			"add a schedule for the job under the jobs key")
 	}
 	return s, nil
 }

@@ -114,7 +114,7 @@ func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 		r.fail(key.Line, m.at("a key must be text, not a mapping or a list"), "quote a key that begins with { or [")
 	case key.Tag == "!!merge":
 		m.unreadable = true
-		r.fail(key.Line, m.at("merge keys (<<) are not supported"), "put keys that clusters share into defaults")
+		r.fail(key.Line, m.at("merge keys (<<) are not supported"), "move shared cluster settings to the defaults section")
 	case m.entries[key.Value].node != nil:
 		r.fail(key.Line, where+": duplicate key", fmt.Sprintf("remove one of them; the other is in line %d", m.entries[key.Value].line))
 	case s != nil && !s.has(key.Value):

@@ -139,9 +139,9 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 		switch {
 		case len(given) == 0:
 		case known && store.IsDirectory():
-			r.wrong(at(given[0].Name), "a directory has no access keys", "remove the key")
+			r.wrong(at(given[0].Name), "a directory store does not use access keys", "remove the key")
 		case known && own.Scheme != kind.Scheme:
-			r.wrong(at(given[0].Name), "this key is for "+kind.Name+", and the store is on "+own.Name, "remove the key")
+			r.wrong(at(given[0].Name), "this key is for "+kind.Name+", but the store is on "+own.Name, "remove the key")
 		case lacking >= 0:
 			r.wrong(at(given[lacking].Name), given[lacking].Needs+" is missing", kind.Credentials.Rule)
 		case len(given) > 1 && kind.Credentials.Alternatives:

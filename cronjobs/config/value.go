@@ -180,7 +180,8 @@ func (r *reader) secretFile(v value) Secret {
 		r.contents[name] = c
 	}
 	if c.what != "" {
-		r.wrong(v, c.what, "write the value into the first line of "+strconv.Quote(r.inDir(v.raw))+", readable by the daemon")
+		r.wrong(v, c.what,
+			"write the value into the first line of "+strconv.Quote(r.inDir(v.raw))+", and make the file readable by the daemon")
 		return Placeholder
 	}
 	return Secret(c.text)

@@ -75,7 +75,7 @@ func checkHeader(r *reader, name string, v value) {
 	case !httpguts.ValidHeaderFieldName(name):
 		r.wrong(v, "invalid header name", "write for example Authorization")
 	case !httpguts.ValidHeaderFieldValue(v.text):
-		r.wrong(v, "invalid header value", "use one line: the value may end with a line break")
+		r.wrong(v, "invalid header value", "the value must be a single line; check for a trailing line break")
 	}
 }
 

@@ -117,7 +117,7 @@ func (s *Service) checkCluster(ctx context.Context, cluster config.Cluster, t *C
 		return
 	}
 	if _, err := w.SealInstallation(); err != nil {
-		t.warn("installation", "backups do not keep the configuration and its secrets: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		t.warn("installation", "backups do not include the configuration and its secrets: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	s.checkMembers(ctx, w, cluster, t)
 }

@@ -14,9 +14,9 @@ func TestCheckOfCapture(t *testing.T) {
 	for want, change := range map[string]func(*config.Cluster){
 		works: func(*config.Cluster) {},
 		"":    func(c *config.Cluster) { c.Capture, c.Keep.Moments = nil, 0 },
-		works + "not-comparable warning: prune has no schedule":        func(c *config.Cluster) { c.Jobs = nil },
-		works + "not-comparable warning: keep.moments is not set":      func(c *config.Cluster) { c.Keep.Moments = 0 },
-		"not-comparable warning: keep.moments is set, but not capture": func(c *config.Cluster) { c.Capture = nil },
+		works + "not-comparable warning: prune has no schedule":           func(c *config.Cluster) { c.Jobs = nil },
+		works + "not-comparable warning: keep.moments is not set":         func(c *config.Cluster) { c.Keep.Moments = 0 },
+		"not-comparable warning: keep.moments is set, but capture is off": func(c *config.Cluster) { c.Capture = nil },
 	} {
 		c := config.Cluster{Capture: []string{"s3"}, Jobs: []config.Job{{Name: jobname.Prune}},
 			Stores: []config.Store{{Name: "s3", URL: "s3://backups/b?lock-mode=COMPLIANCE&lock-for=30d"}}}

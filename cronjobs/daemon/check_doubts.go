@@ -31,7 +31,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	case len(c.Encryption.IdentityFiles) > 0:
 		t.warn("encryption", "identityFiles is set, but not recipients: backups are not encrypted")
 	case remote:
-		t.warn("encryption", "backups leave this host unencrypted, with every Secret of the cluster; set recipients to encrypt them")
+		t.warn("encryption", "backups contain every Secret of the cluster and leave this host unencrypted; set recipients to encrypt them")
 	}
 	for _, j := range c.Jobs {
 		if err := schedule.Doubt(j.Spec); err != nil {
@@ -45,8 +45,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 		t.warn("jobs", "keep is set, but prune has no schedule: nothing is removed")
 	}
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
-		t.warn("jobs", "neither verify nor rehearse has a schedule: backups are not verified again, "+
-			"and emergency backups stay until a backup is verified")
+		t.warn("jobs", "neither verify nor rehearse has a schedule: backups are never re-verified, and emergency backups are not "+
+			"pruned until you verify a backup")
 	}
 }
 
@@ -54,7 +54,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 func (t *Checked) capture(c config.Cluster) {
 	if len(c.Capture) == 0 {
 		if c.Keep.Moments > 0 {
-			t.warn("capture", "keep.moments is set, but not capture: all backups in that period are kept, without the changes between them")
+			t.warn("capture", "keep.moments is set, but capture is off: all backups in that period are kept, but the changes between "+
+				"them are not recorded")
 		}
 		return
 	}
@@ -87,7 +88,7 @@ func sameClusters(things []Checked) {
 			continue
 		}
 		if other, ok := first[t.id]; ok {
-			t.warn("cluster", "it has the same id as %s, %s: check the endpoints", other, t.id)
+			t.warn("cluster", "it has the same id as %s (%s): check the endpoints", other, t.id)
 		} else {
 			first[t.id] = t.Name
 		}

@@ -126,7 +126,7 @@ func (t *Checked) files(w *jobs.Worker) {
 	if err == nil {
 		var all []snapshot.HostFile
 		all, err = kept.All()
-		detail = english.Plural(len(all), "file", "") + " of this host can be kept in backups"
+		detail = english.Plural(len(all), "file", "") + " from this host can be included in backups"
 	}
 	t.add("files", detail, err)
 }

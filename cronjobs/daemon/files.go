@@ -16,7 +16,7 @@ import (
 // must not block everything else.
 const fileWait = 10 * time.Second
 
-var errHangs = errors.New("it does not answer, perhaps because a network mount hangs")
+var errHangs = errors.New("the file system does not respond, perhaps because a network mount hangs")
 
 // files reads files that may hang. Each file is read once at a time. Another caller waits for the rest of that time. A mount can be
 // detached and mounted again, and then a read of the old one hangs for ever. So a file that hangs is read once more when it has hung

@@ -128,7 +128,7 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 		r.Summary, r.Hint = "quorum is lost"+v.silentMembers(), v.Remedies.Quorum()
 	}
 	if v.Err != "" && !v.IsDown {
-		r.Hint += "\nif " + v.instance + " has left the cluster, run there: systemctl disable --now etcdha"
+		r.Hint += "\nif " + v.instance + " has left the cluster, run on that host: systemctl disable --now etcdha"
 	}
 	p := problem{Event: v.dangerEvent(r), reason: reasonEtcd, delay: dangerDelay}
 	switch {
@@ -230,8 +230,9 @@ func (v view) isSymptom(job *status.Job, inDanger bool) bool {
 func (v view) captureProblem(c status.Coverage) problem {
 	p := problem{delay: stallLimit, isSymptom: v.isDown() || v.hasNoStore(), Event: notify.Event{
 		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
-		Error: c.Err, Hint: strings.TrimSpace(c.Hint + "\nto test the store and the members, on " + v.instance + ": etcdha daemon check"),
-		Text: fmt.Sprintf("%s: %s has captured no changes in the store %s", v.Name, v.instance, c.Store),
+		Error: c.Err,
+		Hint:  strings.TrimSpace(c.Hint + "\nto test the store and the members, run on " + v.instance + ": etcdha daemon check"),
+		Text:  fmt.Sprintf("%s: %s has captured no changes in the store %s", v.Name, v.instance, c.Store),
 	}}
 	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
 		p.Text += " for " + status.Age(stopped)
@@ -259,7 +260,7 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	case notify.Data:
 		hasData := v.Revision > 0 && v.Lost == nil
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
-		return v.Name + ": the cluster has the data of its backups again, or a newer backup was accepted", hasData && wasRead
+		return v.Name + ": the data loss is resolved: the data were restored, or a newer backup was accepted", hasData && wasRead
 	}
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)

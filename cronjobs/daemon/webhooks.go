@@ -140,7 +140,7 @@ func (s *Service) stillTrue(e notify.Event) bool {
 
 // errUnheard is the warning for a configuration in which a failure shows only in the log.
 var errUnheard = fail.WithHint(errors.New("failures would not be reported to anyone"),
-	"add a webhook, a ping of a job, or a server that Prometheus can reach")
+	"configure a webhook, a ping URL for a job, or a server address that Prometheus can scrape")
 
 // isHeard reports whether a failure of a cluster can reach a person.
 func isHeard(f *config.File, c config.Cluster) bool {

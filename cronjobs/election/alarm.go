@@ -11,7 +11,7 @@ import (
 )
 
 // errOutdated ends a term without a lock when the attendance list could not be read for too long.
-var errOutdated = errors.New("the priority of the instances is no longer known")
+var errOutdated = errors.New("the list of running daemons is out of date")
 
 // precedence takes the place of the lock in a term without one: the attendance list said that this instance
 // comes first. It is valid for a lease duration, like a lock. If this instance has an entry on the list, that has

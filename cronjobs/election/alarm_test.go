@@ -324,7 +324,8 @@ func TestLogsWhoActsInstead(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.finish()
 		_, text, _ := strings.Cut(log.String(), "level=")
-		if want := `WARN msg="an etcd alarm prevents locking: another instance takes the backups" cluster=production instance="the instance on the host of the voter with the lowest id"`; strings.TrimSpace(text) != want {
+		if want := `WARN msg="an etcd alarm prevents locking: another instance takes the backups" ` +
+			`cluster=production instance="the instance whose local voter has the lowest member id"`; strings.TrimSpace(text) != want {
 			t.Errorf("log:\n%s\nwant:\n%s", log.String(), want)
 		}
 	})

@@ -134,12 +134,12 @@ func Check(lease, renew, retry time.Duration) error {
 	case retry <= 0:
 		return fail.Usagef("the retry period must be positive, got %s", retry)
 	case lease%time.Second != 0:
-		return fail.Usagef("a lease duration of %s is not whole seconds", lease)
+		return fail.Usagef("a lease duration of %s is not a whole number of seconds", lease)
 	case lease <= renew:
 		return fail.Usagef("a lease duration of %s must be longer than the renew deadline of %s", lease, renew)
 	case lease-renew < retry:
-		return fail.Usagef("a lease duration of %s and a renew deadline of %s leave less than the retry period of %s for stopping the "+
-			"jobs", lease, renew, retry)
+		return fail.Usagef("the lease duration (%s) must exceed the renew deadline (%s) by at least the retry period (%s), so that "+
+			"jobs have time to stop", lease, renew, retry)
 	case renew <= time.Duration(jitterFactor*float64(retry)):
 		return fail.Usagef("a renew deadline of %s must be longer than %g retry periods of %s", renew, jitterFactor, retry)
 	}

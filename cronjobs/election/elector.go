@@ -62,7 +62,8 @@ func New(o Options) *Elector {
 	return &Elector{o: o,
 		trouble: trouble{log: o.Log, now: o.Now, level: slog.LevelWarn,
 			what: "cannot take part in the election", end: "rejoined the election"},
-		namesakes: trouble{log: o.Log, now: o.Now, level: slog.LevelError, what: "another instance has the same name", end: "no other instance has the same name any more"}}
+		namesakes: trouble{log: o.Log, now: o.Now, level: slog.LevelError, what: "another instance has the same name",
+			end: "the name of this instance is unique again"}}
 }
 
 // Trouble returns why this instance cannot take part, and since when. The error is nil if it can, and may

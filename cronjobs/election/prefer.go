@@ -80,9 +80,9 @@ func (a Attendance) leftTo() string {
 	case len(a.Instances) > 0:
 		return a.actor()
 	case a.Self == nil:
-		return "others, since the id of the member on this host is not known"
+		return "other instances, because the id of the local member is unknown"
 	}
-	return "the instance on the host of the voter with the lowest id"
+	return "the instance whose local voter has the lowest member id"
 }
 
 // beside reports whether the member on an instance's host is a voter.

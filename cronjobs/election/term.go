@@ -14,8 +14,8 @@ import (
 var (
 	errReturned = errors.New("its work is done")
 	errGaveWay  = errors.New("another instance is preferred")
-	errUnfit    = errors.New("it cannot take backups, and another instance may succeed")
-	errLocked   = errors.New("the lock can be taken again")
+	errUnfit    = errors.New("this daemon cannot take backups, so it lets another daemon try")
+	errLocked   = errors.New("the election lock works again, so the daemons hold a new election")
 	errNotFirst = errors.New("another instance comes first")
 )
 

@@ -76,8 +76,8 @@ func (f *Finder) Save() {
 	}
 	if err := writeRecord(f.path(), r); err != nil && !f.hasWarned {
 		f.hasWarned = true
-		f.log.Info("the members will not be remembered after a restart", "error", err,
-			"hint", "set "+stateVariable+" to a directory of the daemon's user")
+		f.log.Info("cannot save the member list, so the daemon will forget it on restart", "error", err,
+			"hint", "set "+stateVariable+" to a directory owned by the daemon's user")
 	}
 }
 

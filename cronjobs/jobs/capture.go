@@ -133,9 +133,9 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 	if err := s.save(ctx, []*vault{v}); err != nil || len(s.kept) == 0 {
 		return errors.Join(append(s.failed, err)...)
 	}
-	c.Log.Info("a backup was taken for the capture", "summary", s.summary())
+	c.Log.Info("took a base backup for the change log", "summary", s.summary())
 	if s.unkept != nil {
-		c.Log.Warn("the backup for the capture is incomplete", "error", s.unkept, "hint", fail.Hint(s.unkept))
+		c.Log.Warn("the base backup for the change log is incomplete", "error", s.unkept, "hint", fail.Hint(s.unkept))
 	}
 	return nil
 }

@@ -295,7 +295,7 @@ func TestObserveUnreadableLog(t *testing.T) {
 func TestVerifyReadsTheLog(t *testing.T) {
 	t.Parallel()
 	w := newWorldWithLog(t)
-	if summary := w.mustDo(jobname.Verify, w.slot()); !strings.Contains(summary, " of changes as they were stored, ") {
+	if summary := w.mustDo(jobname.Verify, w.slot()); !strings.Contains(summary, " of changes intact, ") {
 		t.Errorf("summary %q", summary)
 	}
 	name := w.file("local", "/log/000000000001")

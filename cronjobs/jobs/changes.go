@@ -45,7 +45,8 @@ func (w *Worker) verifyChanges(ctx context.Context, v *vault, backups []*snapsho
 	if failed != nil || size == 0 {
 		return "", w.ofChanges(v, failed)
 	}
-	return fmt.Sprintf("; %s of changes as they were stored, %s replayed", humanize.IBytes(uint64(size)), english.Plural(int(revisions), "revision", "")), nil
+	return fmt.Sprintf("; %s of changes intact, %s replayed", humanize.IBytes(uint64(size)),
+		english.Plural(int(revisions), "revision", "")), nil
 }
 
 // checkNewestOpens fails if no identity opens the newest backup, and so the changes after it. Only older keys may have been given up.
@@ -58,7 +59,7 @@ func checkNewestOpens(ctx context.Context, v *vault) error {
 	}
 	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
 		return fail.WithHint(fmt.Errorf("those after backup %s: %w", newest.ID, seal.ErrNoIdentity),
-			"add its identity to identityFiles, or stop the process that captures with another key")
+			"add the matching private key to identityFiles, or stop the capture that encrypts to a different key")
 	}
 	return nil
 }
@@ -113,7 +114,7 @@ const turnWait = time.Minute
 func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	c := v.cache.capturing.Load()
 	if c == nil {
-		return ", but the kept files lack a key for it", nil
+		return ", but the backup lacks an encryption-at-rest key that these changes need", nil
 	}
 	turn, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()
@@ -123,7 +124,8 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 		return c.save(ctx, w.Now(), false)
 	})
 	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
-		return "", fail.WithHint(errors.New("the kept files lack a key for the changes, and a new backup failed: "+err.Error()),
+		return "", fail.WithHint(errors.New("the backup lacks an encryption-at-rest key that later changes need, and a new backup "+
+			"failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}
 	if _, err := v.index(ctx); err != nil {
@@ -133,7 +135,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "; the kept files lacked a key, so " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
+	return "; the backup lacked an encryption-at-rest key, so " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
 }
 
 // ofChanges marks an error of the captured changes. After damage, the capture takes a backup. err may be nil.

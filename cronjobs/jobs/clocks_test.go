@@ -173,8 +173,8 @@ func TestUnencryptedBackupIsNotCopied(t *testing.T) {
 		t.Errorf("in s3 %q, in local %q", a, b)
 	}
 	summary := w.mustDo(jobname.Verify, w.slot())
-	if !strings.Contains(summary, "0 sound, 1 as they were stored and not opened, since no private key matches") ||
-		!strings.Contains(summary, "1 sound, 1 as they were stored and not opened") {
+	if !strings.Contains(summary, "0 sound, 1 intact but not decrypted, because no private key matches") ||
+		!strings.Contains(summary, "1 sound, 1 intact but not decrypted") {
 		t.Errorf("without an identity: %q", summary)
 	}
 }
@@ -208,7 +208,7 @@ func TestKeyMismatch(t *testing.T) {
 		"both":                       {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1], own[1]}}, ""},
 		"only signs":                 {config.Encryption{SignKeyFile: own[0]}, ""},
 		"public key of another pair": {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1]}}, "none of verifyKeyFiles is the public key of signKeyFile"},
-		"no signing key":             {config.Encryption{VerifyKeyFiles: []string{own[1]}}, "verifyKeyFiles without a signKeyFile"},
+		"no signing key":             {config.Encryption{VerifyKeyFiles: []string{own[1]}}, "is set without a signKeyFile"},
 	} {
 		_, err := New(config.Cluster{Name: "c", Encryption: c.encryption}, w.worker().Options)
 		switch {

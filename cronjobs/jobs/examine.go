@@ -27,7 +27,7 @@ func (w *Worker) verifySample(ctx context.Context, run cronjobs.Run) (string, er
 		}
 		e.look = func(b *snapshot.Backup) (snapshot.Checks, error) { return v.VerifyStored(ctx, b, w.Now) }
 		e.all(ctx, e.sample(ctx, all, w.cluster.Sample, run))
-		return e.summary(all, run.Slot, "all as they were stored"), e.err()
+		return e.summary(all, run.Slot, "all intact"), e.err()
 	})
 }
 
@@ -106,7 +106,7 @@ func (w *Worker) verify(ctx context.Context, run cronjobs.Run) (string, error) {
 		}
 		good := "all sound"
 		if e.sealed > 0 {
-			good = fmt.Sprintf("%d sound, %d as they were stored and not opened, since no private key matches", e.done-e.sealed, e.sealed)
+			good = fmt.Sprintf("%d sound, %d intact but not decrypted, because no private key matches", e.done-e.sealed, e.sealed)
 		}
 		summary := e.summary(all, run.Slot, good)
 		changes, err := w.verifyChanges(ctx, v, bases)
@@ -258,7 +258,7 @@ func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good strin
 			before++
 		}
 	}
-	return fmt.Sprintf("nothing to read: %d of %s had been read since %s", before, of, slot.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("nothing to read: %d of %s had already been read since %s", before, of, slot.UTC().Format(time.RFC3339))
 }
 
 func (e *examination) err() error { return errors.Join(e.failed...) }

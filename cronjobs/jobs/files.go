@@ -24,8 +24,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			files, err = nil, foreign
 		}
 	}
-	return files, fail.WithHint(err, "the daemon must be able to read the files on each of its hosts; "+
-		"if they exist (for example under /home or /root), run as root on each host: etcdha init")
+	return files, fail.WithHint(err, "the daemon needs read access to these files on every host; to grant access (for example under "+
+		"/home or /root), run as root on each host: etcdha init")
 }
 
 func (w *Worker) readKeptFiles() (*snapshot.Files, error) {
@@ -76,7 +76,7 @@ func (s *slot) hasMoreFiles(b *snapshot.Backup) bool {
 func (w *Worker) installation() []byte {
 	sealed, err := w.SealInstallation()
 	if err != nil {
-		w.Log.Warn("the backup does not keep the configuration and its secrets", "error", err)
+		w.Log.Warn("the backup does not include the configuration and its secrets", "error", err)
 	}
 	return sealed
 }

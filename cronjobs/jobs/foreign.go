@@ -52,7 +52,7 @@ func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, e
 		err = errors.New("it is still being written") // the next attempt gets all of it
 	}
 	if errors.Is(err, fail.ErrVerification) && fail.Hint(err) == "" {
-		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not one of them, set foreign.match")
+		err = fail.WithHint(err, "check the tool that takes the snapshots; if this file is not a snapshot, set foreign.match to exclude it")
 	}
 	if err == nil {
 		err = w.trustForeign(ctx, newest, report)
@@ -78,7 +78,7 @@ func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 		return "", (&pruning{Worker: w, vault: v, run: run}).records(ctx)
 	})
 	if err != nil {
-		w.Log.Warn("old records were not removed", "error", err)
+		w.Log.Warn("cannot remove old job records", "error", err)
 	}
 }
 

@@ -49,7 +49,7 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	}
 	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
-			"copy %s before its tool removes it; if nothing was lost by mistake, run with the --config of the daemon: "+
+			"copy %s before the other tool removes it\nif the data were deleted on purpose, run this with the daemon's --config: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
 	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
@@ -103,7 +103,7 @@ func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 	defer cancel()
 	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
-		err = fail.WithHint(fmt.Errorf("%s is gone, and %s is older", trusted.Name, newest.Key),
+		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and the newest remaining snapshot, %s, is older", trusted.Name, newest.Key),
 			"find out what deletes the snapshots; to verify the older one: etcdha daemon --once verify-foreign")
 	}
 	if err == nil {

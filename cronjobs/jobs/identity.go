@@ -58,7 +58,7 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		w.id.CompareAndSwap(0, id)
 		return nil
 	case "":
-		err = fmt.Errorf("it is not known whether %s belongs to this cluster: no endpoint has answered since the start, "+
+		err = fmt.Errorf("cannot determine whether %s belongs to this cluster: no endpoint has answered since the daemon started, "+
 			"and there is no backup yet", w.cluster.Local)
 	default:
 		err = fmt.Errorf("%s belongs to another cluster, %s; this cluster is %s", w.cluster.Local, theirs, ours)

@@ -64,7 +64,7 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 	refused("after a backup", w.config.Local+" belongs to another cluster, ")
 	name := w.config.Name
 	w.config.Name = "new"
-	refused("without a backup", "it is not known whether "+w.config.Local+" belongs to this cluster")
+	refused("without a backup", "cannot determine whether "+w.config.Local+" belongs to this cluster")
 	w.config.Name = name
 
 	// A member that is gone may have left its address to one of another cluster.

@@ -100,7 +100,8 @@ func digestOfRecipients(e config.Encryption) string {
 }
 
 // ErrUnsigned is the [fail.ErrUsage] of a cluster that asks for signatures, and has no key to make them.
-var ErrUnsigned = fail.WithHint(fail.Usagef("verifyKeyFiles without a signKeyFile: the daemon could not read its own backups, which would be unsigned"), "set signKeyFile, or remove verifyKeyFiles")
+var ErrUnsigned = fail.WithHint(fail.Usagef("verifyKeyFiles is set without a signKeyFile: the daemon would reject its own unsigned "+
+	"backups"), "set signKeyFile, or remove verifyKeyFiles")
 
 // checkKeys returns an error if the daemon could not read its own backups with these keys.
 func (w *Worker) checkKeys() error {
@@ -112,14 +113,15 @@ func (w *Worker) checkKeys() error {
 	}
 	own := w.signKey.Public()
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
-		return fail.WithHint(fail.Usagef("none of verifyKeyFiles is the public key of signKeyFile: the daemon could not read its own backups"),
+		return fail.WithHint(fail.Usagef("none of verifyKeyFiles is the public key of signKeyFile: the daemon would reject its own "+
+			"backups"),
 			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem; earlier keys may remain in verifyKeyFiles")
 	}
 	return nil
 }
 
 // errWrongIdentity does not stop backups: another host may have the right key.
-var errWrongIdentity = fail.WithHint(fail.Usagef("identityFiles does not open the backups"), status.KeyHint)
+var errWrongIdentity = fail.WithHint(fail.Usagef("no key in identityFiles can decrypt the backups"), status.KeyHint)
 
 // CheckIdentities returns an error if the cluster has identities, and none of them opens what is encrypted to its recipients.
 func (w *Worker) CheckIdentities() error {
@@ -135,6 +137,6 @@ func (w *Worker) CheckIdentities() error {
 
 // noPassphrase refuses an identity with a passphrase, since a daemon has nobody to ask.
 func noPassphrase(string) ([]byte, error) {
-	return nil, fail.WithHint(errors.New("it asks for a passphrase, which a daemon cannot enter"),
+	return nil, fail.WithHint(errors.New("the key needs a passphrase, which a daemon cannot enter"),
 		"use an identity without a passphrase, in a file of mode 0600")
 }

@@ -69,7 +69,7 @@ func (p *pruning) backups(ctx context.Context) error {
 	p.plan = plan
 	p.left, p.others = len(plan.Decisions), plan.Others
 	for _, problem := range plan.Problems {
-		p.Log.Warn("a backup that cannot be read is not pruned", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
+		p.Log.Warn("prune skipped an unreadable backup", "store", p.vault.name, "id", problem.ID, "error", problem.Err)
 	}
 	reasons := make(map[string]string)
 	for _, d := range plan.Remove() {

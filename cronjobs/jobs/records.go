@@ -32,7 +32,7 @@ func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, er
 		return nil, inStore(errors.Join(failed...))
 	}
 	for _, err := range failed {
-		w.Log.Warn("cannot read the records in a store", "job", job, "error", err)
+		w.Log.Warn("cannot read the job records in a store", "job", job, "error", err)
 	}
 	if last != nil && last.Etcdha != "" {
 		w.spread(ctx, *last, all)
@@ -57,7 +57,7 @@ func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord)
 		return struct{}{}, w.addIn(ctx, s, r)
 	}) {
 		if a.err != nil {
-			w.Log.Warn("cannot copy a record into a store", "job", r.Job, "slot", r.Slot, "error", a.err)
+			w.Log.Warn("cannot copy a job record to a store", "job", r.Job, "slot", r.Slot, "error", a.err)
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 		return inStore(errors.Join(failed...))
 	}
 	for _, err := range failed {
-		w.Log.Warn("cannot write the record of a job into a store", "job", r.Job, "error", err)
+		w.Log.Warn("cannot write a job record to a store", "job", r.Job, "error", err)
 	}
 	return nil
 }

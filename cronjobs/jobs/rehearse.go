@@ -102,7 +102,7 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 		return choice.Backup, nil
 	}
 	if silent != nil {
-		err = fmt.Errorf("the store has several lineages of the cluster, and the current one is not known: %w", silent)
+		err = fmt.Errorf("cannot determine which of several lineages in the store is current: %w", silent)
 	}
 	return nil, err
 }

@@ -78,7 +78,7 @@ func (w *Worker) refused(err error) error {
 		return err
 	}
 	return fail.WithHint(errors.New(err.Error()+"; without quorum nobody can log in with a password"),
-		"tls.certFile must be a client certificate whose common name is a user with the role root, such as CN=root")
+		"tls.certFile must be a client certificate whose common name is an etcd user with the root role, such as CN=root")
 }
 
 // Local implements [cronjobs.Survivor]. A member of another cluster than that of the endpoints does not count: one file may be that
@@ -91,7 +91,7 @@ func (w *Worker) Local(ctx context.Context) (*cronjobs.LocalMember, error) {
 	defer cancel()
 	m, err := w.local.ask(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("ask the member on this host: %w", err)
+		return nil, fmt.Errorf("query the member on this host: %w", err)
 	}
 	if w.localIsForeign() {
 		return nil, nil

@@ -219,7 +219,7 @@ func TestOnlyStoreWithBackupsIsDown(t *testing.T) {
 	if want, got := "not known no store that can be read has one, and not all can", facts(d)["Can restore to"]; got != want {
 		t.Errorf("after a restart it can restore to %q, want %q", got, want)
 	}
-	if !strings.Contains(text(d.Node), "no store that can be read has a backup") {
+	if !strings.Contains(text(d.Node), "no backup was found in any readable store") {
 		t.Errorf("the reason is not in\n%s", text(d.Node))
 	}
 }

@@ -51,7 +51,7 @@ func doubtSixth(fields []string) error {
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("%q runs every %s, since the first of six fields is the seconds", six, inUnits(is.Interval())),
+	return fail.WithHint(fmt.Errorf("%q runs every %s, because a six-field schedule starts with the seconds", six, inUnits(is.Interval())),
 		"write %q for every %s, or %q", five, inUnits(meant.Interval()), strings.Join(fields[1:], " "))
 }
 

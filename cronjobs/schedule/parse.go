@@ -62,7 +62,8 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	return s, nil
 }
 
-const formHint = `use five fields (minute, hour, day of the month, month, day of the week) such as "30 2 * * *", six with seconds in front, @hourly, @daily, @weekly, @monthly, or @every 6h`
+const formHint = `use five fields (minute, hour, day of the month, month, day of the week) such as "30 2 * * *", ` +
+	`six fields starting with seconds, @hourly, @daily, @weekly, @monthly, or @every 6h`
 
 // anyTime is a time after which each day of the calendar occurs within five years.
 var anyTime = time.Date(2024, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -82,7 +83,8 @@ func checkFields(fields []string) error {
 		parsed, err := p.parser.Parse(fields[i])
 		spec, ok := parsed.(*cron.SpecSchedule)
 		if err != nil || !ok || p.bits(spec) == 0 || strings.Contains(fields[i], "*-") || strings.Contains(fields[i], "?-") {
-			return fail.WithHint(fmt.Errorf("its %s is %q", p.name, fields[i]), "%s; lists such as 1,3, ranges such as 1-5, steps such as */2 and * are possible too", p.want)
+			return fail.WithHint(fmt.Errorf("its %s is %q", p.name, fields[i]),
+				"%s; you can also use *, lists (1,3), ranges (1-5) and steps (*/2)", p.want)
 		}
 	}
 	return nil

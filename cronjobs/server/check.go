@@ -18,17 +18,17 @@ func Check(path string, c config.Server) (found config.Errors) {
 	if c.CertFile != "" {
 		_, certErr := textfile.Read(c.CertFile)
 		_, keyErr := textfile.Read(c.KeyFile)
-		wrong("certFile", certErr, "put a certificate there, or remove certFile and keyFile to use a new self-signed one")
-		wrong("keyFile", keyErr, "put the certificate's key there, readable by the user of the daemon")
+		wrong("certFile", certErr, "put a certificate in that file, or remove certFile and keyFile to use a new self-signed one")
+		wrong("keyFile", keyErr, "put the certificate's key in that file, and make it readable by the daemon's user")
 		if certErr == nil && keyErr == nil {
 			wrong("certFile", readable(parsePair, c.CertFile, c.KeyFile), "both files must be PEM, and the key must match the certificate")
 		}
 	}
 	if c.ClientCAFile != "" {
-		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the client CA certificates there, in PEM format")
+		wrong("clientCAFile", readable(parsePool, c.ClientCAFile), "put the client CA certificates in that file, in PEM format")
 	}
 	if c.TokenFile != "" {
-		wrong("tokenFile", readable(parseToken, c.TokenFile), "put a token in its first line")
+		wrong("tokenFile", readable(parseToken, c.TokenFile), "put a token in the first line of the file")
 	}
 	return found
 }

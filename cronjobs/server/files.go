@@ -42,7 +42,7 @@ func (k *kept[T]) of(log *slog.Logger, parse func([][]byte) (T, error), paths ..
 		return value, err
 	case err.Error() != k.trouble:
 		k.trouble = err.Error()
-		log.Error("cannot use a changed file of the server: its earlier content stays in use", "files", paths, "error", err)
+		log.Error("cannot reload a TLS or token file: the server keeps using the previous version", "files", paths, "error", err)
 	}
 	return k.value, nil
 }
@@ -71,7 +71,7 @@ func same(a, b [][]byte) bool {
 // parsePair makes a certificate of the files certFile and keyFile.
 func parsePair(files [][]byte) (*tls.Certificate, error) {
 	cert, certErr := textfile.FindPEM("the file", files[0], textfile.Certificate)
-	key, keyErr := textfile.FindPEM("the file of the key", files[1], textfile.PrivateKey)
+	key, keyErr := textfile.FindPEM("the key file", files[1], textfile.PrivateKey)
 	pair, err := tls.X509KeyPair(cert, key)
 	if err = cmp.Or(certErr, keyErr, err); err != nil {
 		return nil, fmt.Errorf("read the server's certificate: %w", err)

@@ -44,7 +44,7 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 			if r.Header.Get("Sec-Fetch-Dest") != "empty" {
 				w.Header().Add("WWW-Authenticate", `Basic realm="etcdha: the token is the password", charset="UTF-8"`)
 			}
-			http.Error(w, "the token, or a client certificate, is needed", http.StatusUnauthorized)
+			http.Error(w, "a token or a client certificate is required", http.StatusUnauthorized)
 		default:
 			next.ServeHTTP(w, r)
 		}

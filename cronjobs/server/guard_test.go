@@ -108,7 +108,7 @@ func TestTokenIsRotated(t *testing.T) {
 			t.Errorf("without a token: %d", got.code)
 		}
 	}
-	if n := strings.Count(s.log.String(), "stays in use"); n != 1 {
+	if n := strings.Count(s.log.String(), "keeps using"); n != 1 {
 		t.Errorf("logged %d times:\n%s", n, s.log.String())
 	}
 }
@@ -193,7 +193,7 @@ func TestServerCertificateIsRotated(t *testing.T) {
 	if err := ask(second.Pool); err != nil {
 		t.Errorf("without the file: %v", err)
 	}
-	if log := s.log.String(); strings.Contains(log, "made here") || strings.Count(log, "stays in use") != 2 {
+	if log := s.log.String(); strings.Contains(log, "made here") || strings.Count(log, "keeps using") != 2 {
 		t.Errorf("log:\n%s", log)
 	}
 }

@@ -34,7 +34,7 @@ func TestDamageAfterARecovery(t *testing.T) {
 			t.Errorf("the user is asked to accept %s", b.ID)
 		}
 	}
-	if got := status.Judge(c, statustest.Now).Headline; !strings.HasPrefix(got, "the newest backup was found damaged") {
+	if got := status.Judge(c, statustest.Now).Headline; !strings.HasPrefix(got, "the newest backup is damaged") {
 		t.Error(got)
 	}
 }

@@ -132,7 +132,7 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 }
 
 func (j *judgement) captures() {
-	look := "see the page of the active instance"
+	look := "see the status page of the active daemon"
 	if j.Here {
 		look = daemonLog
 	} else if j.Active == "" {
@@ -148,7 +148,8 @@ func (j *judgement) captures() {
 			j.addCaused(Warning, hint, v.Err, "the capture in the store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 		}
 		if v.Damage != "" {
-			j.addCaused(Warning, "etcdha snapshot verify now, or --at TIME, checks whether a moment can be restored", v.Damage, "changes in the store %s are damaged", v.Store)
+			j.addCaused(Warning, "to check whether a moment can be restored: etcdha snapshot verify now (or --at TIME)", v.Damage,
+				"changes in the store %s are damaged", v.Store)
 		}
 		if v.Log.Err != "" {
 			j.addCaused(Warning, "etcdha storage check URL", v.Log.Err, "changes in the store %s cannot be read", v.Store)

@@ -59,12 +59,12 @@ func (j *judgement) daemons() {
 	if host := j.KnownDaemons().OnlyHost(); host != "" {
 		hint := "to set up or update the daemon of another node, run on " + host + ": etcdha init --hosts HOST\n" +
 			"if another node already has a daemon, " + daemonLog
-		j.add(Warning, hint, "only %s has a working daemon: backups end if that host fails", host)
+		j.add(Warning, hint, "only %s has a working daemon: backups will stop if that host fails", host)
 	}
 }
 
 // spreadKeys is the remedy for hosts with different keys.
-const spreadKeys = "run on a host with the right keys, and name the others: etcdha init --hosts HOST"
+const spreadKeys = "to copy the correct keys to the other hosts, run on a host that has them: etcdha init --hosts HOST"
 
 // sameKeys finds a daemon that has missed a change of keys. While it is active, its own backups look right to it.
 func (j *judgement) sameKeys() {

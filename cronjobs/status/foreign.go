@@ -20,9 +20,9 @@ func (j *judgement) foreignStore() {
 	case j.Disproves(job): // jobs reports it
 	case s.Missing:
 		j.addCaused(Danger, lines(s.Hint, "after the tool has taken a snapshot: etcdha daemon --once verify-foreign"),
-			s.Err, "the other tool has no recent snapshot")
+			s.Err, "the other backup tool has no recent snapshot")
 	default:
 		hint := cmp.Or(s.Hint, "check whether its store can be reached from this host")
-		j.addCaused(Warning, hint, s.Err, "no verified snapshot of the other tool can be found")
+		j.addCaused(Warning, hint, s.Err, "cannot find a verified snapshot from the other backup tool")
 	}
 }

@@ -163,10 +163,10 @@ func (j *judgement) members() {
 	case j.Err != "":
 		j.addCaused(Danger, lines(j.rejoinHint(), lines(checkMembers, j.Hint)), j.Err, "the members cannot be checked")
 	case j.Observed.IsZero() && j.starting(j.now):
-		j.add(Warning, "", "the members were not checked yet")
+		j.add(Warning, "", "the members have not been checked yet")
 		return
 	case j.Observed.IsZero():
-		j.add(Danger, daemonLog, "the members were not checked since the start of the daemon")
+		j.add(Danger, daemonLog, "the members have not been checked since the daemon started")
 		return
 	case !j.InSight(j.now): // what was wrong then may be over
 		j.add(Danger, daemonLog, "the members were last checked %s", Relative(j.Observed, j.now))
@@ -208,7 +208,7 @@ func (j *judgement) quorum() {
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
-		j.add(Warning, installer.AskElsewhere, "there is quorum, but too few members are seen to be healthy")
+		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
 		j.setBrief(tooFewSeen)
 	case j.Quorum && j.Margin == 0 && j.voters() > 1 && !j.found("quorum-"):
 		j.add(Warning, askMembers, "one more failure will stop the cluster")

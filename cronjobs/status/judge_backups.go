@@ -89,13 +89,13 @@ func (b *Backup) Proven() time.Time {
 func (j *judgement) backups() {
 	if job := j.Foreign(); job != nil { // jobs reports its failures
 		if job.Last == nil {
-			j.add(Warning, ByHand(job.Name), "no snapshot of the other tool was verified yet")
+			j.add(Warning, ByHand(job.Name), "no snapshot from the other backup tool has been verified yet")
 		}
 		return
 	}
 	if !j.read() {
 		if len(j.Stores) > 0 && !j.unreadable() {
-			j.add(j.unread(), daemonLog, "the stores were not read yet")
+			j.add(j.unread(), daemonLog, "the stores have not been read yet")
 		}
 		return
 	}
@@ -129,9 +129,9 @@ func (j *judgement) proof() {
 	switch {
 	case verify != nil || rehearse != nil:
 	case verified.IsZero():
-		j.add(Warning, schedule, "no backup was verified again since it was stored")
+		j.add(Warning, schedule, "no backup has been re-verified since it was stored")
 	case j.now.Sub(verified) > unprovenWarning:
-		j.add(Warning, schedule, "no backup was verified again for %s", Age(j.now.Sub(verified)))
+		j.add(Warning, schedule, "no backup has been re-verified in the last %s", Age(j.now.Sub(verified)))
 	}
 }
 
@@ -302,7 +302,7 @@ func (j *judgement) holds() string {
 	}
 	lose := "can lose " + english.Plural(j.Margin, "member", "")
 	if j.voters() == 1 {
-		lose = "stops if its one voter fails"
+		lose = "stops if its only voter fails"
 	}
 	parts = append(parts, lose)
 	return strings.Join(parts, ", ")

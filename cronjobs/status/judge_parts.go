@@ -49,14 +49,14 @@ func (j *judgement) age() {
 	case latest == nil && len(j.damaged()) > 0:
 		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
-		j.add(j.unread(), checkStore, "no store that can be read has a backup")
+		j.add(j.unread(), checkStore, "no backup was found in any readable store")
 	case latest == nil && j.overdue():
 		j.add(Danger, now, "there is no backup")
 	case latest == nil:
 		j.add(Warning, now, "there is no backup yet")
 	case j.Lost != nil: // lost reports it
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
-		j.add(Danger, now, "the newest backup was found damaged, and all sound backups belong to an earlier cluster")
+		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
 	case j.Unsaved():
 		j.add(Danger, now, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
 	case j.overdue():

@@ -66,12 +66,18 @@ func TestQuorumAndEmergencyByThemselves(t *testing.T) {
 		"danger: m1 has had no leader for 2 minutes, and its data are not saved yet": func(c *status.Cluster) {
 			c.Emergency = &status.Emergency{Member: "m1", Since: statustest.Now.Add(-2 * time.Minute)}
 		},
-		"danger: quorum is lost: the cluster accepts no writes":                func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
-		"warning: there is quorum, but too few members are seen to be healthy": func(c *status.Cluster) { c.Margin = -1 },
-		"warning: m3 is not healthy":                                           func(c *status.Cluster) { c.Members[2].Healthy, c.Members[2].Err = false, "refused" },
-		"danger: no store can be read":                                         func(c *status.Cluster) { c.Stores = []status.Store{{Name: "s3", Err: "denied"}} },
-		"warning: no backup was verified again for 9 days":                     longUnverified,
-		"warning: snapshot failed 21 minutes ago":                              func(c *status.Cluster) { c.Jobs[0].Last.Passed, c.Jobs[0].Last.Error = false, "the spool is full" },
+		"danger: quorum is lost: the cluster accepts no writes":               func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
+		"warning: the cluster has quorum, but too few members appear healthy": func(c *status.Cluster) { c.Margin = -1 },
+		"warning: m3 is not healthy": func(c *status.Cluster) {
+			c.Members[2].Healthy, c.Members[2].Err = false, "refused"
+		},
+		"danger: no store can be read": func(c *status.Cluster) {
+			c.Stores = []status.Store{{Name: "s3", Err: "denied"}}
+		},
+		"warning: no backup has been re-verified in the last 9 days": longUnverified,
+		"warning: snapshot failed 21 minutes ago": func(c *status.Cluster) {
+			c.Jobs[0].Last.Passed, c.Jobs[0].Last.Error = false, "the spool is full"
+		},
 		"safe: can restore to 21 minutes ago, proven by a rehearsal 12 hours ago, can lose 1 member": func(c *status.Cluster) {
 			c.Jobs[6].Last.Passed = false // the state of the members decides instead
 			c.Findings = []status.Finding{{Severity: "notice", Code: "db-fragmented", Member: "m1", Text: "free pages"}}
@@ -158,7 +164,7 @@ func TestNothingObservedSinceStart(t *testing.T) {
 		t.Errorf("at the start: %v", v.Reasons)
 	}
 	v := status.Judge(c, c.Since.Add(status.Stale+time.Second))
-	if v.Level != status.Danger || v.Headline != "the members were not checked since the start of the daemon" {
+	if v.Level != status.Danger || v.Headline != "the members have not been checked since the daemon started" {
 		t.Errorf("later: %v", v.Reasons)
 	}
 }

@@ -21,17 +21,18 @@ type Lost struct {
 
 func (l *Lost) String() string {
 	if l.Revision >= l.Had {
-		return fmt.Sprintf("the cluster has lost its data: since backup %s in %s, it has been bootstrapped again, and nobody has accepted a newer backup", l.Backup, l.Store)
+		return fmt.Sprintf("the cluster has lost its data: it has been bootstrapped again since backup %s in %s, and no newer backup "+
+			"has been accepted", l.Backup, l.Store)
 	}
-	return fmt.Sprintf("the cluster has lost its data: %s has revision %s, and backup %s in %s has %s",
+	return fmt.Sprintf("the cluster has lost its data: %s has revision %s, but backup %s in %s has revision %s",
 		l.Members, humanize.Comma(l.Revision), l.Backup, l.Store, humanize.Comma(l.Had))
 }
 
 // LostHint says what to do about [Lost].
 //
 // Deprecated: use [Remedies.Lost], which names the command that brings the data back.
-const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in each store; " +
-	"if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
+const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
+	"each store\nif not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
 // FindLost compares the members with stores that were read before them, so that no backup is newer than what was seen of
 // the members. The stores must omit the backups that snapshot.Catalog.Whose gives to other clusters. It returns nil if a newer backup
@@ -83,8 +84,8 @@ func (s *Store) Suspicious() *Backup {
 
 // SuspiciousHint says what to do about a suspicious backup in a store.
 func (s *Store) SuspiciousHint(b *Backup) string {
-	return "find out why data are missing (etcdha recover --at TIME takes the whole cluster back); " +
-		"if it was on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
+	return "find out why data are missing (etcdha recover --at TIME rolls back the whole cluster); if they were deleted on purpose, " +
+		"accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
 // lost judges whether the cluster lacks data, or else the newest backup in a store.

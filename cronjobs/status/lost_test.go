@@ -45,9 +45,11 @@ func TestFindLost(t *testing.T) {
 			if (lost != nil) != test.lost {
 				t.Fatalf("lost: %v", lost)
 			}
-			want := "the cluster has lost its data: " + test.members[0].Name + " has revision 812, and backup good in s3 has 48,213"
+			want := "the cluster has lost its data: " + test.members[0].Name + " has revision 812, " +
+				"but backup good in s3 has revision 48,213"
 			if test.live > 48213 {
-				want = "the cluster has lost its data: since backup good in s3, it has been bootstrapped again, and nobody has accepted a newer backup"
+				want = "the cluster has lost its data: it has been bootstrapped again since backup good in s3, " +
+					"and no newer backup has been accepted"
 			}
 			if lost != nil && lost.String() != want {
 				t.Errorf("%q, want %q", lost, want)

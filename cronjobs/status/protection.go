@@ -3,7 +3,7 @@ package status
 // credentialsWarning is also the limit of the alert.
 const credentialsWarning = 14 * day
 
-const tamperingHint = "they can still be restored; replace the credentials of the store, and follow docs/locks.md\n" +
+const tamperingHint = "the backups can still be restored; replace the store's credentials, and follow docs/locks.md\n" +
 	"to copy the backups to a new store: etcdha snapshot copy --all --to URL"
 
 // protection judges the locks and the credentials of the stores.

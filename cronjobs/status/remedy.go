@@ -18,7 +18,8 @@ const (
 // damageHint says how to end the danger of a damaged backup. It can be deleted only after a newer one is proven.
 func damageHint(id string) string {
 	return "to see what is wrong: etcdha snapshot verify " + id + "\n" +
-		"if you have no sound copy, replace it: etcdha snapshot save && etcdha snapshot verify latest && etcdha snapshot delete " + id
+		"if you have no intact copy, replace the backup: etcdha snapshot save && etcdha snapshot verify latest && etcdha snapshot " +
+		"delete " + id
 }
 
 // lines joins two hints. The hint of an error may be "", and often has no command.

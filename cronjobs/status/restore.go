@@ -33,44 +33,45 @@ func (j *judgement) restore() {
 	r := &j.Restore
 	switch {
 	case j.KeyErr != "":
-		j.add(Danger, KeyHint, "no backup can be proven or restored here: %s", j.KeyErr)
+		j.add(Danger, KeyHint, "this host cannot verify or restore any backup: %s", j.KeyErr)
 	case r.Unknown:
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 	case r.Asks && j.hasNamesake(): // that has its own reason
 	case r.Asks:
 		j.addCaused(Warning, "if no other cluster uses this name any more: etcdha snapshot accept latest",
-			r.Err, "a restore would ask which backups to use")
+			r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
 		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
-		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would give backup %s, which is of another cluster", r.Backup.ID)
+		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
 		j.setBrief("a restore would use a backup of another cluster")
 		return
 	case r.Unopened:
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
-			"the keys of this host do not open the newest backup, %s in the store %s", r.Backup.ID, r.Store)
-		j.setBrief("the keys of this host do not open the newest backup")
+			"the keys of this host cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
+		j.setBrief("the keys of this host cannot decrypt the newest backup")
 	}
 	j.recoveryKey()
 }
 
 // recoveryKey judges whether new backups can be opened after all hosts are lost.
 func (j *judgement) recoveryKey() {
-	hint := "put it back into recipients on every host; if it was replaced on purpose, name the new key as recoveryRecipient\n" +
+	hint := "add the recovery key to recipients on every host; if you replaced it on purpose, set recoveryRecipient to the new key\n" +
 		"then take a backup: " + j.byHand(jobname.Snapshot)
 	key, b := j.Keys.Recovery, &j.Restore.Backup
 	switch {
 	case key == "":
 		if first := j.firstWithOtherKeys(); first != nil {
 			j.add(Warning, hint,
-				"the recovery key may be missing: backup %s was encrypted to a key that does not open new backups", first.ID)
+				"new backups may not be encrypted to the recovery key: backup %s was encrypted to a key that cannot decrypt new "+
+					"backups", first.ID)
 		}
 	case !slices.Contains(j.Keys.Recipients, key):
-		j.add(Danger, hint, "the recovery key is not a recipient: it does not open new backups")
+		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
-			"the recovery key does not open the newest backup, %s in the store %s", b.ID, j.Restore.Store)
-		j.setBrief("the recovery key does not open the newest backup")
+			"the recovery key cannot decrypt the newest backup, %s in the store %s", b.ID, j.Restore.Store)
+		j.setBrief("the recovery key cannot decrypt the newest backup")
 	}
 }
 

@@ -36,7 +36,7 @@ func TestDamageInALog_long(t *testing.T) {
 	middle, end := c.SegmentOf(third), c.SegmentOf(last)
 	verify := []string{"snapshot", "verify", "now"}
 	provable := func(revision int64) string {
-		return fmt.Sprintf("the newest moment that can be proven: --rev %d\n", revision)
+		return fmt.Sprintf("the newest verifiable moment is --rev %d\n", revision)
 	}
 
 	for name, damage := range map[string]struct {

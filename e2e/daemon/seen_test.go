@@ -222,7 +222,7 @@ func TestDaemonInterfaces(t *testing.T) {
 		t.Errorf("%d backups after %[3]s, %[2]d before", got, before, time.Since(began))
 	}
 	out, err := exec.CommandContext(t.Context(), e2etest.Tool("etcdha"), "daemon", "--once=prune", "--config="+s.file).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "cp-1 is active: the daemon runs it by itself") {
+	if err == nil || !strings.Contains(string(out), "cp-1 is active: the active daemon runs this job itself") {
 		t.Errorf("prune while the daemon runs: %v\n%s", err, out)
 	}
 

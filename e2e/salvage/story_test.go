@@ -224,7 +224,8 @@ func TestEtcdHasRunWithoutTheEndOfItsWAL(t *testing.T) {
 	c.kill()
 
 	file := filepath.Join(t.TempDir(), "salvaged.db")
-	prints(t, 0, "restore salvage --out="+file+" "+c.dirs[0], "it has writes that the WAL lacks", fmt.Sprint("Everything up to revision ", c.revision()))
+	prints(t, 0, "restore salvage --out="+file+" "+c.dirs[0], "the db contains writes that the WAL lacks",
+		fmt.Sprint("Everything up to revision ", c.revision()))
 	if !e2etest.KeysIn(t, file)["/only-in-the-db"] {
 		t.Error("the write is lost")
 	}

@@ -30,10 +30,11 @@ func TestCompareRestored(t *testing.T) {
 		is   Cluster
 		want []string // verdict, name and a part of the detail of every check that does not match
 	}{
-		"untouched":          {Cluster{Members: three, revision: bump + 1000, keys: 500, leases: 7}, nil},
-		"in use":             {Cluster{Members: three, revision: bump + 1040, keys: 461}, nil},
-		"keys are missing":   {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 7}, []string{"mismatch keys 100 are missing"}},
-		"leases have ended":  {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 6}, []string{"not-comparable keys 100 are missing, as leases have ended"}},
+		"untouched":        {Cluster{Members: three, revision: bump + 1000, keys: 500, leases: 7}, nil},
+		"in use":           {Cluster{Members: three, revision: bump + 1040, keys: 461}, nil},
+		"keys are missing": {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 7}, []string{"mismatch keys 100 are missing"}},
+		"leases have ended": {Cluster{Members: three, revision: bump + 1040, keys: 400, leases: 6},
+			[]string{"not-comparable keys 100 are missing, because leases have expired"}},
 		"not raised":         {Cluster{Members: three, revision: 1010, keys: 500}, []string{"mismatch revision restore again with --kubernetes"}},
 		"another cluster":    {Cluster{Members: three, revision: 12, keys: 500}, []string{"mismatch revision was not restored from it"}},
 		"a member is down":   {Cluster{Members: observed(t, "m1 leader\nm2\nm3 stopped"), revision: bump + 1000, keys: 500}, []string{"mismatch voters 2 of 3 healthy"}},
@@ -65,7 +66,8 @@ func TestMissingNodes(t *testing.T) {
 	nodes := []Node{{"never", time.Time{}}, {"old", now.Add(-6 * time.Hour)}, {"back", now.Add(-9 * time.Second)}}
 	for n, want := range map[int]string{
 		0: "",
-		2: "no node has come back yet. When the kube-apiservers have served for 5 minutes, see which are gone:\n    etcdha restore check ID",
+		2: "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    etcdha " +
+			"restore check ID",
 		3: "2 of 3 nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node never old",
 	} {
 		if got := MissingNodes(nodes[:n], now, "etcdha restore check ID"); got != want {

@@ -58,7 +58,7 @@ func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 		check.Detail += ": this cluster was not restored from it"
 	case was.Kubernetes && revision < max(was.highest, was.revision+raised):
 		check.Verdict = snapshot.Mismatch
-		check.Detail += ": it was not raised, so controllers and kubelets miss changes; restore again with --kubernetes"
+		check.Detail += ": the revision was not bumped, so controllers and kubelets miss changes; restore again with --kubernetes"
 	}
 	return check
 }
@@ -73,7 +73,7 @@ func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 		check.Detail += fmt.Sprintf(": %d are missing", missing)
 		switch {
 		case was.leases != nil && is.leases < *was.leases:
-			check.Detail += ", as leases have ended and their keys were deleted"
+			check.Detail += ", because leases have expired and their keys were deleted"
 		case was.Kubernetes:
 			check.Verdict = snapshot.Mismatch
 		}
@@ -100,6 +100,7 @@ func checkAlarms(o *membership.Observation) snapshot.Check {
 		types = append(types, string(a.Type))
 	}
 	check.Verdict = snapshot.Mismatch
-	check.Detail = strings.Join(slices.Compact(types), ",") + ", possibly inherited from the snapshot: etcdha member status says what to do"
+	check.Detail = strings.Join(slices.Compact(types),
+		",") + ", possibly inherited from the snapshot; for next steps, run etcdha member status"
 	return check
 }

@@ -70,7 +70,7 @@ func MissingNodes(nodes []Node, now time.Time, again string) string {
 	case 0:
 		return ""
 	case len(nodes):
-		return "no node has come back yet. When the kube-apiservers have served for 5 minutes, see which are gone:\n    " + again
+		return "no node has come back yet. After the kube-apiservers have run for 5 minutes, check which nodes are missing:\n    " + again
 	}
 	return fmt.Sprintf("%d of %d nodes have not come back. Start their kubelets, or, if they are gone for good:\n    kubectl delete node %s", len(names), len(nodes), strings.Join(names, " "))
 }

@@ -153,7 +153,8 @@ func (c *client) missing(ctx context.Context, cluster *throwaway.Cluster, certai
 	}
 	for key, revision := range missing {
 		if revision <= certain {
-			return 0, fail.Verificationf("%d of %d acknowledged writes are lost, %q of revision %d among them", len(missing), len(c.acknowledged), key, revision)
+			return 0, fail.Verificationf("%d of %d acknowledged writes are lost, including %q at revision %d", len(missing),
+				len(c.acknowledged), key, revision)
 		}
 	}
 	return len(missing), nil

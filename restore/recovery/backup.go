@@ -213,24 +213,26 @@ func (v *View) checkBackup() error {
 	b := v.Backup
 	switch {
 	case !b.Opens:
-		return fail.WithHint(fail.Usagef("backup %s is encrypted, and none of the provided keys opens it", b.ID),
-			"--identity FILE with one of these keys: %s\nif the recovery key was replaced, give the newest one", strings.Join(b.Keys, ", "))
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, and none of the provided keys can decrypt it", b.ID),
+			"pass --identity FILE with one of these keys: %s\nif the recovery key was replaced, use the newest recovery key",
+			strings.Join(b.Keys, ", "))
 	case v.Revision == 0 && b.Unavailable != "":
 		return fail.WithHint(fmt.Errorf("a backup that is newer than %s is unavailable: %s", b.ID, b.Unavailable),
 			"repeat the command; if the store does not recover, --rev %d skips that backup", b.Log.Revision)
 	case v.Revision == 0 && b.Log.Damage != "":
 		return fail.WithHint(fail.Verificationf("the changes after backup %s cannot all be restored: %s", b.ID, b.Log.Damage),
-			"the newest moment that can be proven is %s: --rev %d", clock(b.Log.Until), b.Log.Revision)
+			"the newest verifiable moment is %s: --rev %d", clock(b.Log.Until), b.Log.Revision)
 	case v.Revision != b.Revision && b.Log.Unread != "":
 		return fail.WithHint(fmt.Errorf("read the changes after backup %s: %s", b.ID, b.Log.Unread),
-			"repeat the command; if the store does not recover, --rev %d restores the backup without them", b.Revision)
+			"repeat the command; if the store does not recover, --rev %d restores the backup without the later changes", b.Revision)
 	case v.Revision == 0 && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
 		return fail.WithHint(fail.Unsafef("the changes after backup %s may include a loss of data: %s", b.ID, b.Log.Suspicion),
 			"choose a moment from --rev %d (the backup) to --rev %d (the last change); "+
 				"etcdha snapshot log shows what happened between them", b.Revision, b.Log.Revision)
 	case v.Revision != 0 && (v.Revision < b.Revision || v.Revision > b.Log.Revision):
-		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its change log have the revisions from %d to %d", v.Revision, b.ID, b.Revision, b.Log.Revision),
-			"omit --rev for the newest one; for an older one, see etcdha restore --help")
+		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its change log cover only the revisions from %d to %d", v.Revision,
+			b.ID, b.Revision, b.Log.Revision),
+			"omit --rev to restore the newest revision; for an older revision, see etcdha restore --help")
 	}
 	return b.ContentErr
 }

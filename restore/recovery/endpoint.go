@@ -51,7 +51,7 @@ func (e Endpoint) fails() bool { return e.State == EndpointDown || e.State == En
 func (e Endpoint) String() string {
 	switch name := "The controlPlaneEndpoint " + e.Address; e.State {
 	case EndpointUnknown:
-		return "It is not known whether the controlPlaneEndpoint answers: " + e.Reason
+		return "Cannot check the controlPlaneEndpoint: " + e.Reason
 	case EndpointDown:
 		return name + " does not answer: " + e.Reason
 	case EndpointServes:
@@ -122,7 +122,8 @@ func (v *View) EndpointTasks(e Endpoint) []Task {
 		why := "Users and nodes do not reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check it"
 		return []Task{{Why: why, Command: v.checkAgain()}}
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
-		why := "Only " + names(ready) + " has tried it, and some load balancers do not let a host reach itself. Check it on another machine"
+		why := "Only " + names(ready) + " has tried the endpoint, and some load balancers do not let a host reach itself. Check the " +
+			"endpoint from another machine"
 		return []Task{{Why: why, Command: "kubectl get --raw=/readyz"}}
 	}
 	return nil

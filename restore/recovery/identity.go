@@ -25,7 +25,7 @@ func (v *View) checkHosts() error {
 		for _, b := range v.Hosts[i+1:] {
 			if why := v.difference(a, b); why != "" {
 				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters, with %s:\n  %s\n  %s", why, a.identity(), b.identity()),
-					"name the hosts of only one cluster with --hosts; if the address of a member now belongs to the other cluster: "+
+					"list the hosts of only one cluster in --hosts\nif a member's address now belongs to the other cluster, add "+
 						"--gone ADDRESS")
 			}
 		}
@@ -97,8 +97,8 @@ func (v *View) CheckStore() error {
 		return v.checkBackup()
 	}
 	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters, with %s:\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
-		"use the --store and --cluster of these hosts, or use --config /dev/null without a store; "+
-			"to restore that backup on new hosts: --target FILE")
+		"use the --store and --cluster of these hosts, or use --config /dev/null without a store\nto restore that backup on new hosts, "+
+			"add --target FILE")
 }
 
 // strangerToBackup returns a host that shows that the backup is of another cluster, and how.
@@ -159,7 +159,7 @@ func (v *View) checkRebuiltCAs() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the rebuilt cluster, but the backup contains the old CAs", names(rebuilt)),
-		"run there, and repeat the command: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
+		"before you retry, save and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {
@@ -168,7 +168,8 @@ func (v *View) rivalError(s *source, rival *Host) error {
 		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
 	return fail.WithHint(fail.Unsafef("%s has a cluster with objects of its own, which a recovery would replace:\n  %s\n  %s", rival.Name, rival.identity(), source),
-		"to replace the first with the second, and lose its objects: --replace %s\nto keep the first: %s", rival.state().Fingerprint(), keep)
+		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
+		rival.state().Fingerprint(), keep)
 }
 
 func (h *Host) identity() string {

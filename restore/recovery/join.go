@@ -107,5 +107,5 @@ func (v *View) checkRemovable(m dbfile.Member, s *source) error {
 		return fmt.Errorf("etcd cannot add a member while %s is down", m.Name)
 	}
 	return fail.WithHint(fmt.Errorf("etcd cannot add a member while %s is down", m.Name),
-		"bring it back or, if it will never start again: --gone %s", text.Quote(m.Name))
+		"start that member; if it is permanently lost, add --gone %s", text.Quote(m.Name))
 }

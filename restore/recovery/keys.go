@@ -21,7 +21,7 @@ func (v *View) checkKeys(s *source) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the rollback could take the API down: %v", lacking),
-		"%s\nthen repeat the command; to go back without the key, first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
+		"%s\nthen repeat the command; to roll back without the key, first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }
 
 // MissingKeys returns warnings about keys that the restored objects need. For a plan without steps, they are about a loss of all disks.
@@ -51,7 +51,7 @@ func (v *View) keysLackedByHosts(c *Content) (err error) {
 			if u.Name == kubernetes.Identity {
 				lack = "lacks the provider"
 			} else if on[0].APIServer.Keys[u.Name] != nil {
-				lack = "has another key under the name"
+				lack = "has a different key named"
 			}
 			err = errors.Join(err, fmt.Errorf("kube-apiserver on %s %s %s (%s)", names(on), lack, u.Name, text.Count(u.Objects, "object")))
 			hints = append(hints, v.howToAdd(u, on[0].APIServer.KeysFile))
@@ -73,7 +73,7 @@ func (v *View) howToAdd(u kubernetes.KeyUse, file string) string {
 	return add + "to print the key: etcdha restore files " + v.Backup.ID + " --print " + text.Quote(u.File)
 }
 
-const inOtherBackup = "a backup taken while the key was in use may contain it: etcdha restore files ID --print "
+const inOtherBackup = "look for the key in a backup from the time when it was in use: etcdha restore files ID --print "
 
 // keysLackedByBackup names the keys that a new host does not get from the kept files. c may be nil.
 func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
@@ -91,7 +91,7 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	err := fmt.Errorf("a new host needs %s, which backup %s does not keep", strings.Join(keys, " and "), v.Backup.ID)
+	err := fmt.Errorf("a new host needs %s, which backup %s does not include", strings.Join(keys, " and "), v.Backup.ID)
 	if isTrial {
 		return fail.WithHint(err, installer.KeepKeys)
 	}

@@ -23,7 +23,7 @@ func TestPlanComparesKeys(t *testing.T) {
 	}{
 		"rotated out":     {up, true, kept, rotated, "^the rollback .* m2 lacks the key aescbc:k1 .*files backup --print /old.yaml"},
 		"not kept either": {up, true, unkept, rotated, "^the rollback .*files ID --print /keys.yaml"},
-		"name reused":     {up, true, kept, other, "^the rollback .* another key under the name aescbc:k1"},
+		"name reused":     {up, true, kept, other, "^the rollback .* a different key named aescbc:k1"},
 		"key added":       {up, true, kept, same, fine},
 		"unknown host":    {up, true, kept, nil, fine},
 		"unknown key":     {up, true, unkept, other, fine},

@@ -93,7 +93,7 @@ func (h *Host) checkRoom(size int64) error {
 	}
 	if need := size + size/16 + wal; h.Free < need {
 		return fail.WithHint(fmt.Errorf("%s has %s free, and the data need %s", h.Name, humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(need))),
-			"free space on the disk of %s; earlier recoveries leave old data there, as member.*", h.Etcd.DataDir)
+			"free up space on the disk of %s; earlier recoveries leave old data in member.* directories", h.Etcd.DataDir)
 	}
 	return nil
 }

@@ -47,7 +47,8 @@ func (v *View) Tasks() (all []Task) {
 			"After etcd has exited", Command: "etcdha recover"})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
-		all = append(all, Task{Why: h.Name + " is not a node of the control plane. To make it one, as in docs/control-plane-nodes.md", Command: "kubeadm join --control-plane ..."})
+		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see " +
+			"docs/control-plane-nodes.md)", Command: "kubeadm join --control-plane ..."})
 	}
 	if v.lacksBackup(&s) {
 		all = append(all, Task{"No backup of the restored cluster was taken. Take one", v.saveByHand(), true})

@@ -53,13 +53,14 @@ func (v *View) lostError(s *source) error {
 		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s, and %w", names(s.hosts), ErrNoData),
 			"specify the backup store: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
 	}
-	return fail.WithHint(fmt.Errorf("no host that was reached has data of the cluster, and %w", ErrNoData),
-		"specify the backup store: --store URL; and all hosts of the control plane: --hosts cp1,cp2,cp3")
+	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
+		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3")
 }
 
 // takeWhatIsLeft is the hint for data that give no exact state.
 func takeWhatIsLeft(h *Host) string {
-	return fmt.Sprintf("take what is left on %s, as in docs/restore.md#salvage: etcdha restore salvage %s --accept-missing --out salvaged.db",
+	return fmt.Sprintf("salvage the remaining data on %s (see docs/restore.md#salvage): etcdha restore salvage %s --accept-missing "+
+		"--out salvaged.db",
 		h.Name, text.Quote(h.Etcd.DataDir))
 }
 
@@ -116,7 +117,8 @@ func (v *View) restore(s *source) (*Step, error) {
 
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
-		return fail.WithHint(errors.New("the restored data were lost again"), "see what the hosts have now: etcdha recover --dry-run")
+		return fail.WithHint(errors.New("the restored data were lost again"),
+			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
 	err := v.checkAllSeen()
 	for _, h := range v.where(func(h *Host) bool { return h.Unprepared != nil }) {
@@ -145,11 +147,12 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 		err = cmp.Or(err, unfit)
 	}
 	if err == nil && len(group) > 0 {
-		return nil, fail.WithHint(fail.Usagef("no host of etcd can read backup %s: %s", v.Backup.ID, cmp.Or(group[0].BackupErr, "they have older ones")),
+		return nil, fail.WithHint(fail.Usagef("no etcd host can read backup %s: %s", v.Backup.ID,
+			cmp.Or(group[0].BackupErr, "they have older ones")),
 			"a directory store must be on one of the hosts: copy the directory there")
 	}
 	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member was reached"),
-		"name them: --hosts cp1,cp2,cp3; or name new hosts: --target FILE"))
+		"specify the voters' hosts with --hosts cp1,cp2,cp3, or new hosts with --target FILE"))
 }
 
 // stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.

@@ -52,7 +52,7 @@ func TestSituations(t *testing.T) {
 		"a rebuilt cluster":              {"founded used", nil, "m1 has a cluster with objects of its own"},
 		"a rebuilt cluster, stopped":     {"founded used off", nil, "m1 has a cluster with objects of its own"},
 		"a rebuilt cluster, on request":  {"founded used", func(v *View) { v.Replace = []string{v.Hosts[0].state().Fingerprint()} }, "etcdha restore backup "},
-		"empty clusters":                 {"founded bare, founded bare, founded", (*View).loseStore, "no host that was reached has data"},
+		"empty clusters":                 {"founded bare, founded bare, founded", (*View).loseStore, "no reachable host has"},
 		"a client that is refused":       {"whole, empty, empty", func(v *View) { v.Hosts[1].Etcd.ClientErr = &remote.Failure{Message: "bad certificate"} }, "m2: bad certificate"},
 		"a member that runs is not gone": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Answers); v.Gone = []string{"m1"} }, "the etcd of m1 runs"},
 		"one round of questions":         {"whole, empty, empty", func(v *View) { v.loseLogin(0, Blocked); v.LoseAfter = time.Time{} }, "add: --gone m1 --lose-after 2026-02-02T00:00:00Z"},
@@ -72,8 +72,9 @@ func TestSituations(t *testing.T) {
 			d := v.Hosts[0].Etcd.Data
 			d.Members, d.Removed = d.Members[:1], 1
 		}, "etcdha host start etcd\netcdha host start apiserver\netcdha snapshot save"},
-		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil }, "run there at once"},
-		"a full disk for the WAL":            {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},
+		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil },
+			"save the data immediately on that host"},
+		"a full disk for the WAL": {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},
 		"a rebuilt cluster with new CAs": {"founded used", func(v *View) {
 			v.Replace, v.Backup.Files = []string{v.Hosts[0].state().Fingerprint()}, true
 			v.Backup.Content.KubernetesCAs, v.Hosts[0].KubernetesCAs = []string{"old"}, []string{"new"}
@@ -97,7 +98,7 @@ func TestSituations(t *testing.T) {
 		"an unavailable backup": {"empty", func(v *View) {
 			v.Backup.Unavailable = "503"
 		}, "is unavailable: 503: repeat the command; if the store does not recover, --rev 500"},
-		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys opens it"},
+		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
 		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "etcdha host start apiserver\netcdha restore check backup\n"},
 		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
 		"a copy of the store without the log": {"empty, empty", func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 }, "--rev 700 --set-aside --name=m2"},
@@ -158,9 +159,9 @@ func TestCapturedChangesComeBack(t *testing.T) {
 	}{
 		{"empty", whole, 0, "etcdha restore backup --rev 700 .*--lose-after 2026-03-03T"},
 		{"empty", whole, 650, "etcdha restore backup --rev 650 .*--lose-after 2026-02-02T"},
-		{"empty", whole, 701, "have the revisions from 500 to 700"},
-		{"empty", whole, 499, "have the revisions from 500 to 700"},
-		{"empty", damaged, 0, "segment 9 is missing: the newest moment that can be proven is 2026-03-03 00:00:00 UTC: --rev 700"},
+		{"empty", whole, 701, "cover only the revisions from 500 to 700"},
+		{"empty", whole, 499, "cover only the revisions from 500 to 700"},
+		{"empty", damaged, 0, "segment 9 is missing: the newest verifiable moment is 2026-03-03 00:00:00 UTC: --rev 700"},
 		{"empty", damaged, 700, "etcdha restore backup --rev 700 "},
 		{"empty", damaged, 500, "etcdha restore backup --set-aside"},
 		{"empty", unread, 0, "read the changes after backup backup: 503: repeat the command;"},

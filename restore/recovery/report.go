@@ -46,7 +46,7 @@ func (v *View) Faults() (all []error) {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
 		}
 		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
-			all = append(all, fail.WithHint(fmt.Errorf("%s: data that were set aside are ignored: %s", h.Name, strings.Join(old, ", ")),
+			all = append(all, fail.WithHint(fmt.Errorf("%s: ignoring data that were set aside: %s", h.Name, strings.Join(old, ", ")),
 				"if these are the newest data, stop etcd and rename the directory back"))
 		}
 		for _, c := range h.Certificates {
@@ -133,13 +133,13 @@ func (v *View) Diagnosis() string {
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:
-		return fmt.Sprintf("No majority with sound data was found. What is left is on %s.", names(s.hosts)) + store
+		return fmt.Sprintf("Too few members have intact data to form a majority. What is left is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
 		return fmt.Sprintf("No exact state can be recovered from %s. The store has %s.", names(s.hosts), v.Stored())
 	case len(s.hosts) > 0:
 		return fmt.Sprintf("The store has newer data than %s: %s.", names(s.hosts), v.Stored())
 	case len(v.missing(&s)) > 0:
-		return "The hosts that were reached do not have the data of the cluster. The store has " + v.Stored() + "."
+		return "No reachable host has the cluster's data. The store has " + v.Stored() + "."
 	}
 	return "No host has the data of the cluster. The store has " + v.Stored() + "."
 }

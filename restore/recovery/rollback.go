@@ -146,8 +146,8 @@ func (v *View) checkCanSave() error {
 	if !v.lacksSaveKey() {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("--at takes new backups, but a key that protects the existing backups is missing"),
-		"give --encrypt-to and --sign-key as for a backup, or run this on a host with the configuration and its keys")
+	return fail.WithHint(fail.Usagef("a rollback with --at takes new backups, but the key to encrypt or sign them is missing"),
+		"pass the --encrypt-to and --sign-key that you use for backups, or run this on a host with the configuration and its keys")
 }
 
 // checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
@@ -155,8 +155,8 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
 		if isRepeated && !v.replaces(s.state) {
-			return fail.WithHint(fail.Unsafef("the cluster has already gone back to %s, at %s", last.At, clock(last.Ended)),
-				"nothing was changed; to go back again, and lose the writes since then, add: --replace %s\n"+
+			return fail.WithHint(fail.Unsafef("the cluster was already rolled back to %s, at %s", last.At, clock(last.Ended)),
+				"nothing was changed; to roll back again and lose all writes since the last rollback, add: --replace %s\n"+
 					"to bring back missing members, omit --at", s.state.Fingerprint())
 		}
 	}
@@ -184,7 +184,8 @@ func (v *View) checkNotReplaced(s *source) error {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
 			return fail.WithHint(fail.Unsafef("the newest available data were superseded by the rollback to %s", last.At),
-				"give the store with the backups since %s; or go back again: --at %s\nto use these data, remove %s on each host",
+				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the superseded data "+
+					"anyway, remove %s on each host",
 				clock(last.Ended), last.At, RollbackFile)
 		}
 	}
@@ -206,11 +207,12 @@ func (v *View) goBack(s *source) (*Step, error) {
 		step, err := v.start(s)
 		return cmp.Or(stopped, step), err
 	case s.way == salvages && !isSaved:
-		hint := "first run this command without --at, and then with it"
+		hint := "first run this command without --at to recover the cluster, then repeat it with --at"
 		if v.checkNoRollback(s) != nil {
-			hint = "remove " + RosterFile + " on each host; then run this command without --at, and then with it"
+			hint = "remove " + RosterFile + " on each host; then run this command twice: first without --at, then with --at"
 		}
-		return nil, fail.WithHint(fail.Unsafef("no majority has sound data, so the current state cannot be backed up"), "%s", hint)
+		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up: too few members have intact data to form a "+
+			"majority"), "%s", hint)
 	}
 	past := source{way: s.way, state: new(*s.state)}
 	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
@@ -230,8 +232,9 @@ func (v *View) isPresentSaved(s *source) bool {
 func (v *View) savePresent(s *source) (*Step, error) {
 	on := v.savers(s)
 	if len(on) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("no host with a serving etcd reads the store, so the current state cannot be backed up"),
-			"first run this command without --at, and then with it")
+		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up: no host has both a working etcd and access to "+
+			"the store"),
+			"first run this command without --at to recover the cluster, then repeat it with --at")
 	}
 	return newStep(SavePresent, on[:1], func(h *Host) []remote.Command {
 		return []remote.Command{etcdha("recover save", v.saveArgs(h)...)}

@@ -41,12 +41,12 @@ func TestRollbackPlans(t *testing.T) {
 		"a lost majority":    {"whole off, empty, empty", nil, "first run this command without --at"},
 		"a rebuilt cluster":  {"founded used", nil, "objects of its own"},
 		"an alarm":           {"whole", func(v *View) { v.Hosts[0].Etcd.Alarm = "NOSPACE" }, "etcdha restore backup "},
-		"no recipient":       {"whole", func(v *View) { v.Backup.Keys = []string{"age1"} }, "give --encrypt-to"},
+		"no recipient":       {"whole", func(v *View) { v.Backup.Keys = []string{"age1"} }, "pass the --encrypt-to"},
 		"a host is off":      {"whole, whole, whole", func(v *View) { v.loseLogin(2, Blocked) }, "add: --gone m3\n"},
 		"no login":           {"whole, whole, whole", func(v *View) { v.loseLogin(2, Answers) }, "the etcd of m3 runs"},
 		"a limit of loss":    {"whole", func(v *View) { v.LoseAfter = installed.AddDate(1, 0, 0) }, "add: --lose-after"},
 		"a raised revision":  {"whole", func(v *View) { v.Hosts[0].Etcd.Serving.Revision = 2e9 }, "--bump-revision=3000000000"},
-		"a voter lacks room": {"whole, whole, whole", func(v *View) { v.Hosts[2].Free = 0 }, "healthy voters: m3 has 0 B free.*: free space"},
+		"a voter lacks room": {"whole, whole, whole", func(v *View) { v.Hosts[2].Free = 0 }, "healthy voters: m3 has 0 B free.*: free up space"},
 		"down, without room": {"whole off, whole off", func(v *View) { v.Hosts[1].Free = 0 }, "healthy voters: m2"},
 		"lost, without room": {"whole, whole, empty", func(v *View) { v.Hosts[2].Free = 0 }, "etcdha restore backup "},
 		"no change log": {"whole", func(v *View) {
@@ -168,7 +168,7 @@ func TestReplacedDataDoNotComeBackUnasked(t *testing.T) {
 	_, err := m.goBack(t.Context(), Rollback{At: "noon"})
 	expect.NoError(t, err)
 	m.view.Hosts[0].Etcd.Data, m.view.Hosts[0].Etcd.Serving = nil, nil
-	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err), "go back again: --at noon") {
+	if _, err := m.recover(t.Context()); !strings.Contains(fail.Hint(err), "roll back again with --at noon") {
 		t.Fatal(err)
 	}
 	_, err = m.goBack(t.Context(), Rollback{At: "noon"})
@@ -180,7 +180,7 @@ func TestAnUnfinishedRollbackIsNotRepeatedWithoutItsRoster(t *testing.T) {
 		m := &model{view: world("whole, whole"), during: interruptAt(k)}
 		_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
 		expect.NoError(t, m.SetRoster(t.Context(), nil))
-		if _, err := m.goBack(t.Context(), Rollback{At: "noon"}); !strings.Contains(fmt.Sprint(err), "has already gone back") {
+		if _, err := m.goBack(t.Context(), Rollback{At: "noon"}); !strings.Contains(fmt.Sprint(err), "was already rolled back") {
 			t.Errorf("%s: %v", k, err)
 		}
 	}

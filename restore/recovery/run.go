@@ -213,7 +213,8 @@ func (r *Recovery) lostSince(ctx context.Context, v *View) error {
 	if len(lost) == 0 {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("%s: %w", names(lost), remote.ErrDisconnected), "repeat the command, if possible when that host is back")
+	return fail.WithHint(fmt.Errorf("%s: %w", names(lost), remote.ErrDisconnected),
+		"repeat the command, preferably after that host is reachable again")
 }
 
 // survives reports whether the recovery goes on after a failure on a host.
@@ -232,7 +233,8 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 		r.skipped = append(r.skipped, k)
 		return isOptional
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
-		r.failed[h.Destination] = fail.WithHint(err, "its data are sound, so a restore would not help; on its host: etcdha host log etcd")
+		r.failed[h.Destination] = fail.WithHint(err,
+			"the member's data are intact, so a restore would not help; check the log on its host: etcdha host log etcd")
 		return true
 	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the others may still join
 		r.failed[h.Destination] = err
@@ -248,7 +250,7 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
 		if r.attempts[key]++; r.attempts[key] > maxStarts {
-			errs[i] = r.withLogs(ctx, fmt.Errorf("the step is still needed after %d attempts", maxStarts), step.Kind, h)
+			errs[i] = r.withLogs(ctx, fmt.Errorf("the step has had no lasting effect after %d attempts", maxStarts), step.Kind, h)
 			continue
 		}
 		running.Go(func() { printed[i], errs[i] = r.Executor.Run(ctx, step, h, limit) })
@@ -278,7 +280,8 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 
 // withLogs adds the end of the logs of the program that a step is about.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
-	program, hint := "etcd", "the data of a running etcd are not checked: run etcdha host stop etcd on its host, and repeat the command"
+	program, hint := "etcd",
+		"recover cannot check a member's data while etcd runs: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
 		program, hint = "apiserver", "to see more of the log, run on its host: etcdha host log apiserver"
 	}

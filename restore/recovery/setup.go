@@ -63,14 +63,15 @@ func (v *View) certify(s *source) (*Step, error) {
 		hasCAs := h.Kubeadm.Authorities || h.Kubeadm.CA && s.state.isExternal()
 		switch {
 		case s.state.isExternal() && h.Etcd.Service == "":
-			return nil, fail.WithHint(fail.Unsafef("nothing on %s starts etcd, and kubeadm does not set up an external etcd", h.Name),
-				"install etcd there as on the old hosts, with the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
+			return nil, fail.WithHint(fail.Unsafef("%s has no unit or manifest that starts etcd, and kubeadm does not set up an "+
+				"external etcd", h.Name),
+				"install etcd on that host with the old settings and the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
 			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and cannot read a backup with kubeadm's settings", h.Name),
-				"give a --store that it can read; or leave it out with --gone %s, and add it later with kubeadm join", h.Name)
+				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
 		case !v.Backup.mayKeepCAs() && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
-				"copy the old certificatesDir to the same path there: with new CAs, all nodes and service accounts are refused\n"+
+				"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
 					"if %s is not the certificatesDir, make it a link to that directory", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
@@ -107,7 +108,8 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 func setUpEtcd(on []*Host) (*Step, error) {
 	for _, h := range on {
 		if !h.Kubeadm.Program || !h.Kubeadm.Authorities {
-			return nil, fail.WithHint(fail.Unsafef("nothing on %s starts its etcd", h.Name), "write its unit or manifest as on another host, and repeat the command")
+			return nil, fail.WithHint(fail.Unsafef("%s has no unit or manifest that starts etcd", h.Name),
+				"create etcd's unit or manifest, using another host as a model, and repeat the command")
 		}
 	}
 	return newStep(SetUpEtcd, on, func(h *Host) []remote.Command {

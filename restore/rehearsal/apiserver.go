@@ -29,7 +29,7 @@ func (o *Options) checkEncryption(values *dbfile.Values) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("the snapshot has values that kube-apiserver has encrypted, by %s", strings.Join(slices.Sorted(maps.Keys(values.Encrypted)), ", ")),
-		"give --encryption-config FILE, with the file of kube-apiserver's --encryption-provider-config")
+		"pass kube-apiserver's --encryption-provider-config file as --encryption-config FILE")
 }
 
 func (s *stages) runAPI(ctx context.Context) error {
@@ -116,7 +116,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 			return "", explainList(t, err)
 		}
 		if n != types[t] {
-			return "", fmt.Errorf("%s: the API serves %d, the snapshot has %d", t, n, types[t])
+			return "", fmt.Errorf("%s: the API serves %d objects, but the snapshot has %d", t, n, types[t])
 		}
 		total += n
 		served++
@@ -131,7 +131,7 @@ func byName(t, u objects.Type) int { return cmp.Compare(t.String(), u.String()) 
 func (a *kubeAPI) checkUnserved(ctx context.Context, t objects.Type) error {
 	err := a.get(ctx, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/"+url.PathEscape(t.String()), new(struct{}))
 	if err == nil {
-		return fmt.Errorf("%s: the API does not serve them, although the snapshot has their definition", t)
+		return fmt.Errorf("%s: the API does not serve this resource, although the snapshot contains its CRD", t)
 	}
 	if isNotFound(err) {
 		return nil

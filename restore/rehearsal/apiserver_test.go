@@ -79,7 +79,8 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 	t.Run("one is missing", func(t *testing.T) {
 		s := newStage(t, 1)
 		s.serves(answers(pods-1, 1))
-		if detail, _ := s.mustFailAt(snap, "objects"); detail != fmt.Sprintf("pods: the API serves %d, the snapshot has %d", pods-1, pods) {
+		detail, _ := s.mustFailAt(snap, "objects")
+		if detail != fmt.Sprintf("pods: the API serves %d objects, but the snapshot has %d", pods-1, pods) {
 			t.Errorf("detail %q", detail)
 		}
 	})
@@ -98,8 +99,8 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 		s := newStage(t, 1)
 		without["/apis/apiextensions.k8s.io/v1/customresourcedefinitions/leases.coordination.k8s.io"] = struct{}{}
 		s.serves(without)
-		if detail, _ := s.mustFailAt(snap,
-			"objects"); detail != "leases.coordination.k8s.io: the API does not serve them, although the snapshot has their definition" {
+		detail, _ := s.mustFailAt(snap, "objects")
+		if detail != "leases.coordination.k8s.io: the API does not serve this resource, although the snapshot contains its CRD" {
 			t.Errorf("detail %q", detail)
 		}
 	})

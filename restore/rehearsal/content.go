@@ -29,7 +29,8 @@ func (s *stages) content(ctx context.Context) (string, error) {
 			return "", s.explain(i, err)
 		}
 		if got != want {
-			return "", fmt.Errorf("%s holds %d keys, the snapshot %d, or their content differs", s.cluster.Members[i].Name, got.keys, want.keys)
+			return "", fmt.Errorf("the content of %s (%d keys) differs from the snapshot (%d keys)", s.cluster.Members[i].Name,
+				got.keys, want.keys)
 		}
 	}
 	return fmt.Sprintf("%s equal on all %d", text.Count(want.keys, "key"), len(s.clients)), nil

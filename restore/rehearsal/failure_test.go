@@ -47,13 +47,13 @@ func TestDifferenceFailsItsStage(t *testing.T) {
 		detail     string
 	}{
 		{"bytes of the snapshot", verified(t, damaged, good, good), false, "restore", "SHA-256 of the snapshot is "},
-		{"a lease", verified(t, good, dbtest.Alter(t, good, withLease(0x18, 3600)), good), false, "leases", "lease 18 of 3600 s is missing"},
+		{"a lease", verified(t, good, dbtest.Alter(t, good, withLease(0x18, 3600)), good), false, "leases", "lease 18 (TTL 3600 s) is missing"},
 		{"the HashKV that is said of it", wrong, true, "hash", atRevision},
 		{"the HashKV of a history that was never compacted", wrongUncompacted, false, "hash", atRevision},
 		{"a value, unknown to what is said of it", verified(t, outside, good, good), false, "hash", atRevision},
 		{"a value in the sample", verified(t, everywhere, good, everywhere), false, "keys", `key "/registry/pods/`},
 		{"a value beside the sample", verified(t, outside, good, outside), true, "bumped content",
-			fmt.Sprintf("m1 holds %[1]d keys, the snapshot %[1]d, or their content differs", podCount-2+1)},
+			fmt.Sprintf("the content of m1 (%[1]d keys) differs from the snapshot (%[1]d keys)", podCount-2+1)},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -61,7 +61,7 @@ func TestAGoodSnapshotPassesEveryStage(t *testing.T) {
 				"leases":         "present: 1 of 1",
 				"alarms":         "none",
 				"hash":           fmt.Sprintf("HashKV %08x at revision %d on all %d", snap.Report.HashKV, revision, members),
-				"keys":           "keys read back equal: 4, prefixes: 2",
+				"keys":           "keys that match the snapshot: 4, prefixes: 2",
 				"write":          fmt.Sprintf("committed at revision %d", revision+1),
 				"bumped content": fmt.Sprintf("%d keys equal on all %d", podCount-2+1, members),
 				"bumped history": fmt.Sprintf("compacted up to revision %d", revision+1_000_000_000),
@@ -101,17 +101,18 @@ func TestInheritedState(t *testing.T) {
 		{"authentication", same(t, dbtest.Alter(t, good, withAuth)), map[string]string{"write": "committed at revision "}},
 		{"a history that was never compacted", same(t, good), map[string]string{"hash": "HashKV "}},
 		{"nothing at all", same(t, dbtest.Alter(t, good, empty)), map[string]string{
-			"leases": "present: 0 of 0", "keys": "keys read back equal: 0, prefixes: 0", "write": "committed at revision 2",
+			"leases": "present: 0 of 0", "keys": "keys that match the snapshot: 0, prefixes: 0", "write": "committed at revision 2",
 			"bumped content": "0 keys equal",
 		}},
 		{"the mark of an earlier restore with a bump", same(t, dbtest.Alter(t, good, withBump)), map[string]string{
 			"hash": "HashKV ", "write": fmt.Sprintf("committed at revision %d", bumped+1), "bumped content": fmt.Sprintf("%d keys equal", podCount-2+1),
 		}},
 		{"keys that were all deleted", same(t, newDeserted(t, false)), map[string]string{
-			"keys": "keys read back equal: 2, prefixes: 1", "write": "committed at revision 5", "bumped content": "0 keys equal", "hash": "HashKV ",
+			"keys": "keys that match the snapshot: 2, prefixes: 1", "write": "committed at revision 5",
+			"bumped content": "0 keys equal", "hash": "HashKV ",
 		}},
 		{"keys that were all deleted, compacted to the end", same(t, newDeserted(t, true)), map[string]string{
-			"keys": "keys read back equal: 2, prefixes: 1", "write": "committed at revision 5", "hash": "HashKV ",
+			"keys": "keys that match the snapshot: 2, prefixes: 1", "write": "committed at revision 5", "hash": "HashKV ",
 		}},
 		{"a lease that has run out", verified(t, good, dbtest.Alter(t, good, withLease(0x18, 1)), good), map[string]string{
 			"leases": "1 present, 1 expired as expected",

@@ -99,7 +99,7 @@ func (s *stages) keys(ctx context.Context) (string, error) {
 			n++
 		}
 	}
-	return fmt.Sprintf("keys read back equal: %d, prefixes: %d", n, len(sampled)), nil
+	return fmt.Sprintf("keys that match the snapshot: %d, prefixes: %d", n, len(sampled)), nil
 }
 
 func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want) error {
@@ -117,7 +117,8 @@ func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want)
 	case !w.alive && len(resp.Kvs) == 0:
 		return nil
 	case w.alive != (len(resp.Kvs) == 1):
-		return fmt.Errorf("key %q: %d values, alive in the snapshot: %t", key, len(resp.Kvs), w.alive)
+		return fmt.Errorf("key %q: etcd returned %d values, which contradicts the snapshot (key exists there: %t)", key,
+			len(resp.Kvs), w.alive)
 	}
 	kv := resp.Kvs[0]
 	if sha256.Sum256(kv.Value) != w.sum || kv.ModRevision != w.kv.ModRevision || kv.CreateRevision != w.kv.CreateRevision ||

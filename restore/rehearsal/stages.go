@@ -110,7 +110,7 @@ func (s *stages) restore(ctx context.Context) (string, error) {
 	if err := atOnce(len(others), func(i int) error { return restore.CopyMember(ctx, members[0].DataDir, s.options(others[i])) }); err != nil {
 		return "", ofHost(err)
 	}
-	return fmt.Sprintf("members: %d, from a db that was written once and verified", len(members)), nil
+	return fmt.Sprintf("members: %d, restored from one verified db", len(members)), nil
 }
 
 func (s *stages) options(m *throwaway.Server) restore.Options {
@@ -174,7 +174,7 @@ func (s *stages) leases(ctx context.Context) (string, error) {
 		case time.Duration(cmp.Or(l.RemainingTTL, l.TTL))*time.Second <= age:
 			expired++
 		default:
-			return fmt.Errorf("lease %x of %d s is missing", l.ID, l.TTL)
+			return fmt.Errorf("lease %x (TTL %d s) is missing", l.ID, l.TTL)
 		}
 		return nil
 	})
@@ -219,7 +219,7 @@ func (s *stages) compareHash(ctx context.Context, i int, client *clientv3.Client
 		return s.explain(i, err)
 	}
 	if resp.Header.Revision < revision {
-		return fmt.Errorf("%s is at revision %d, the snapshot at %d", name, resp.Header.Revision, revision)
+		return fmt.Errorf("%s is at revision %d, but the snapshot is at %d", name, resp.Header.Revision, revision)
 	}
 	want := report.HashKV
 	// A member returns -1 before its first compaction.
@@ -255,7 +255,8 @@ func (s *stages) read(ctx context.Context) (string, error) {
 			return "", s.explain(i, err)
 		}
 		if resp.Header.Revision < s.revision {
-			return "", fmt.Errorf("%s reads at revision %d, the restore is at %d", s.cluster.Members[i].Name, resp.Header.Revision, s.revision)
+			return "", fmt.Errorf("%s serves reads at revision %d, but was restored to revision %d", s.cluster.Members[i].Name,
+				resp.Header.Revision, s.revision)
 		}
 	}
 	return "linearizable through every member", nil

@@ -35,7 +35,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	remove := func() { _ = os.Remove(path) }
 	remove() // of a follower that was killed
 	defer remove()
-	if err := diskspace.Check(string(f.dir), b.DB.Size+b.DB.Size/8, "a standby needs room for two dbs"); err != nil {
+	if err := diskspace.Check(string(f.dir), b.DB.Size+b.DB.Size/8, "a standby needs disk space for two copies of the db"); err != nil {
 		return err
 	}
 	state, err := fetch(ctx, f.catalog, b, path)
@@ -55,7 +55,8 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	case d.state.Lineage != old.Lineage:
 		f.Log.Warn("the standby follows a new lineage of the cluster", "lineage", d.state.Lineage, "before", old.Lineage)
 	case d.state.Revision < old.Revision:
-		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log lead only to revision %d", b.ID, d.state.Revision)), d.close())
+		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log reach only revision %d", b.ID,
+			d.state.Revision)), d.close())
 	}
 	if err := f.place(ctx, d, path); err != nil {
 		return errors.Join(err, d.close())

@@ -74,7 +74,7 @@ func (f *follower) report(ctx context.Context, failure error) {
 	case failure == nil:
 		f.Log.Info("the standby follows again", "revision", s.Revision)
 	default:
-		f.Log.Warn("the standby is not up to date, or is not proven", "error", failure, "hint", fail.Hint(failure))
+		f.Log.Warn("the standby is not up to date, or could not be verified", "error", failure, "hint", fail.Hint(failure))
 	}
 	f.warned = problem
 	if !f.hasBackup || f.Now().Before(f.reportAfter) || errors.Is(failure, storage.ErrUnavailable) {
@@ -84,7 +84,7 @@ func (f *follower) report(ctx context.Context, failure error) {
 	f.reportAfter = f.Now().Add(reportEvery)
 	err := f.store(ctx, Report{Format: snapshot.Format, Name: f.Name, Time: f.Now().UTC(), Revision: s.Revision, Complete: s.Complete, Problem: problem})
 	if err != nil && isFirst {
-		f.Log.Info("the page of the first site does not show this standby: its report cannot be stored", "error", err)
+		f.Log.Info("cannot store the standby's report, so the primary site's status page will not show this standby", "error", err)
 	}
 }
 

@@ -34,7 +34,7 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	s := f.state()
 	if f.db != nil && s.Cluster != n.Catalog.Cluster {
 		err := fail.Usagef("%s is the standby of cluster %s, not of %s", f.dir, s.Cluster, n.Catalog.Cluster)
-		return nil, fail.WithHint(err, "give another --data-dir, or remove that directory")
+		return nil, fail.WithHint(err, "use a different --data-dir, or remove that directory")
 	}
 	f.doubt = n.Doubt
 	switch hasFailed = hasFailed || f.catalog == nil; {

@@ -71,7 +71,7 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 		return State{}, err
 	}
 	if !m.fits(d.state) {
-		return State{}, errors.Join(fmt.Errorf("it has advanced to revision %d", d.state.Revision), d.close())
+		return State{}, errors.Join(fmt.Errorf("the standby has already advanced to revision %d", d.state.Revision), d.close())
 	}
 	return m.replay(ctx, d)
 }
@@ -93,10 +93,10 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			return State{}, err
 		}
 		if first = cmp.Or(first, err); i+1 < len(m.bases) && errors.Is(err, fail.ErrVerification) {
-			m.warn("a backup is damaged: using the one before it, and more of the change log", err)
+			m.warn("a backup is damaged: replaying the change log from the previous backup instead", err)
 		}
 	}
-	return State{}, fmt.Errorf("the change log continues no other backup: %w", first)
+	return State{}, fmt.Errorf("no other backup can serve as a base for the change log: %w", first)
 }
 
 // replay applies the log to a db up to the moment, and closes the db.

@@ -147,7 +147,7 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("the change log and backup %s have different changes at revision %d: the history of the cluster went back", d.state.Backup, r.Revision),
-		"give the id of the backup to use it without the change log")
+		"to use the backup without the change log, specify its id")
 }
 
 // note applies what is true at the end of a segment.
@@ -202,7 +202,7 @@ func (s *State) check() error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
-		"if the damage is in that member rather than the change log, use restore --skip-hash-check. From the store, "+provenHint, s.Proven)
+		"if the member is damaged rather than the change log, use restore --skip-hash-check\nin the store, "+provenHint, s.Proven)
 }
 
-const provenHint = "the newest moment that can be proven: --rev %d"
+const provenHint = "the newest verifiable moment is --rev %d"

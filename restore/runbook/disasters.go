@@ -31,7 +31,7 @@ func (c *Cluster) Disasters() []Disaster {
 
 func (c *Cluster) stopped() Disaster {
 	when := "Start every etcd. As soon as a majority runs, the cluster is back, and nothing is lost. " +
-		"If etcdha member status names a certificate that has expired, first follow its instructions to renew the certificate. " +
+		"If etcdha member status reports an expired certificate, first follow its instructions to renew the certificate. " +
 		"If a member does not start, its log says why"
 	if len(c.Members) > 2 {
 		when += ": fix that cause. Replace it as a lost member only if its data are damaged"
@@ -86,7 +86,7 @@ func (c *Cluster) corrupt() Disaster {
 }
 
 func (c *Cluster) quorumLost() Disaster {
-	when := "The members that are left have newer data than any backup. One of them starts a new cluster, which the others join."
+	when := "The surviving members have newer data than any backup. One of them starts a new cluster, which the others join."
 	if len(c.Members) == 1 {
 		when = "It has newer data than any backup."
 	}
@@ -105,7 +105,8 @@ func (c *Cluster) quorumLost() Disaster {
 
 // stopAll returns the steps that stop everything.
 func (c *Cluster) stopAll() []Step {
-	stopped := Step{Note: "Without data, etcd may have started as a cluster of its own.", On: RunningMembers, Commands: c.Etcd.Stop}
+	stopped := Step{Note: "If its data directory was empty, etcd may have bootstrapped a separate cluster.", On: RunningMembers,
+		Commands: c.Etcd.Stop}
 	if len(c.Members) == 1 {
 		stopped.Note, stopped.On = "", OneMember
 	}
@@ -156,8 +157,8 @@ func (c *Cluster) dataLost() Disaster {
 const (
 	// newest names the end of the log, or the newest backup if nothing was captured. Only one host restores it, so that all get the same moment.
 	newest    = `now --cluster="$LINEAGE"`
-	ifDamaged = "If the log of these changes is damaged, the restore prints the newest moment that can be proven: " +
-		"add that --rev to each command with the argument now."
+	ifDamaged = "If the change log is damaged, the restore prints a --rev flag for the newest verifiable moment. Add that flag to each " +
+		"command that uses `now`."
 )
 
 // lineage sets the lineage for the commands that follow. If the store has several, no live cluster is there to choose one.
@@ -179,7 +180,7 @@ func (c *Cluster) namespaceDeleted() Disaster {
 			"For an older deletion, " + fromStore + " " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"` + c.storeFlags}},
-			{Note: "Take the revision from the line that says deleted.", On: OneAPIServer, Commands: c.withKubectl(
+			{Note: "Use the revision of the line marked `deleted`.", On: OneAPIServer, Commands: c.withKubectl(
 				aRevision,
 				`kubectl wait --for=delete "namespace/$NAMESPACE" --timeout=5m`,
 				`etcdha snapshot extract now.db --before "$REVISION" -n "$NAMESPACE"`+c.storeFlags+` | kubectl apply --server-side -f -`,
@@ -191,7 +192,8 @@ func (c *Cluster) namespaceDeleted() Disaster {
 
 // removeNow is a step of its own, because the pipe before it can hide a failure.
 var removeNow = Step{
-	Note: "When everything is back, remove the file: it has every Secret.", On: OneAPIServer, Commands: []string{"rm -f now.db"},
+	Note: "When the objects are restored, remove the file, because it contains every Secret.", On: OneAPIServer,
+	Commands: []string{"rm -f now.db"},
 }
 
 const (
@@ -221,7 +223,7 @@ func (c *Cluster) changed() Disaster {
 		When:  "Stop the job first. Objects that the job created are kept. " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{saveNow, "etcdha snapshot log now.db --since 15m"}},
-			{Note: "Take the revision from the job's first change. Good changes after that are undone, too. " + jobBeforeLog,
+			{Note: "Use the revision of the job's first change. Legitimate changes after that revision are also undone. " + jobBeforeLog,
 				On: OneAPIServer, Commands: c.withKubectl(
 					aRevision,
 				)},
@@ -237,7 +239,7 @@ func (c *Cluster) changed() Disaster {
 }
 
 func (c *Cluster) overwritten() Disaster {
-	when := "The whole cluster goes back to the last good minute. Put that minute into AT, in UTC. " +
+	when := "This rolls back the whole cluster. Set AT to the last minute before the bad changes, in UTC. " +
 		"The command needs ssh to the other hosts. It shows what will change, asks for confirmation, " +
 		"and prints a command that undoes the rollback. " +
 		"Without ssh, take a backup, and follow docs/restore.md of etcdha with restore --at."
@@ -255,7 +257,7 @@ func (c *Cluster) overwritten() Disaster {
 
 // typedKeys asks for each recipient of the backup, whose manifest has only their fingerprints.
 func (c *Cluster) typedKeys() (request string, commands []string, flags string) {
-	request, names := "Put the public key of your backups into RECIPIENT.", []string{"RECIPIENT"}
+	request, names := "Set RECIPIENT to the public key that encrypts your backups.", []string{"RECIPIENT"}
 	if n := len(c.Backup.Recipients); n > 1 {
 		request, names = fmt.Sprintf("Your backups have %d public keys: put each into one of the RECIPIENT variables.", n), nil
 		for i := range n {

@@ -17,7 +17,8 @@ func (c *Cluster) hostsLost() Disaster {
 		Title: "All hosts of etcd are lost, and there are new ones",
 		When: "These steps restore the newest backup on the first new host, with the changes that were captured after it. " +
 			"The other hosts then join. " + ifDamaged +
-			" etcdha snapshot list shows the newest BACKUP and, if there are several lineages, its LINEAGE as a heading. " +
+			" Find the newest BACKUP with etcdha snapshot list. If there are several lineages, the heading above that backup is its " +
+			"LINEAGE. " +
 			"Each host needs etcdha, and the settings for the store from above. " +
 			"Set ADDRESS and FIRST to the address of the first host.",
 	}
@@ -35,9 +36,9 @@ func (c *Cluster) hostsLost() Disaster {
 	}
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod { // kubeadm writes no manifest for another etcd
 		if !c.Backup.Files {
-			d.When += " The backup has no keys of the cluster. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
-				"(by default " + kubeadm.PKI + ") of the first new host, and the configuration of encryption at rest " +
-				"to its place. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
+			d.When += " The backup does not include the cluster's keys. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
+				"(by default " + kubeadm.PKI + ") of the first new host. Also copy the encryption-at-rest configuration to its old " +
+				"path. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."
 		}
 		d.Steps = []Step{
 			{On: FirstNew, Commands: append(first, c.restore(newest))},
@@ -47,7 +48,7 @@ func (c *Cluster) hostsLost() Disaster {
 					"Its settings come from the restored data, so the old controlPlaneEndpoint must point at this host.", On: FirstNew,
 				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
-			{Note: "This prints the line with which the other hosts join.", On: FirstNew, Commands: []string{printJoin}},
+			{Note: "This prints the join command for the other hosts.", On: FirstNew, Commands: []string{printJoin}},
 			{
 				Note: "Each host adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
 					"Add --patches if that file has patches.", On: OtherNew,
@@ -56,12 +57,13 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
-	d.When += " Each host also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd, " +
-		"even if certificatesDir differs: " +
-		"the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them there as " +
+	d.When += " Each host also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd. This applies even if " +
+		"certificatesDir differs, because the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them " +
+		"there as " +
 		"ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {
-		d.When += " The kube-apiservers on the lost hosts are lost, too: new ones need their manifest or unit, and their certificates, first."
+		d.When += " The kube-apiservers on the lost hosts must be replaced too. First install a manifest or unit and certificates for " +
+			"each new kube-apiserver."
 	}
 	restore := c.restore(newest, flag("render", c.Etcd.Form), "--out="+c.Etcd.File)
 	firstURL := c.clientURL("$FIRST")
@@ -84,7 +86,7 @@ func (c *Cluster) withService(d Disaster) Disaster {
 	if len(c.Backup.Recipients) > 0 {
 		line += " --recovery-key=FILE"
 	}
-	d.When += " If the service of etcdha was lost too, end with this on the first new host: " + line + " --hosts=OTHERS"
+	d.When += " If the etcdha service was lost too, finish by running this on the first new host: " + line + " --hosts=OTHERS"
 	return d
 }
 

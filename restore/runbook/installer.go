@@ -27,7 +27,8 @@ func (c *Cluster) installerDisasters() []Disaster {
 	}
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
 	all = append(all, Disaster{
-		Title: "Quorum is lost for good, and data are left", When: "Use the host with the newest data, which etcdha member status names. Writes that only lost members had are gone.",
+		Title: "Quorum is lost for good, and data are left", When: "Use the host with the newest data, as shown by etcdha member " +
+			"status. Writes that reached only the lost members cannot be recovered.",
 		Steps: c.installerRestore(NewestMember, salvage, getSnapshot("salvaged.db"), "rm salvaged.db"),
 	})
 	if c.Backup != nil {
@@ -42,7 +43,8 @@ func (c *Cluster) installerDisasters() []Disaster {
 func (c *Cluster) installerDataLost() Disaster {
 	d := Disaster{
 		Title: "All data are lost",
-		When: "Everything after the newest moment in the store is lost. For an earlier one, add --at TIME to snapshot get. On new hosts, first install " +
+		When: "Everything after the newest moment in the store is lost. To restore an earlier moment, add --at TIME to snapshot get. " +
+			"On new hosts, first install " +
 			c.Installer.Name + " as before, and do not start it.",
 	}
 	ofLineage := ` --cluster="$LINEAGE"` + c.storeFlags

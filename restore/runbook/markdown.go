@@ -19,7 +19,8 @@ import (
 func (c *Cluster) Write(to io.Writer) error {
 	w := new(strings.Builder)
 	fmt.Fprintf(w, "# Recovery of the cluster %s\n\n", plain(c.Name))
-	fmt.Fprintf(w, "Written on %s by etcdha %s. Write it again when members, addresses or stores change.\n\n", c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
+	fmt.Fprintf(w, "Written on %s by etcdha %s. Regenerate this runbook when members, addresses or stores change.\n\n",
+		c.Written.UTC().Format("2006-01-02 15:04 MST"), plain(c.Version))
 	c.writeFacts(w)
 	disasters := c.Disasters()
 	if c.Installer == nil {
@@ -75,7 +76,7 @@ func (c *Cluster) writeFacts(w io.Writer) {
 		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n", plain(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
 	}
 	if len(b.Recipients) > 0 {
-		fmt.Fprintf(w, "- backups are encrypted; any one of these keys opens them: %s\n", plain(strings.Join(b.Recipients, ", ")))
+		fmt.Fprintf(w, "- backups are encrypted; any one of these keys decrypts them: %s\n", plain(strings.Join(b.Recipients, ", ")))
 	}
 }
 
@@ -103,7 +104,8 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		}
 	}
 	if len(c.valuesOf("STORE")) > 1 {
-		fmt.Fprint(w, "    # if the stores have different credentials: copy the configuration to /etc/etcdha, with the secrets that it names\n")
+		fmt.Fprint(w, "    # if the stores have different credentials: copy the configuration to /etc/etcdha, with the secret files "+
+			"that it refers to\n")
 	}
 	if slices.ContainsFunc(c.Connection, func(s string) bool { return strings.HasPrefix(s, "ETCDCTL_USER=") }) {
 		fmt.Fprint(w, "    # and the password of this user: ETCDHA_PASSWORD\n")

@@ -40,5 +40,5 @@ func (c *Cluster) tryRestore(source string) Step {
 	if c.Kubernetes {
 		line += " --kubernetes --apiserver-stopped"
 	}
-	return Step{Note: "This changes nothing. It fails if etcd is too old for the backup.", On: OneMember, Commands: []string{line}}
+	return Step{Note: "This check changes nothing. It fails if etcd is too old for the backup.", On: OneMember, Commands: []string{line}}
 }

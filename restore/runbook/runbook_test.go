@@ -98,7 +98,7 @@ func TestLostHostsWithoutKubeadm(t *testing.T) {
 		typed += strings.Join(step.Commands, "\n") + "\n"
 	}
 	if strings.Contains(typed, "kubeadm") || !strings.HasSuffix(typed, "\netcdha apiserver rewire --from-members --topology external --yes\n") ||
-		!strings.Contains(d.When, "new ones need their manifest or unit") {
+		!strings.Contains(d.When, "First install a manifest or unit") {
 		t.Errorf("%s\n%s", d.When, typed)
 	}
 }

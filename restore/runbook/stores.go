@@ -84,7 +84,8 @@ func (c *Cluster) judge() string {
 
 // chooseLineage returns the steps that set LINEAGE.
 func (c *Cluster) chooseLineage() []Step {
-	const note = "If the list has several lineages, take the heading above the newest backup of this cluster, not of a clone. It was:"
+	const note = "If the list has several lineages, use the heading above this cluster's newest backup, and ignore clones. When this " +
+		"runbook was written, the lineage was:"
 	return []Step{
 		{On: OneMember, Commands: []string{"etcdha snapshot list" + c.storeFlags}},
 		{Note: note, On: OneMember, Commands: []string{c.lineage()}},

@@ -164,7 +164,8 @@ func (b *base) write(ctx context.Context, h *history, to *builder) error {
 		}
 	}
 	if count != b.check.count {
-		return fail.WithHint(fail.Verificationf("%s has changed since it was checked", b.check.file.name), "copy the directory to a sound disk, and salvage the copy")
+		return fail.WithHint(fail.Verificationf("%s has changed since it was checked", b.check.file.name),
+			"copy the directory to a healthy disk, and salvage the copy")
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func (c *checker) compareWithLog(ctx context.Context) error {
 	last, end := c.anchorsAround(noEnd)
 	isAhead := len(c.anchors) > 1 && last.index > end.index && last.revision == c.logged && !c.unlogged.has(last.revision+1)
 	if c.wrongIndex = isAhead || c.history.contradicts(c.applied()); c.wrongIndex {
-		c.note("it does not match entry %d of the raft log", c.RaftIndex)
+		c.note("the db does not match entry %d of the raft log", c.RaftIndex)
 	}
 	if isAhead {
 		return nil
@@ -212,7 +212,8 @@ func (c *checker) checkEnd(ctx context.Context) error {
 		if c.AuthEnabled || len(c.Alarms) > 0 {
 			c.mayLackEnd = true
 		} else if !c.missing.has(noEnd) {
-			c.contradiction(c.revision+1, noEnd, "it ends at revision %d, and lacks the write of entry %d, which it has applied", c.revision, e.Index)
+			c.contradiction(c.revision+1, noEnd, "the db ends at revision %d and lacks the write of raft entry %d, although that entry "+
+				"is marked as applied", c.revision, e.Index)
 		}
 	})
 }

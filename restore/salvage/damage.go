@@ -53,7 +53,7 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 		d.Etcd = cmp.Or(d.Etcd, saysNoID)
 	}
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
-		d.Err, d.Fatal = errors.New("the last record is torn; it was acknowledged only if the disk has lost synced data"), false
+		d.Err, d.Fatal = errors.New("the last record is torn; no acknowledged write is affected unless the disk lost synced data"), false
 	}
 	return d
 }

@@ -50,14 +50,15 @@ func readLog(dir string, from uint64) *log {
 	}
 	for i, f := range files {
 		if i > 0 && f.number != files[i-1].number+1 {
-			l.lose(Damage{File: f.name, Err: errors.New("the file before it is missing"), Etcd: saysNoSequence, Fatal: true})
+			l.lose(Damage{File: f.name, Err: errors.New("the previous WAL file is missing"), Etcd: saysNoSequence, Fatal: true})
 		}
 		if err := l.readFile(f.name, i == len(files)-1); err != nil {
 			l.lose(Damage{File: f.name, Err: err, Fatal: true})
 		}
 	}
 	if l.last.Index < l.commit {
-		l.lose(Damage{File: dir, Err: fmt.Errorf("it ends at entry %d, but entry %d was committed", l.last.Index, l.commit), Fatal: true})
+		l.lose(Damage{File: dir, Err: fmt.Errorf("the log ends at entry %d, but entry %d was committed", l.last.Index, l.commit),
+			Fatal: true})
 	}
 	return l
 }
@@ -130,7 +131,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	case used > end, end == 0:
 		l.damage = append(l.damage, walDamage(file, end, isLast && !isCut && end > 0))
 	case isCut:
-		return fmt.Errorf("it was cut off at byte %d, or the next file is missing", end)
+		return fmt.Errorf("the file was cut off at byte %d, or the next file is missing", end)
 	}
 	return nil
 }

@@ -52,7 +52,8 @@ func openMember(dir, walDir string) (*Member, error) {
 	files.WAL = cmp.Or(walDir, files.WAL)
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return nil, fail.WithHint(fail.Usagef("%s is a file, not the data directory of a member", dir),
-			"name the directory that has member/ in it, and unpack an archive first; a db without its directory goes to DIR/member/snap/db")
+			"specify the directory that contains member/ (unpack an archive first); if you have only a db file, place it at "+
+				"DIR/member/snap/db")
 	}
 	m := &Member{Dir: dir, files: files, dbs: []*dbFile{openDBFile(files.DB)}, log: new(log)}
 	if m.dbs[0].err == nil {
@@ -61,7 +62,7 @@ func openMember(dir, walDir string) (*Member, error) {
 		if m.lock, err = filelock.Share(files.DB); errors.Is(err, unix.EWOULDBLOCK) {
 			m.close()
 			return nil, fail.WithHint(fail.Unsafef("%s is in use by a running etcd", dir),
-				"stop that etcd first; if it should stay up, take its data with: etcdha snapshot save --emergency FILE")
+				"stop that etcd first; if it must keep running, save its data with: etcdha snapshot save --emergency FILE")
 		}
 	}
 	m.log = readLog(files.WAL, 0)
@@ -86,7 +87,7 @@ func (m *Member) checkAccess(files datadir.Files) error {
 	}
 	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
 		return fail.WithHint(fail.Usagef("%s is not the data directory of a member: it has no db, and there is no raft log in %s", m.Dir, files.WAL),
-			"name the directory that has member/ in it, such as /var/lib/etcd")
+			"specify the directory that contains member/, such as /var/lib/etcd")
 	}
 	return nil
 }
@@ -141,7 +142,7 @@ func (m *Member) describeDB() {
 	if len(db.trees) > 0 {
 		t := db.trees[0]
 		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
-			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("it has writes that the WAL lacks")})
+			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that the WAL lacks")})
 		}
 		m.Applied, m.Revision, d.Err = t.applied(), t.alone.revision, cmp.Or(d.Err, t.err())
 	}
@@ -159,7 +160,7 @@ func (m *Member) describeDB() {
 		d.Etcd = saysBadPages
 	case isBehind:
 		d.Etcd = saysNoSnapshot
-		d.Err = cmp.Or(d.Err, fmt.Errorf("it ends at entry %d, before raft's snapshot of entry %d", m.Applied.Index, m.log.snapshot))
+		d.Err = cmp.Or(d.Err, fmt.Errorf("the db ends at entry %d, before the raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
 	}
 	if d.Err != nil {
 		m.Damage = slices.Insert(m.Damage, 0, d)

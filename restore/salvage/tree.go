@@ -89,7 +89,7 @@ func (f *dbFile) read(ctx context.Context, h *history) error {
 		f.trees = append(f.trees, t)
 	}
 	if f.err == nil && report.RaftIndex == 0 && (report.Records > 0 || len(f.trees) > 0) {
-		f.err = errors.New("it does not say which entry it has applied")
+		f.err = errors.New("the db does not record its last applied raft entry")
 	}
 	return context.Cause(ctx)
 }
@@ -176,7 +176,7 @@ func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, 
 	}
 	c, err := checkRecords(ctx, m, h)
 	if t.lostErr == nil && len(c.donors) > 0 {
-		c.note("it differs from other copies of its records")
+		c.note("the db differs from other copies of its records")
 	}
 	t.alone.err = cmp.Or(t.alone.err, c.err)
 	return c, err

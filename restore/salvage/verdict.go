@@ -177,7 +177,8 @@ func (p *Plan) HasV2Keys() bool {
 func (p *Plan) Err() error {
 	switch {
 	case p.Verdict == Lost:
-		return fail.WithHint(fail.Verificationf("no data are left in %s", p.Members[0].Dir), "name the data directories of more members, or restore a backup")
+		return fail.WithHint(fail.Verificationf("no data are left in %s", p.Members[0].Dir),
+			"specify the data directories of more members, or restore a backup")
 	case p.Verdict == Partial && p.OtherKeys.IsExact() && !p.acceptsPartial:
 		var dirs string
 		for _, m := range p.Members {

@@ -109,7 +109,7 @@ func (p *Plan) checkOutside(dir string) error {
 		}
 		if inside, err := filepath.Rel(source, target); err == nil && filepath.IsLocal(inside) {
 			return fail.WithHint(fail.Usagef("the snapshot would be written into %s, which a salvage must not change", m.Dir),
-				"name a file in another directory")
+				"choose an output file in another directory")
 		}
 	}
 	return nil
@@ -182,7 +182,7 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 		}
 	})
 	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
-		err = p.torn(fmt.Errorf("it has revision %d, and the raft log leads to %d", c.newestPut, m.kv.Rev()))
+		err = p.torn(fmt.Errorf("the db contains revision %d, but replaying the raft log reaches only %d", c.newestPut, m.kv.Rev()))
 	}
 	r.Refused, r.OverQuota = m.refused, m.overQuota
 	return r, err

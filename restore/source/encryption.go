@@ -35,7 +35,7 @@ func (s *Source) checkEncryption(ctx context.Context, v *snapshot.Verification) 
 	var check snapshot.Check
 	switch {
 	case s.Backup.Files == nil:
-		check.Verdict, check.Detail = snapshot.NotAsked, "the backup keeps no files; a new host needs "+nameKeys(uses)
+		check.Verdict, check.Detail = snapshot.NotAsked, "the backup includes no host files; a new host needs "+nameKeys(uses)
 	case isUnknown:
 		check = s.judgeUnreadFiles(ctx, uses)
 	default:
@@ -52,7 +52,7 @@ func (s *Source) judgeUnreadFiles(ctx context.Context, uses []kubernetes.KeyUse)
 			return last.Checks[i]
 		}
 	}
-	detail := "the kept files cannot be read here; a new host needs " + nameKeys(uses)
+	detail := "the host files in the backup cannot be read here; a new host needs " + nameKeys(uses)
 	return snapshot.Check{Verdict: snapshot.NotComparable, Detail: detail, FilesUnread: true}
 }
 
@@ -84,9 +84,9 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 		case u.IsKMS:
 			plugins = append(plugins, "a backup cannot hold the key of the KMS plugin "+key)
 		case u.Differs:
-			lacking = append(lacking, "the kept files have another key under the name "+key)
+			lacking = append(lacking, "the host files in the backup have another key under the name "+key)
 		case u.Unread > 0:
-			lacking = append(lacking, "the kept files lack the key "+key)
+			lacking = append(lacking, "the host files in the backup lack the key "+key)
 		default:
 			proven, decrypted = append(proven, u), decrypted+u.Objects
 		}

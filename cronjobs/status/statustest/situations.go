@@ -27,14 +27,15 @@ func (s Situation) Cluster(name string) status.Cluster {
 // Situations has the healthy cluster, followed by every problem that has to be reported.
 var Situations = []Situation{
 	{"healthy", status.Safe, "can restore to 21 minutes ago", func(*status.Cluster) {}},
-	{"fresh start", status.Warning, "not checked yet", func(c *status.Cluster) {
+	{"fresh start", status.Warning, "not been checked yet", func(c *status.Cluster) {
 		*c = status.Cluster{Name: c.Name, Since: Now.Add(-time.Second), Jobs: []status.Job{{Name: jobname.Snapshot, Schedule: "0 * * * *", Next: Now.Add(time.Second)}},
 			Observation: status.Observation{Stores: []status.Store{{Name: "s3", URL: "s3://backups/etcd"}}}}
 	}},
 	{"no backup", status.Danger, "there is no backup", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = nil })
 	}},
-	{"wrong identity", status.Danger, "no backup can be proven or restored here", func(c *status.Cluster) { c.KeyErr = "identityFiles does not open the backups" }},
+	{"wrong identity", status.Danger, "this host cannot verify or restore any backup",
+		func(c *status.Cluster) { c.KeyErr = "no key in identityFiles can decrypt the backups" }},
 	{"overdue", status.Danger, "the backup is overdue: the newest one is 9 hours old", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) { s.Backups = s.Backups[:len(s.Backups)-9] })
 		failed(c.Job(jobname.Snapshot), "other", "connect to m1: connection refused", "is etcd running?")
@@ -44,13 +45,13 @@ var Situations = []Situation{
 			b.Rung, b.Verified, b.Rehearsed, b.Rehearsal = status.Listed, time.Time{}, time.Time{}, nil
 		})
 	}},
-	{"nothing proves", status.Warning, "no backup was verified again since it was stored", func(c *status.Cluster) {
+	{"nothing proves", status.Warning, "no backup has been re-verified since it was stored", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) {
 			b.Rung, b.Verified, b.Rehearsed, b.Rehearsal = status.Listed, time.Time{}, time.Time{}, nil
 		})
 		c.Jobs = slices.DeleteFunc(c.Jobs, func(j status.Job) bool { return j.Name == jobname.Verify || j.Name == jobname.Rehearse })
 	}},
-	{"proven long ago", status.Warning, "no backup was verified again for 40 days", func(c *status.Cluster) {
+	{"proven long ago", status.Warning, "no backup has been re-verified in the last 40 days", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) {
 			b.Rung, b.Verified, b.Rehearsed = status.Verified, Now.Add(-40*day), time.Time{}
 		})
@@ -71,10 +72,11 @@ var Situations = []Situation{
 			b.Rehearsal[6].Verdict, b.Rehearsal[6].Detail = "mismatch", "m2 has 41 keys less than the snapshot"
 		})
 	}},
-	{"key of Secrets missing", status.Danger, "a new host could not decrypt: the kept files lack the key", func(c *status.Cluster) {
+	{"key of Secrets missing", status.Danger, "a new host could not decrypt: the host files in the backup", func(c *status.Cluster) {
 		b := c.Latest(status.Rehearsed)
 		b.Encryption = status.Stage{
-			Name: "encryption", Verdict: "not-comparable", Detail: "the kept files lack the key aescbc:key2 (31 objects)", LacksKeys: true,
+			Name: "encryption", Verdict: "not-comparable",
+			Detail: "the host files in the backup lack the key aescbc:key2 (31 objects)", LacksKeys: true,
 		}
 		b.Rehearsal = append(b.Rehearsal, b.Encryption)
 	}},
@@ -99,7 +101,7 @@ var Situations = []Situation{
 			{Severity: "warning", Code: "member-down", Member: "m2", Text: "m2 does not answer: connection refused", Remedy: "start it, or: etcdha member replace m2 NEW --peer-urls=URL"},
 		}
 	}},
-	{"one voter", status.Safe, "stops if its one voter fails", func(c *status.Cluster) {
+	{"one voter", status.Safe, "stops if its only voter fails", func(c *status.Cluster) {
 		c.Members, c.Margin = Members(1), 0
 		c.Findings = []status.Finding{{Severity: "notice", Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
 			Remedy: "etcdha member add NAME --peer-urls=URL --wait 10m"}}

@@ -25,7 +25,7 @@ type login struct {
 	holder    remote.Holder
 }
 
-var errDeclaredGone = fail.WithHint(errors.New("it was declared gone"), "stop that etcd for good, or omit its --gone")
+var errDeclaredGone = fail.WithHint(errors.New("it was declared gone"), "stop that etcd permanently, or remove its host from --gone")
 
 // Connect logs in to the hosts that the user has named, and to those of the target. Without any, it begins with this host.
 func (f *Fleet) Connect(ctx context.Context, named []string) error {
@@ -94,7 +94,7 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 
 // login locks a host, and gets its first report. If another connection has the lock, it only sets the holder.
 func (f *Fleet) login(ctx context.Context, l *login) (err error) {
-	defer f.announce(l.Destination, "log in, and look at the host")()
+	defer f.announce(l.Destination, "log in, and inspect the host")()
 	c := &connected{report: l.Host}
 	for _, d := range l.ways {
 		if d.Port == "" && f.IsHere(d.Host) {

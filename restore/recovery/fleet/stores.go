@@ -46,7 +46,7 @@ func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, 
 // save takes a backup to one store, and copies it to the others.
 func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) error {
 	for _, name := range on.MissingFiles {
-		f.Log.Warn("the new backup lacks a file of the configuration", "host", on.Name, "file", name)
+		f.Log.Warn("the new backup lacks a file that the configuration lists", "host", on.Name, "file", name)
 	}
 	if _, err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
 		return err

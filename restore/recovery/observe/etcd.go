@@ -135,7 +135,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	if err != nil {
 		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("its etcd runs, but a connection to %s with %s fails: %w",
 			endpoint, cmp.Or(config.Cert, "no certificate"), err),
-			"nothing is known to be lost; check that this command works on that host: etcdha member status"))
+			"no data loss was detected; check that this command works on that host: etcdha member status"))
 	}
 }
 

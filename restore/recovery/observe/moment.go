@@ -23,9 +23,10 @@ func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*sourc
 	}
 	hint := "this lists all moments: etcdha snapshot list --history"
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
-		hint = "for the last backup before that time, give: --at " + before.Backup.ID + "\nthe change log may have a later moment; " + hint
+		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later " +
+			"moment; " + hint
 	}
-	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup has that moment"), "%s", hint)
+	return nil, fail.WithHint(fail.Usagef("neither the change log nor a backup covers that moment"), "%s", hint)
 }
 
 func timeOf(at string) (_ time.Time, ok bool) {
@@ -43,6 +44,6 @@ func endAt(b *recovery.Backup, choice *source.Choice, at string) {
 	case choice.Moment.Uncaptured.IsZero():
 		b.Log.Until = when
 	default:
-		b.Passed = append(b.Passed, "the last writes before "+at+": the capture did not run then, so their times are not known")
+		b.Passed = append(b.Passed, "the last writes before "+at+": their times are unknown because the capture was not running")
 	}
 }

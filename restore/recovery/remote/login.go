@@ -112,7 +112,8 @@ var machines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 // install copies the program to a host, and runs it there. On a file system with noexec, test -x fails.
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
 	if runtime.GOOS != "linux" || system != "Linux "+machines[runtime.GOARCH] {
-		return nil, fail.WithHint(fmt.Errorf("it lacks %s for %s, and the program here is for %s/%s", p.Version, system, runtime.GOOS, runtime.GOARCH),
+		return nil, fail.WithHint(fmt.Errorf("the host lacks %s for %s, and the local binary is built for %s/%s", p.Version, system,
+			runtime.GOOS, runtime.GOARCH),
 			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
 	}
 	self, err := os.Open(p.File)
@@ -159,9 +160,9 @@ func (d Destination) explain(status, said string) error {
 	case statusMissing:
 		return missingError(system)
 	case statusNoSudo:
-		return fail.WithHint(errors.New(said), "log in as root, or let sudo work there without a password and without requiretty")
+		return fail.WithHint(errors.New(said), "log in as root, or configure passwordless sudo without requiretty on that host")
 	case statusNoExec:
-		return fail.WithHint(fmt.Errorf("etcdha cannot be copied there: %s are full, read-only, or mounted with noexec", copyDirs),
+		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: %s are full, read-only, or mounted with noexec", copyDirs),
 			"install this version there")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login has ended without a message")),
