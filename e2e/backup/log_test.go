@@ -95,7 +95,8 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 	c.isBackedUp()
 
 	_, stderr := c.log(c.at(0))
-	c.says(stderr, "begins after --since: it does not have the changes in between\" from="+c.at(0)+" to="+c.at(2), "the list ends with the newest backup; for later changes, use --now")
+	c.says(stderr, "begins after --since, so earlier changes are not listed\" from="+c.at(0)+" to="+c.at(2),
+		"the list ends with the newest backup; for later changes, use --now")
 	if _, stderr = c.log(c.at(2)); strings.Contains(stderr, "WARN") {
 		t.Errorf("a warning, although the history has everything since minute 2:\n%s", stderr)
 	}
@@ -111,7 +112,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "now.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", file)...)
 	for since, want := range map[string]string{
-		c.at(1): "begins after --since: it does not have the changes in between\" from=" + c.at(1) + " to=" + c.at(2),
+		c.at(1): "begins after --since, so earlier changes are not listed\" from=" + c.at(1) + " to=" + c.at(2),
 		c.at(5): "the snapshot ends before --since\" end=" + c.at(3),
 	} {
 		_, stderr, _ = e2etest.Etcdha(t, "snapshot", "log", file, "--since", since)
@@ -129,7 +130,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, stderr = c.log(c.at(2))
-	c.says(stderr, "a backup cannot be read, and the list may lack its changes\" id="+filepath.Base(backups[1]),
+	c.says(stderr, "a backup cannot be read, so its changes may be missing from the list\" id="+filepath.Base(backups[1]),
 		"the list ends with the newest backup; for later changes, use --now\" id="+filepath.Base(backups[0]))
 }
 

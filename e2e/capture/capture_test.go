@@ -249,7 +249,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	follower = e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	standbyHas(t, site, c.Put("/b", "after the backup of the other cluster"))
 	follower.Kill()
-	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "whose newest backup is older than the standby")
+	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "that lineage's newest backup is older than the standby")
 
 	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", c.Members[0].DataDir}, "in use by a running etcd")
 	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", c.Members[0].DataDir}, "already has a member")

@@ -124,7 +124,7 @@ server: {listen: "unix://`+socket+`"}
 	}
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "list")...), ", locked until ")
 	e2etest.MustEtcdha(t, s.ReadArgs("audit", "--only", "backup-recent")...)
-	s.ExpectFailure(11, []string{"snapshot", "hold", "latest"}, "is only an old version")
+	s.ExpectFailure(11, []string{"snapshot", "hold", "latest"}, "exists only as an old object version")
 	copies := filepath.Join(t.TempDir(), "copies")
 	e2etest.MustEtcdha(t, s.ReadArgs("snapshot", "copy", "--all", "--to", copies)...)
 	e2etest.MustEtcdha(t, e2etest.With(s.OpenFlags, "snapshot", "verify", "latest", "--store", copies)...)

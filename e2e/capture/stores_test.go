@@ -33,7 +33,7 @@ func TestEveryStoreIsRead(t *testing.T) {
 	restores(middle, "--rev", fmt.Sprint(middle))
 	restores(middle, id, "--rev", fmt.Sprint(middle))
 	e2etest.ExpectAll(t, read("snapshot", "list", "--history"), fmt.Sprint("1 to ", last), "restore rehearse now")
-	c.ExpectFailure(0, []string{"restore", id, "--data-dir", t.TempDir(), "--store", first}, "the store has changes after this backup")
+	c.ExpectFailure(0, []string{"restore", id, "--data-dir", t.TempDir(), "--store", first}, "the changes captured after this backup")
 
 	// A sound store with older data does not hide damage.
 	segment := c.SegmentOf(middle)

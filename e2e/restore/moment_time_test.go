@@ -48,7 +48,7 @@ func TestRestoreToAMinute(t *testing.T) {
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", store)...)
 	stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "log", "--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
 	if !regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`).MatchString(stdout) || code != 0 || strings.Contains(stdout, "lost") ||
-		!strings.Contains(stderr, "no backup has the changes in between") {
+		!strings.Contains(stderr, "the list has a gap: no backup contains the changes in this period") {
 		t.Errorf("exit %d of the log over two backups:\n%s%s", code, stdout, stderr)
 	}
 
@@ -64,7 +64,8 @@ func TestRestoreToAMinute(t *testing.T) {
 		t.Errorf("the history does not match %q:\n%s", want, list)
 	}
 	_, stderr, code = e2etest.Etcdha(t, "restore", "--at", at(-time.Minute), store, "--data-dir", filepath.Join(t.TempDir(), "data"))
-	if want := "the nearest moments are --at " + at(10*time.Second) + ", and the backup before it: @" + at(-time.Minute); code != 2 || !strings.Contains(stderr, want) {
+	if want := "use --at " + at(10*time.Second) + " for the earliest moment, or replace --at with " +
+		"@" + at(-time.Minute); code != 2 || !strings.Contains(stderr, want) {
 		t.Errorf("exit %d, no hint %q:\n%s", code, want, stderr)
 	}
 	_, stderr, code = e2etest.Etcdha(t, "restore", "--at", time.Now().Add(time.Hour).Format(time.RFC3339), store, "--data-dir", filepath.Join(t.TempDir(), "data"))

@@ -67,7 +67,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	e2etest.MustEtcdha(t, "snapshot", "save", "--store", store, "--cluster=default", "--endpoints", strings.Join(endpoints, ","))
 	restored := regexp.MustCompile(`compared with (\S+)`).FindStringSubmatch(stdout)[1]
 	_, stderr, code := e2etest.Etcdha(t, check...)
-	if code != 2 || !strings.Contains(stderr, "is a backup of this cluster itself") || !strings.Contains(stderr, "give the id of the backup that was restored") {
+	if code != 2 || !strings.Contains(stderr, "was taken from this cluster") || !strings.Contains(stderr,
+		"give the id of the backup that was restored") {
 		t.Errorf("exit %d for a backup of the new cluster:\n%s", code, stderr)
 	}
 	check[2] = restored
@@ -107,7 +108,8 @@ func TestOldFlagsStartARestoredMember(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := runIn(t, dir, e2etest.Tool("etcdha"), "restore", "s.db", "--name=old", "--initial-cluster=old="+peer, "--initial-advertise-peer-urls="+peer, "--data-dir=etcd")
-	if !strings.Contains(out, "the old units and manifests start the members unchanged, if their --data-dir is "+filepath.Join(dir, "etcd")) || strings.Contains(out, "--initial-cluster-state") {
+	if !strings.Contains(out, "reuse the old units and manifests if their --data-dir is "+filepath.Join(dir,
+		"etcd")) || strings.Contains(out, "--initial-cluster-state") {
 		t.Errorf("the restore prints:\n%s", out)
 	}
 	wal := filepath.Join(dir, "wal")

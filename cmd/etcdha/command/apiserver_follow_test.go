@@ -74,7 +74,7 @@ func TestAgentUsage(t *testing.T) {
 		kind error
 		text string
 	}{
-		"follow --period 0":                           {fail.ErrUsage, "--interval 0s: a time such as 5m is needed"},
+		"follow --period 0":                           {fail.ErrUsage, "--interval 0s: expected a duration such as 5m"},
 		"follow --file /etc/kubernetes/kubeadm.yaml":  {fail.ErrUsage, "does not say how its apiserver is started"},
 		"follow --file /etc/kubernetes/none.yaml":     {fail.ErrUsage, "open /etc/kubernetes/none.yaml: "},
 		"follow --file /etc/kubernetes/apiserver.env": {fail.ErrUsage, "does not say how its apiserver is started"},

@@ -55,7 +55,8 @@ etcdha completion fish > ~/.config/fish/completions/etcdha.fish`,
 					return err
 				}
 			default:
-				return fail.WithHint(fail.Usagef("no completion for shell %q: bash, zsh or fish", shell), "source <(etcdha completion bash)")
+				return fail.WithHint(fail.Usagef("no completion for shell %q: use bash, zsh or fish", shell),
+					"source <(etcdha completion bash)")
 			}
 			_, err := fmt.Fprint(console.DataWriter(c.App.Writer), script)
 			return err

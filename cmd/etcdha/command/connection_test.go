@@ -50,7 +50,8 @@ func TestEndpoints(t *testing.T) {
 		{name: "a password", flags: "--endpoints=https://127.0.0.1:1,https://root:hunter2@127.0.0.1:2", wrong: "--endpoints: a URL must not hold a password"},
 		{name: "a password without a scheme", variables: "ETCDCTL_ENDPOINTS=root:hunter2@127.0.0.1:2", wrong: "--endpoints: a URL must not hold a password"},
 		{name: "a password in a broken URL", flags: "--endpoints=https://root:hunter%2@127.0.0.1:2", wrong: "--endpoints: a URL must not hold a password"},
-		{name: "a variable of version 2", variables: "ETCDCTL_ENDPOINT=https://10.0.0.1:2379", wrong: "ETCDCTL_ENDPOINT is not a variable of etcdctl 3"},
+		{name: "a variable of version 2", variables: "ETCDCTL_ENDPOINT=https://10.0.0.1:2379",
+			wrong: "ETCDCTL_ENDPOINT is not an etcdctl v3 variable"},
 		{name: "the same beside ours", variables: "ETCDCTL_PEERS=10.0.0.1:2379 ETCDCTL_ENDPOINTS=http://127.0.0.1:1", want: here},
 		{name: "other variables", variables: "ETCDCTL_API=3 ETCDCTL_DISCOVERY_SRV_NAME=events ETCDHA_S3_ENDPOINT=https://s3.example", want: []string{host.DefaultEndpoint}},
 	} {

@@ -67,7 +67,8 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 	if want := endpoints[0] + ", 0, 0\n" + endpoints[1] + ", 0, 0\n"; stdout.String() != want {
 		t.Errorf("printed\n%s, expected\n%s", &stdout, want)
 	}
-	if members[3].asked.Load() != 0 || !strings.Contains(stderr.String(), endpoints[3]+" (not asked: "+endpoints[2]+" may still be hashing)\n") {
+	if members[3].asked.Load() != 0 || !strings.Contains(stderr.String(),
+		endpoints[3]+" (skipped: "+endpoints[2]+" may still be hashing)\n") {
 		t.Errorf("the last one was asked %d times:\n%s", members[3].asked.Load(), &stderr)
 	}
 }

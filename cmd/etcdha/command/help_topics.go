@@ -22,8 +22,8 @@ etcdha member status --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \
 			Description: `On a host of a control plane, root needs none of these flags. etcdha uses the settings of
 the local apiserver, or else connects to the local etcd.
 
-Each flag has two variables, such as ETCDHA_CACERT and etcdctl's ETCDCTL_CACERT for
---cacert.`,
+Each flag can be set through two environment variables, such as ETCDHA_CACERT and etcdctl's
+ETCDCTL_CACERT for --cacert.`,
 			Flags: option.WithoutSettings(new(option.Connection).Flags()),
 		},
 		{
@@ -37,7 +37,8 @@ etcdha snapshot verify latest --store /var/backups/etcd --identity key.txt`,
 Commands that read backups take --identity and --verify-key. Keep the private key in a safe
 place outside the cluster.
 
-Each flag has a variable, such as ETCDHA_IDENTITY for --identity.`,
+Each flag can be set through an environment variable, such as ETCDHA_IDENTITY for
+--identity.`,
 			Flags: slices.Concat(option.WithoutSettings(new(option.Seal).KeyFlags()), new(option.Store).KeyFlags()),
 		},
 	}

@@ -26,7 +26,7 @@ import (
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "apiserver",
-		Usage:  "keep --etcd-servers of kube-apiservers up to date with the members",
+		Usage:  "keep each kube-apiserver's --etcd-servers in sync with the etcd members",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			apiserverShowCommand(), rewireCommand(), rollbackCommand(), kubeadmCommand(), followCommand(), installCommand(),
@@ -49,7 +49,7 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	names, err := etcdservers.Find(host.Root)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("find the file of the apiserver: %w", err)
+		return "", fmt.Errorf("find the apiserver's manifest or unit: %w", err)
 	case len(names) == 0:
 		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.Name)
 	case len(names) > 1:
@@ -66,7 +66,8 @@ func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File
 	}
 	f, err = host.ReadServers(name)
 	if err == nil && len(f.Args) == 0 {
-		err = fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", name), "give its manifest or unit as --file")
+		err = fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", name),
+			"pass the apiserver's manifest or unit with --file")
 	}
 	return name, f, err
 }
@@ -104,7 +105,8 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 			Action:      cmdline.Positive("wait"),
 			Usage:       "`TIME` to wait for the apiserver to become ready before the old file is restored",
 		},
-		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"), Usage: "`COMMAND` for sh -c that restarts the apiserver (default: systemctl for a unit, none for a manifest, which kubelet watches)"},
+		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"),
+			Usage: "shell `COMMAND` that restarts the apiserver (default: systemctl for a unit; kubelet restarts a static pod by itself)"},
 		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},
 		o.kubeconfig.Flag("used to update kubeadm's configuration in the cluster too"),
 	}
@@ -136,14 +138,15 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 	command := f.Restart
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
-		return nil, fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", f.Path), "%s", o.orOffline("give the unit that uses it as --file"))
+		return nil, fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", f.Path), "%s",
+			o.orOffline("use --file to name the systemd unit that reads this file"))
 	case o.restartCommand != "":
 		command = o.restartCommand
 	case f.Form == etcdservers.StaticPod, f.Form == etcdservers.KubeadmConfig:
 		return nil, nil
 	case command == "":
 		return nil, fail.WithHint(fail.Usagef("%s does not say how to restart its apiserver", f.Path),
-			"%s", o.orOffline("give the unit that uses it as --file, or --restart-command"))
+			"%s", o.orOffline("use --file to name the systemd unit that reads this file, or pass --restart-command"))
 	}
 	return func(ctx context.Context) error {
 		if err := cmdline.RunShell(ctx, command, nil, c.Stderr); err != nil {

@@ -31,7 +31,7 @@ func followCommand() *cli.Command {
 	o := new(followOptions)
 	return &cli.Command{
 		Name:      "follow",
-		Usage:     "run an agent that keeps the apiserver of this host up to date with the members",
+		Usage:     "run an agent that keeps this host's apiserver in sync with the etcd members",
 		UsageText: "etcdha apiserver follow",
 		Description: `Run one agent on each control-plane node. When the members change, the agent waits for the
 --settle time, then updates --etcd-servers. One node restarts at a time. If a member is
@@ -45,7 +45,8 @@ Without quorum it changes nothing. SIGTERM stops it.`,
 // agentFlags returns the flags that only an agent has.
 func (o *followOptions) agentFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "`HOST:PORT` for /healthz, /readyz and /metrics over HTTPS, with the apiserver's certificate, or unix:///PATH; empty for none"},
+		&cli.StringFlag{Name: "listen", Destination: &o.listen, Value: apiserver.DefaultListen, Usage: "serve /healthz, /readyz and " +
+			"/metrics at `HOST:PORT` (HTTPS, with the apiserver's certificate) or unix:///PATH; an empty value disables this"},
 		&cli.DurationFlag{
 			Name:        "interval",
 			Aliases:     []string{"period"},

@@ -19,7 +19,7 @@ type kubeadmTeller func(what, hint string)
 // only, it changes nothing and says what to do.
 func (o *siteOptions) updateKubeadm(ctx context.Context, form etcdservers.Form, servers []string, tell kubeadmTeller) error {
 	if i := etcdflags.OfHost("/").Installer; i != nil {
-		tell("the next run of "+i.Name+" can bring the old list back", i.Members)
+		tell("the next run of "+i.Name+" may restore the old list of etcd servers", i.Members)
 	}
 	client, err := o.kubeconfig.Client()
 	if err != nil {

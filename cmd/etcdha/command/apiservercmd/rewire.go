@@ -55,7 +55,9 @@ With --offline, only the file is changed.`,
 				Action:      cmdline.NoneEmpty("etcd-servers"),
 				Usage:       "`URL`s of the new etcd servers, comma separated",
 			},
-			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (all members) or stacked (the member on this host); default: unchanged"},
+			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External),
+				string(apiserver.Stacked)),
+				Usage: "`external` uses all members, and stacked uses only this host's member (default: unchanged)"},
 			&cli.BoolFlag{
 				Name:        "offline",
 				Destination: &o.offline,
@@ -73,7 +75,7 @@ func rollbackCommand() *cli.Command {
 	o := new(rewireOptions)
 	return &cli.Command{
 		Name:      "rollback",
-		Usage:     "restore the list of etcd servers from before the last change",
+		Usage:     "undo the last change to the list of etcd servers",
 		UsageText: "etcdha apiserver rollback",
 		Description: `The previous list comes from the saved copies of the file. The checks are the same as for
 rewire: the servers must answer, and one apiserver restarts at a time. If the apiserver does
@@ -110,7 +112,8 @@ func (o *rewireOptions) check(given []string) error {
 	case isGiven && members:
 		return fail.Usagef("--etcd-servers cannot be combined with --from-members or --topology")
 	case !isGiven && !members:
-		return fail.WithHint(fail.Usagef("the new list is missing"), "--from-members, or --etcd-servers https://10.0.0.1:2379,...")
+		return fail.WithHint(fail.Usagef("no new etcd servers were specified"),
+			"--from-members, or --etcd-servers https://10.0.0.1:2379,...")
 	case o.offline && members:
 		return fail.Usagef("--offline needs --etcd-servers, because it does not connect to the cluster")
 	case isGiven:
@@ -296,7 +299,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	}
 	err = r.updateConfig(ctx, f)
 	if isUnreachable(err) && !same {
-		console.Printf(r.Stderr, "   waiting up to %s for the address of the API: %v\n", balancerDelay, err)
+		console.Printf(r.Stderr, "   waiting up to %s for the Kubernetes API to become reachable: %v\n", balancerDelay, err)
 		for end := cmdline.Now().Add(balancerDelay); isUnreachable(err) && cmdline.Now().Before(end) && timer.Sleep(ctx, time.Second) == nil; {
 			err = r.updateConfig(ctx, f)
 		}

@@ -37,7 +37,7 @@ func (r *rewiring) printNothing() error {
 	if done, err := r.format.Print(r.Stdout, r.output(false)); done {
 		return err
 	}
-	console.Printf(r.Stdout, "nothing to do: %s has these servers\n", r.File.Path)
+	console.Printf(r.Stdout, "nothing to do: %s already lists these servers\n", r.File.Path)
 	return nil
 }
 

@@ -34,7 +34,7 @@ func apiserverShowCommand() *cli.Command {
 		Name:        "show",
 		Usage:       "show the etcd servers of an apiserver, their health, and whether the list is up to date",
 		UsageText:   "etcdha apiserver show",
-		Description: `The command connects with the certificates that the file names. It changes nothing.`,
+		Description: `The command connects to etcd with the apiserver's certificates. It changes nothing.`,
 		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.Flag()}, o.etcd.FlagsOfAPIServer()...),
 		Action:      cmdline.Action(showApiserver, o),
 	}

@@ -129,9 +129,9 @@ func (o *topologyOptions) apply(ctx context.Context, c *cmdline.Call, client *ap
 	case err != nil:
 		return err
 	case changed:
-		console.Printf(c.Stdout, "done: for kubeadm, etcd is %s\n", o.topology)
+		console.Printf(c.Stdout, "done: kubeadm is now configured for %s etcd\n", o.topology)
 	case shown == "":
-		console.Printf(c.Stdout, "nothing to do: for kubeadm, etcd is %s\n", o.topology)
+		console.Printf(c.Stdout, "nothing to do: kubeadm is already configured for %s etcd\n", o.topology)
 	}
 	return nil
 }

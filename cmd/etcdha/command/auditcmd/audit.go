@@ -116,7 +116,7 @@ func (o *auditOptions) judge(report *audit.Report) error {
 	}
 	switch {
 	case made == 0 && report.Worst() == audit.NotChecked: // as with an expired token
-		return fail.As(fail.ErrFindings, errors.New("no check could be made"))
+		return fail.As(fail.ErrFindings, errors.New("no check could be run"))
 	case found == 0:
 		return nil
 	}

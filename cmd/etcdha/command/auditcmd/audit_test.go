@@ -100,7 +100,7 @@ func TestAuditFailOn(t *testing.T) {
 	}{
 		{"everything passed", []audit.Verdict{audit.Passed, audit.Passed}, false},
 		{"one check could not be made", []audit.Verdict{audit.Passed, audit.NotChecked}, false},
-		{"no check could be made", []audit.Verdict{audit.NotChecked, audit.Skipped}, true},
+		{"no check could be run", []audit.Verdict{audit.NotChecked, audit.Skipped}, true},
 		{"all checks are skipped", []audit.Verdict{audit.Skipped}, false},
 		{"one failed", []audit.Verdict{audit.Passed, audit.Failed}, true},
 	} {

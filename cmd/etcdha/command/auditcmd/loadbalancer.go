@@ -40,21 +40,22 @@ func LoadBalancerCommand() *cli.Command {
 		Usage:     "print the configuration of a load balancer for the apiservers, or check one",
 		UsageText: "etcdha loadbalancer --render haproxy > new && mv new haproxy.cfg",
 		Description: `It finds the apiservers through the Kubernetes API. The command only prints to stdout and
-installs nothing. The comments in the file say what else it needs.`,
+installs nothing. The comments in the file describe the remaining setup.`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy, loadbalancer.NGINX), Usage: "`PROGRAM`: haproxy, or nginx, which cannot check whether an apiserver is ready"},
+			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy,
+				loadbalancer.NGINX), Usage: "`PROGRAM` to configure: haproxy or nginx (nginx cannot check apiserver readiness)"},
 			&cli.StringFlag{
 				Name:        "listen",
 				Destination: &o.listen,
 				Value:       fmt.Sprintf(":%d", loadbalancer.Port),
-				Usage:       "`[IP]:PORT` for clients; must not be the port of an apiserver on the same host",
+				Usage:       "`[IP]:PORT` to listen on; must differ from the port of an apiserver on the same host",
 			},
 			&cli.StringSliceFlag{
 				Name:        "apiserver",
 				Aliases:     []string{"server"},
 				Destination: &o.servers,
 				Action:      cmdline.NoneEmpty("apiserver"),
-				Usage:       "apiserver at `IP[:PORT]`; may be repeated (default: all that the Kubernetes API knows)",
+				Usage:       "apiserver at `IP[:PORT]`; may be repeated (default: all apiservers listed in the Kubernetes API)",
 			},
 			kubeconfigFlag(&o.kubeconfig),
 		},
@@ -104,7 +105,8 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 	for _, typed := range cmdline.SplitLists(o.servers.Value()...) {
 		address, err := loadbalancer.ParseServer(typed)
 		if err != nil {
-			return nil, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("--apiserver: %w", err)), "the API must not depend on DNS")
+			return nil, fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("--apiserver: %w", err)),
+				"use an IP address, so that access to the API does not depend on DNS")
 		}
 		servers = append(servers, loadbalancer.Server{Address: address})
 	}
@@ -165,7 +167,8 @@ func warnOfCollision(c *cmdline.Call, front loadbalancer.Front) {
 	}
 	for _, s := range front.Servers {
 		if s.Address.Port() == front.Listen.Port() && slices.Contains(own, s.Address.Addr().String()) {
-			c.Log.Warn("an apiserver on this host has the same port: the load balancer cannot start here", "port", front.Listen.Port(), "hint", "choose another port, such as --listen :8443")
+			c.Log.Warn("the load balancer cannot start on this host: an apiserver uses the same port", "port", front.Listen.Port(),
+				"hint", "choose another port, such as --listen :8443")
 		}
 	}
 }

@@ -98,7 +98,7 @@ func judgeFront(v *loadbalancer.View, host string) (checked checkedFront, remedy
 	checked = checkedFront{Connections: v.Connections, Servers: []checkedBackend{}, Unanswered: v.Unanswered, Passed: v.Unanswered == 0}
 	if v.Err != nil {
 		checked.Error = v.Err.Error()
-		remedy = "see whether the load balancer runs and reaches the apiservers"
+		remedy = "check that the load balancer is running and can reach the apiservers"
 	}
 	for _, b := range v.Backends {
 		s := checkedBackend{Names: b.Names, Connections: b.Connections, NotReady: b.NotReady}

@@ -34,7 +34,7 @@ func printLosses(w io.Writer, losses []audit.Loss, g console.Grid, domain string
 	legend := "26s: works again within 26 seconds. 2/3: 2 of 3 are left. STOPS: until repaired."
 	assumed := func(c audit.Cost) bool { return c.Assumed }
 	if slices.ContainsFunc(losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {
-		legend += "\n~: with default settings, since the real ones were not seen."
+		legend += "\n~: assumes default settings, because the actual settings could not be read."
 	}
 	fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Faint, legend))
 	for _, l := range losses {

@@ -27,8 +27,8 @@ func TopologyCommand() *cli.Command {
 		Usage: "show where the parts of the control plane run, and what happens if a host fails",
 		UsageText: `etcdha topology
 etcdha topology -w svg > topology.svg`,
-		Description: `It shows nodes, apiservers, members of etcd, their leader, the holders of the leases and
-the common address, as audit sees them. What could not be observed is shown as "?".`,
+		Description: `The output shows nodes, apiservers, etcd members, the etcd leader, lease holders and the
+shared API address. Unknown values are shown as "?".`,
 		Flags: slices.Concat([]cli.Flag{
 			o.form.FlagOf("`FORM` of the output: simple, json, yaml, svg (a picture for documents)", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
 		}, o.sources.flags()),

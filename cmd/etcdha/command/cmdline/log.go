@@ -37,7 +37,7 @@ func LogTopic() *cli.Command {
 		UsageText: `etcdha snapshot save --store /var/backups/etcd --quiet
 etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
-manifests. A command that fails also prints its text.
+manifests. A command that fails prints its full output.
 
 On a terminal, messages are plain sentences, unless --log-format or --log-level is given.
 The variables ETCDHA_LOG_FORMAT and ETCDHA_LOG_LEVEL set these two flags.`,

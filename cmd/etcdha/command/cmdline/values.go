@@ -50,7 +50,7 @@ func OneOf(flag string, values ...string) func(*cli.Context, string) error {
 func Positive(flag string) func(*cli.Context, time.Duration) error {
 	return func(_ *cli.Context, value time.Duration) error {
 		if value <= 0 {
-			return fail.Usagef("--%s %s: a time such as 5m is needed", flag, value)
+			return fail.Usagef("--%s %s: expected a duration such as 5m", flag, value)
 		}
 		return nil
 	}

@@ -75,7 +75,7 @@ func askLine(ctx context.Context, question string) (string, error) {
 func openTerminal() (*os.File, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
-		return nil, errors.New("no terminal to ask on")
+		return nil, errors.New("cannot ask for confirmation without a terminal")
 	}
 	return tty, nil
 }

@@ -31,15 +31,16 @@ func daemonCheckCommand() *cli.Command {
 	o := new(daemonCheckOptions)
 	return &cli.Command{
 		Name:  "check",
-		Usage: "check the configuration with the real clusters and stores",
+		Usage: "check the configuration against the real clusters and stores",
 		UsageText: `etcdha daemon check --config etcdha.yaml
 etcdha daemon check --config etcdha.yaml --offline`,
-		Description: `Reads the file as the daemon does, with its variables and secrets. Then it asks
-every member, tests the lock of the election, tests each store as "storage check"
-does, and shows the runs of the next week. It leaves no changes.`,
+		Description: `The command loads the configuration, including its variables and secrets. Then it contacts
+every member, tests the election lock, tests each store as "storage check" does, and shows
+the jobs scheduled for the next week. It makes no lasting changes.`,
 		Flags: append([]cli.Flag{
 			configFlag(&o.service.config),
-			&cli.BoolFlag{Name: "offline", Destination: &o.offline, Usage: "check only the file, without variables, secrets, clusters and stores; for CI"},
+			&cli.BoolFlag{Name: "offline", Destination: &o.offline,
+				Usage: "validate only the file, for example in CI; do not access variables, secrets, clusters or stores"},
 			o.format.Flag(), o.service.instanceFlag(),
 		}, o.service.electionFlags()...),
 		Action: cmdline.Action(checkDaemon, o),

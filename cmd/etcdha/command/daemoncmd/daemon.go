@@ -60,13 +60,14 @@ func Command() *cli.Command {
 		Usage: "run backups, rehearsals and more on schedules, for many clusters",
 		UsageText: `etcdha daemon --config etcdha.yaml
 etcdha daemon --config etcdha.yaml --once snapshot`,
-		Description: `Run it on every control-plane node: for each cluster, one instance is active, and
-another one takes over when it fails. The configuration is read again when it
-changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
+		Description: `Run it on every control-plane node: for each cluster, one instance is active, and another
+one takes over when it fails. The configuration is read again when it changes, and on
+SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 		Flags: slices.Concat([]cli.Flag{
 			configFlag(&o.service.config),
 			&cli.StringFlag{Name: cmdline.OnceFlag, Destination: &o.once, Usage: "run this `JOB` now, with its retries, and exit; for CronJobs"},
-			&cli.StringSliceFlag{Name: "cluster", Destination: &o.clusters, Usage: "with --once: `NAME` of the cluster, may be repeated (default: all that have the job)"},
+			&cli.StringSliceFlag{Name: "cluster", Destination: &o.clusters,
+				Usage: "with --once: `NAME` of the cluster; may be repeated (default: all clusters that define the job)"},
 			&cli.StringFlag{
 				Name:        "accept",
 				Destination: &o.accept,
@@ -74,7 +75,8 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 			},
 			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
 			o.service.instanceFlag(), cmdline.DryRunFlag(), o.format.ResultFlag(),
-			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true, Usage: "run the jobs of a cluster only while this instance is its leader"},
+			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true,
+				Usage: "run a cluster's jobs only while this daemon is the active daemon for that cluster"},
 		}, o.service.electionFlags()),
 		Action:      cmdline.Action(runWithResult, o),
 		Subcommands: []*cli.Command{daemonCheckCommand(), daemonManifestCommand()},
@@ -82,13 +84,15 @@ changes, and on SIGHUP; an invalid one has no effect. See docs/daemon.md.`,
 }
 
 func configFlag(config *string) cli.Flag {
-	return &cli.StringFlag{Name: "config", Destination: config, Usage: "`FILE` with clusters, stores and schedules; docs/daemon-config.md has every key", EnvVars: []string{"ETCDHA_CONFIG"}}
+	return &cli.StringFlag{Name: "config", Destination: config, Usage: "`FILE` with clusters, stores and schedules; " +
+		"docs/daemon-config.md describes every setting", EnvVars: []string{"ETCDHA_CONFIG"}}
 }
 
 // findConfig returns the given configuration, or else that of the service.
 func findConfig(given string) (string, error) {
 	if given == "" && !option.HasDefaultConfig() {
-		return "", fail.WithHint(fail.Usagef("no configuration given"), "--config FILE, or ETCDHA_CONFIG; etcdha init writes %s, which only root can read", option.DefaultConfig)
+		return "", fail.WithHint(fail.Usagef("no configuration given"),
+			"pass --config FILE or set ETCDHA_CONFIG; etcdha init writes %s, which only root can read", option.DefaultConfig)
 	}
 	return cmp.Or(given, option.DefaultConfig), nil
 }
@@ -138,7 +142,7 @@ func (o *serviceOptions) electionFlags() []cli.Flag {
 			Name:        "leader-elect-renew-deadline",
 			Destination: &o.election.Renew,
 			Value:       election.DefaultRenewDeadline,
-			Usage:       "`TIME` after which a leader that cannot renew its lease stops its jobs",
+			Usage:       "`TIME` the active daemon keeps trying to renew its lease before it stops its jobs",
 		},
 		&cli.DurationFlag{
 			Name:        "leader-elect-retry-period",
@@ -186,7 +190,8 @@ func runDaemon(ctx context.Context, c *cmdline.Call, o *daemonOptions) error {
 		return err
 	}
 	if o.accept != "" && o.once != string(jobname.VerifyForeign) {
-		return fail.WithHint(fail.Usagef("--accept requires --once verify-foreign"), "for a backup of etcdha: etcdha snapshot accept ID")
+		return fail.WithHint(fail.Usagef("--accept requires --once verify-foreign"),
+			"to accept a backup that etcdha took, run: etcdha snapshot accept ID")
 	}
 	options.Grace, options.Elect, options.Jobs.AcceptForeign = o.grace, o.leaderElect, o.accept
 	options.Jobs.SaveMembers = endpoints.HasStateDir(options.Config)

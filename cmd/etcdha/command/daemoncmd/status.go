@@ -78,7 +78,7 @@ type reasonJSON struct {
 }
 
 func printStatus(ctx context.Context, c *cmdline.Call, o *statusOptions) error {
-	stop := c.Waiting(func() string { return "ask the members and the stores" })
+	stop := c.Waiting(func() string { return "query the members and the stores" })
 	fleet, err := o.service.inspect(ctx, c, option.ReadConfig)
 	if stop(); err != nil {
 		return err

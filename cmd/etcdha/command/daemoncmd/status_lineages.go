@@ -39,11 +39,12 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 		} else if *l.Changes > 0 {
 			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for changes"
 		}
-		console.Printf(w, "  note     in %s, the earlier lineage %s takes %s for %s taken up to %s%s\n", l.Store, l.Lineage,
+		console.Printf(w, "  note     in %s, the earlier lineage %s uses %s for %s taken up to %s%s\n", l.Store, l.Lineage,
 			humanize.IBytes(uint64(l.Bytes)), text.Count(l.Backups, "backup"), l.Newest.UTC().Format(time.DateOnly), changes)
 	}
 	if len(earlier) > 0 {
 		console.Printf(w,
-			"           keep.lineages lets them expire; if it is already set, etcdha snapshot prune shows why a lineage is kept\n")
+			"           set keep.lineages to remove old lineages; if it is already set, etcdha snapshot prune shows why a lineage is "+
+				"kept\n")
 	}
 }

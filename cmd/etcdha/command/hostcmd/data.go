@@ -59,7 +59,7 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	}
 	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
 	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, "+dir+" has no member"))
-	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a cluster that serves:", "etcdha member join")
+	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a running cluster:", "etcdha member join")
 	return nil
 }
 
@@ -69,7 +69,7 @@ func clearEventsCommand() *cli.Command {
 		Name:      "clear-events",
 		Usage:     "start the second etcd, " + etcdflags.Events + ", without data",
 		UsageText: "etcdha host clear-events --restore-id monday",
-		Description: `kube-apiserver does not start without the etcd of its --etcd-servers-overrides. If most
+		Description: `kube-apiserver does not start without the etcd listed in --etcd-servers-overrides. If most
 members of that etcd have lost their data, run this command on each of its hosts. Old data
 are renamed.`,
 		Flags: []cli.Flag{

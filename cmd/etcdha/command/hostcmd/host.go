@@ -64,8 +64,8 @@ func stopCommand() *cli.Command {
 		UsageText: `etcdha host stop etcd
 etcdha host stop apiserver etcd`,
 		Description: `A manifest is moved to /etc/kubernetes, and the container is stopped, even if kubelet is
-down. A unit is disabled and stopped. apiserver includes kube-controller-manager and
-kube-scheduler. The command does not check quorum. On a live cluster, first run etcdha
+down. A unit is disabled and stopped. Stopping apiserver also stops kube-controller-manager
+and kube-scheduler. The command does not check quorum. On a live cluster, first run etcdha
 member what-if --lose NAME.`,
 	}, stop)
 }

@@ -43,7 +43,7 @@ func printLog(ctx context.Context, c *cmdline.Call, o *logOptions) error {
 	}
 	lines := all[0].Log(ctx, o.lines)
 	if len(lines) == 0 {
-		return fail.WithHint(fmt.Errorf("found no log of %s", all[0].Name), "run it on a host of %s, as root", all[0].Name)
+		return fail.WithHint(fmt.Errorf("found no log of %s", all[0].Name), "run this command as root on a host that runs %s", all[0].Name)
 	}
 	for _, line := range lines {
 		console.Printf(console.Verbatim(c.Stdout), "%s\n", line)

@@ -26,8 +26,8 @@ func annotateNodeCommand() *cli.Command {
 		Name:      "annotate-node",
 		Usage:     "record the container runtime on the Node, for kubeadm upgrade",
 		UsageText: "etcdha host annotate-node",
-		Description: `Run it after kubeadm init with the file of etcdha restore kubeadm-config. It changes nothing
-where kubeadm does not need the annotation.`,
+		Description: `Run this command after you have run kubeadm init with the output of etcdha restore
+kubeadm-config. If kubeadm does not need the annotation, nothing changes.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag(), o.Flag("to change the Node")},
 		Action: cmdline.Action(annotateNode, o),
 	}
@@ -48,7 +48,8 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 	}
 	socket := cri.Socket(host.Root)
 	if client == nil || socket == "" {
-		return fail.WithHint(fail.Usagef("this host has no kubeconfig of kubeadm, or no container runtime"), "run kubeadm init first")
+		return fail.WithHint(fail.Usagef("cannot find kubeadm's kubeconfig or the container runtime on this host"),
+			"run kubeadm init first")
 	}
 	if c.Would("annotate Node %s with the socket %s", name, socket) {
 		return nil

@@ -16,9 +16,10 @@ func restoreCommand() *cli.Command {
 		Usage:     "let k0s, k3s or RKE2 restore a snapshot, with the settings of this host",
 		UsageText: "etcdha host restore etcd-snapshot.db",
 		ArgsUsage: "FILE",
-		Description: `Write FILE with snapshot get --kubernetes, and stop the installer on all hosts. Old data are
-renamed. k3s and RKE2 get the flags and variables of their unit. k0s gets its configuration, or
-its defaults. The command does not start the unit. All steps: docs/k0s.md, docs/k3s.md.`,
+		Description: `First create FILE with snapshot get --kubernetes, and stop k0s, k3s or RKE2 on all hosts.
+Old data are renamed. k3s and RKE2 get the flags and variables of their unit. k0s gets its
+configuration, or its defaults. The command does not start the unit. All steps: docs/k0s.md,
+docs/k3s.md.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(restoreByInstaller, struct{}{}),
 	}

@@ -41,7 +41,8 @@ type installerRestore struct {
 func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *installerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
-		return nil, fail.WithHint(fail.Usagef("this is not a host of k0s, k3s or RKE2"), "install it first, or see docs/restore.md")
+		return nil, fail.WithHint(fail.Usagef("k0s, k3s or RKE2 was not found on this host"),
+			"install your distribution first, or see docs/restore.md")
 	}
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
 		stop := strings.Join(i.Recovery.Stop, " && ")
@@ -51,7 +52,8 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 		return nil, err
 	}
 	if !slices.Contains(i.Server.Args, "server") && !slices.Contains(i.Server.Args, "controller") {
-		log.Warn("no unit shows the flags of "+i.Name+": the restore runs without them", "hint", "put them into "+i.Server.Config)
+		log.Warn("cannot read the flags of "+i.Name+" from a systemd unit: restoring without them", "hint",
+			"put them into "+i.Server.Config)
 	}
 	r := &installerRestore{by: i}
 	if r.program, err = exec.LookPath(i.Word()); err != nil {
@@ -99,7 +101,7 @@ func snapshotOutside(file, dir string) (string, error) {
 	}
 	path, err := filepath.Abs(file)
 	if strings.HasPrefix(path, dir+"/") {
-		return "", fail.WithHint(fail.Usagef("%s is in %s, which is set aside", file, dir), "copy it to another directory")
+		return "", fail.WithHint(fail.Usagef("%s is inside %s, which this command will rename", file, dir), "copy it to another directory")
 	}
 	return path, err
 }

@@ -87,7 +87,7 @@ func modified(name string) time.Time {
 func refuseRecoveryKey(f *config.File, name string) error {
 	keys := publicHalves(name)
 	if slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(keys, c.Encryption.RecoveryRecipient) }) {
-		return fail.WithHint(fail.Unsafef("%s has the recovery key, which must not be copied to the nodes", name),
+		return fail.WithHint(fail.Unsafef("%s contains the recovery key, which must not be copied to the nodes", name),
 			"give the nodes a key of their own: docs/keys.md")
 	}
 	return nil
@@ -122,7 +122,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
-const otherWay = "if that host has the right files, run this command there with the name of this host: " + joinNode
+const otherWay = "if the remote host has the correct files, run this command there and name this host: " + joinNode
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
@@ -143,7 +143,7 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
 	for _, recipient := range recipientsOf(old) {
 		if !slices.Contains(accounted, recipient) {
-			return fail.WithHint(fail.Unsafef("its backups would no longer open with the key of %s", recipient),
+			return fail.WithHint(fail.Unsafef("that host's new backups would no longer be encrypted to %s", recipient),
 				otherWay+"\nif you have removed that key on purpose, run here: echo '%s' >>%s/%s", recipient, dir, retiredName)
 		}
 	}
@@ -161,7 +161,8 @@ func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 	hasKey := isIdentity || len(keys) > 0
 	canMerge := len(keys) > 0 && privateKeys.Match(sent)
 	if hasKey && !canMerge {
-		return nil, fail.WithHint(fail.Unsafef("%s has another private key, which would be lost", name), "give the new key a file of its own")
+		return nil, fail.WithHint(fail.Unsafef("%s contains a different private key, which would be lost", name),
+			"put the new key in a separate file")
 	}
 	for _, key := range keys {
 		if !bytes.Contains(sent, key) {

@@ -146,8 +146,8 @@ func (s *setup) askAlerts(ctx context.Context, set *settings) error {
 		url, file      *string
 		name, question string
 	}{
-		{&s.webhook, &set.Webhook, "webhook", "URL of a webhook that is notified of failures, or nothing: "},
-		{&s.pingURL, &set.Ping, "ping", "URL of a dead man's switch that expects a call each hour, or nothing: "},
+		{&s.webhook, &set.Webhook, "webhook", "Webhook URL for failure notifications (optional): "},
+		{&s.pingURL, &set.Ping, "ping", "URL of a dead man's switch that expects an hourly ping (optional): "},
 	} {
 		if *q.url == "" && mayAsk {
 			url, err := console.Ask(ctx, q.question)
@@ -194,7 +194,7 @@ func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 	}
 	if found, _ := datadir.RunningHasV2Keys(cluster.ID); found {
 		console.PrintCheck(s.out, snapshot.Check{Name: "v2 keys", Verdict: snapshot.NotComparable,
-			Detail: "etcd has keys of its v2 API, and no backup will contain them; move their programs to the v3 API"})
+			Detail: "etcd contains v2 API keys, which backups do not include; migrate the programs that use them to the v3 API"})
 	}
 }
 

@@ -43,7 +43,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	}
 	for _, store := range f.Stores {
 		if store.IsDirectory() {
-			s.doubt("store", "unless %s is a share, each node sees only its own backups and changes there", store.URL)
+			s.doubt("store", "unless %s is on shared storage, each node sees only its own backups and changes there", store.URL)
 		}
 	}
 	var failed, hints []string
@@ -62,7 +62,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	hints = append(hints, "to send this installation again, run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
+	hints = append(hints, "to retry the failed hosts, run here: etcdha init --hosts "+text.Quote(strings.Join(failed, ",")))
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 

@@ -86,14 +86,14 @@ host. Repeat it after you change the configuration.`,
 				Destination: &o.recoveryKey,
 				Value:       "etcdha-recovery-key.txt",
 				Action:      cmdline.NotEmpty("recovery-key"),
-				Usage:       "`FILE` for the new recovery key, or an existing key to restore a lost installation",
+				Usage:       "`FILE` to write the new recovery key to; pass an existing key file to restore a lost installation",
 			},
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
 			&cli.StringFlag{
 				Name:        "print",
 				Destination: &o.print,
 				Action:      cmdline.OneOf("print", printValues, printPolicy),
-				Usage:       "`values` prints Helm values instead of installing the service; policy prints only the IAM policy",
+				Usage:       "print Helm `values` instead of installing the service; use --print policy to print only the IAM policy",
 			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{
@@ -184,7 +184,8 @@ func (s *setup) keepConfig() error {
 		"recovery-key":     s.hasRecoveryKey(f) || !s.hasKeyFile(), // it was taken away
 	} {
 		if s.IsTyped(flag) && !has {
-			return fail.WithHint(fail.Usagef("%s exists, and does not have this --%s", s.config, flag), "edit that file, or the file of secrets that it names, and run etcdha init%s again", s.Repeat("config"))
+			return fail.WithHint(fail.Usagef("%s already exists and does not match --%s", s.config, flag),
+				"edit that file, or the secrets file that it refers to, then run etcdha init%s again", s.Repeat("config"))
 		}
 	}
 	s.ok("configuration", "%s exists, and is kept", s.config)
@@ -237,7 +238,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		return nil, err
 	}
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.doubt("guard", "the etcd of this host would start on an empty disk; to prevent that, run: etcdha member guard")
+		s.doubt("guard", "this host's etcd would start a new, empty cluster if it lost its data; to prevent that, run: etcdha member guard")
 	}
 	return f, s.prove(ctx)
 }
@@ -282,7 +283,7 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 			console.PrintNext(s.out, "etcdha init --hosts %s", text.Quote(strings.Join(others, ",")))
 			break
 		}
-		console.Printf(s.out, "\nFor each further node of the control plane, run here: %s\n", joinNode)
+		console.Printf(s.out, "\nTo set up each additional control-plane node, run here: %s\n", joinNode)
 		console.PrintNext(s.out, "%s", nextForService(ctx))
 	default:
 		console.PrintNext(s.out, "etcdha daemon --config %s", text.Quote(s.config))

@@ -114,7 +114,7 @@ func TestASecondRunRefusesFlagsThatItWouldIgnore(t *testing.T) {
 		expect.NoError(t, err)
 		expect.Contains(t, out, "exists, and is kept")
 		_, err = runInit(t, "--dry-run", flag+"="+values.other)
-		expect.Contains(t, err, "does not have this "+flag)
+		expect.Contains(t, err, "does not match "+flag)
 	}
 	equal(t, "files", filesHere(t), before)
 

@@ -34,7 +34,7 @@ const installedProgram = "/usr/local/bin/etcdha"
 // join gives this host the installation that another one has sent. Every refusal comes before the first change.
 func (s *setup) join(ctx context.Context) error {
 	if !s.wantsService() {
-		return fail.WithHint(fail.Usagef("systemd does not run there"), "run the daemon in pods: docs/kubernetes.md")
+		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods: docs/kubernetes.md")
 	}
 	name, in := os.Getenv(installationVariable), new(bundle)
 	data, err := textfile.Read(name)
@@ -141,7 +141,7 @@ func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []str
 	}
 	for _, c := range old.Clusters {
 		if !in.continues(c, clusterID(ctx, c)) {
-			return nil, fail.WithHint(fail.Unsafef("%s there is for another cluster, named %s", s.config, c.Name), hint, dir)
+			return nil, fail.WithHint(fail.Unsafef("%s on that host is for another cluster, named %s", s.config, c.Name), hint, dir)
 		}
 		if err := in.checkRecipients(c, dir); err != nil {
 			return nil, err
@@ -167,7 +167,7 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 	}
 	for _, c := range f.Clusters { // the proof explains why a cluster does not answer
 		if got, want := clusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
-			return fail.WithHint(fail.Unsafef("it belongs to another cluster: its etcd has the id %x, not %x", got, want),
+			return fail.WithHint(fail.Unsafef("it belongs to another cluster: its etcd cluster id is %x, not %x", got, want),
 				"name only nodes of this cluster")
 		}
 	}
@@ -186,12 +186,13 @@ func checkAddresses(ctx context.Context, name string) error {
 	}
 	if address, port, _ := f.Server.HostPort(); port != 0 && isElsewhere(address) {
 		return fail.WithHint(fail.Usagef("server.listen is %s, which is not an address of that host", f.Server.Listen),
-			`all nodes get the same file: write ":%d" or "127.0.0.1:%[1]d"`, port)
+			`all nodes share one configuration, so use ":%d" or "127.0.0.1:%[1]d"`, port)
 	}
 	for _, c := range f.Clusters {
 		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
 			return fail.WithHint(fail.Usagef("local is %s, which is not an address of that host", c.Local),
-				"all nodes get the same file: write a loopback URL, or remove local, so that each daemon finds its member")
+				"all nodes share one configuration: set local to a loopback URL, or remove the setting so that each daemon finds its "+
+					"own member")
 		}
 	}
 	return nil
@@ -238,7 +239,7 @@ func (s *setup) undo(changes []change) (err error) {
 		}
 		failed := replaceDated(c.name, c.old, c.oldTime)
 		if err = errors.Join(err, failed); failed == nil {
-			s.doubt("configuration", "%s has its old content again", c.name)
+			s.doubt("configuration", "%s was rolled back and has its old content again", c.name)
 		}
 	}
 	return err

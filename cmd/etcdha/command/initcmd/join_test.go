@@ -68,7 +68,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	expect.NoError(t, err)
 	equal(t, "changes", len(changes), 0)
 	_, err = send(installed{endpoint, other, node, ""}, first)
-	expect.Contains(t, err, "no longer open with the key of "+recovery.recipient)
+	expect.Contains(t, err, "no longer be encrypted to "+recovery.recipient)
 	_, err = send(replaced, first)
 	expect.NoError(t, err)
 	_, err = send(first, replaced)
@@ -87,7 +87,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 
 	first.node.content += recovery.content
 	_, err = first.pack(t)
-	expect.Contains(t, err, "has the recovery key")
+	expect.Contains(t, err, "contains the recovery key")
 }
 
 // onlyProgram makes a script the only program in PATH.

@@ -33,7 +33,7 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 	case found.From == nil || !isRecipient(key.Recipients()[0], found.From):
 		return nil, nil
 	case errors.Is(err, seal.ErrNoIdentity):
-		return nil, hasKeys(fmt.Errorf("%s opens backup %s, but is not its recovery key", s.recoveryKey, found.From.ID))
+		return nil, hasKeys(fmt.Errorf("%s decrypts backup %s, but is not its recovery key", s.recoveryKey, found.From.ID))
 	case errors.Is(err, installation.ErrOutdated):
 		s.doubt("left out", "%v", err)
 		return nil, nil
@@ -57,7 +57,7 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	}
 	content, f, err := k.Config()
 	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
-		err = errors.New("its recipients lack the recovery key")
+		err = errors.New("the recovery key is not among its recipients")
 	}
 	if err != nil {
 		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.From.ID, err), unusableHint)
@@ -91,13 +91,13 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s does not open backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
+			s.doubt("recipient", "%s cannot decrypt backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)
 		}
 	}
 	for _, key := range k.Missing {
-		s.doubt("recipient", "the key %s opens the newest backup, but will not open future backups: add it to %s", key, s.config)
+		s.doubt("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it to %s", key, s.config)
 	}
 	for _, setting := range omitted {
 		s.doubt("left out", "%s", setting)
@@ -113,7 +113,7 @@ func (s *setup) printNotKept(set *settings) {
 	if set.Webhook == "" {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
-	s.doubt("installation", "not found in any backup with the current keys. If you used these settings, add them to %s: %s",
+	s.doubt("installation", "some settings were not found in any backup that uses the current keys. If you need them, add them to %s: %s",
 		s.config, strings.Join(missing, ", "))
 }
 

@@ -73,7 +73,8 @@ func (s *setup) printPolicy(hasConfig bool) error {
 		}
 	}
 	if len(statements) == 0 {
-		return fail.WithHint(fail.Usagef("an IAM policy is for a store on S3"), "docs/storage.md lists the permissions for other stores")
+		return fail.WithHint(fail.Usagef("an IAM policy applies only to S3 stores"),
+			"docs/storage.md lists the permissions for other stores")
 	}
 	encoder := json.NewEncoder(console.DataWriter(s.Stdout))
 	encoder.SetIndent("", "  ")

@@ -49,5 +49,5 @@ func TestThePolicyGrantsOnlyWhatTheStoreNeeds(t *testing.T) {
 		equal(t, c.action+" with "+c.query, got, c.want)
 	}
 	_, err := runInit(t, "--print=policy", "--store=backups")
-	expect.Contains(t, err, "an IAM policy is for a store on S3")
+	expect.Contains(t, err, "an IAM policy applies only to S3 stores")
 }

@@ -33,7 +33,7 @@ func (p proof) run(ctx context.Context) error {
 		}
 	}
 	if err := service.TestWebhooks(ctx); err != nil {
-		return fail.WithHint(err, "correct the webhook in %s, or its file of secrets, and repeat the command", p.config)
+		return fail.WithHint(err, "correct the webhook in %s or in its secrets file, then repeat the command", p.config)
 	}
 	if len(service.File().Webhooks) > 0 {
 		p.report(snapshot.Check{Name: "webhook", Verdict: snapshot.Match, Detail: "has accepted a test event"})

@@ -75,7 +75,7 @@ func (s *setup) prove(ctx context.Context) error {
 	}
 	unit := loadUnit()
 	if unit == nil {
-		s.doubt("service", "its unit is masked or cannot be read, so the proof runs in this shell")
+		s.doubt("service", "the systemd unit is masked or unreadable, so the test backup and rehearsal run in this shell")
 		return here.run(ctx)
 	}
 	o, err := s.runAsService(ctx, unit)
@@ -161,11 +161,12 @@ func (o *outcome) err() error {
 	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
 	for _, dir := range o.Unwritable {
 		hints = append(hints, fmt.Sprintf("the service cannot write to %s: chown -R etcdha: %s", dir, text.Quote(dir)),
-			"on a share, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
+			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
 	}
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })
 	if len(missing) > 0 {
-		hints = append(hints, fmt.Sprintf("this shell has %s, and the service does not; to pass them on:", strings.Join(missing, ", ")),
+		hints = append(hints, fmt.Sprintf("this shell sets %s, but the service does not; to pass these variables to the service, "+
+			"run:", strings.Join(missing, ", ")),
 			fmt.Sprintf("(umask 077; env | grep -E '^(%s)=' >>%s)", strings.Join(missing, "|"), environmentFile))
 	}
 	return fail.WithHint(err, "%s", strings.Join(hints, "\n"))

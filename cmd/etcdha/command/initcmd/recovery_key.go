@@ -14,10 +14,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const keptKeysHint = "to add this node, run on a node that has the service: " + joinNode + ` if no such node is left,
-	add your saved recovery key: --recovery-key FILE for keys that
-init has not made, write the configuration yourself: docs/daemon.md to begin again with new
-keys, use another name: --cluster NAME`
+const keptKeysHint = "to add this node, run on a node that has the service: " + joinNode + `
+if no such node is left, add your saved recovery key: --recovery-key FILE
+if init did not create the keys, write the configuration yourself: docs/daemon.md
+to begin again with new keys, use another name: --cluster NAME`
 
 // checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
 // With the right key, it looks for their installation.
@@ -27,7 +27,8 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 		return err
 	}
 	if len(backups) == 0 {
-		s.Log.Warn("the prune job will thin out the existing backups with this cluster name", "cluster", catalog.Cluster)
+		s.Log.Warn("the prune job will apply its retention policy to the existing backups with this cluster name", "cluster",
+			catalog.Cluster)
 		return nil
 	}
 	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
@@ -72,11 +73,11 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	node, _ := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey)) // createConfig reports the error
 	switch public := identities.Recipients(); {
 	case len(public) != 1:
-		return nil, fmt.Errorf("%s must have exactly one key in age-keygen format", s.recoveryKey)
+		return nil, fmt.Errorf("%s must contain exactly one key in age-keygen format", s.recoveryKey)
 	case public[0] == node.recipient:
-		return nil, fmt.Errorf("%s has the node key, not the recovery key", s.recoveryKey)
+		return nil, fmt.Errorf("%s contains the node key, not the recovery key", s.recoveryKey)
 	case !isRecipient(public[0], b):
-		return nil, fmt.Errorf("%s does not open backup %s; a newer key may have replaced it", s.recoveryKey, b.ID)
+		return nil, fmt.Errorf("%s cannot decrypt backup %s; a newer key may have replaced it", s.recoveryKey, b.ID)
 	}
 	return identities, nil
 }

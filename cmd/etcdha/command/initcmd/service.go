@@ -106,7 +106,7 @@ func storeDirs(f *config.File) (dirs []string) {
 
 // restartService enables the service, and lets it run as it was proved. A reload would miss its variables and its server.
 func (s *setup) restartService(ctx context.Context) error {
-	const hint = "the log has the cause: journalctl -u etcdha -n 20"
+	const hint = "see the log for the cause: journalctl -u etcdha -n 20"
 	for _, verb := range []string{"enable", "restart"} { // enable also reloads the units
 		if err := systemctl(ctx, unitLimit, verb, "etcdha"); err != nil {
 			return fail.WithHint(err, hint)
@@ -169,18 +169,19 @@ func (s *setup) writeDropIn(dirs []string) (changed bool, err error) {
 	}
 	switch still := readOnly(dirs, content); {
 	case len(still) > 0:
-		return false, fail.WithHint(fail.Usagef("the service may not write to %s: another drop-in overrides %s", still[0], dropInFile),
+		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s: another drop-in overrides %s", still[0],
+			dropInFile),
 			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", inUnit("-"+still[0]))
 	case isNew:
 		if err := (file{dropInFile, content}).create(public); err != nil {
 			return false, err
 		}
-		s.ok("service", "%s lets it read the certificates and keys of this host", dropInFile)
+		s.ok("service", "%s lets the service read the certificates and keys of this host", dropInFile)
 	case len(missing) > 0:
 		if err := host.WriteFile(dropInFile, content); err != nil {
 			return false, err
 		}
-		s.ok("service", "%s now lets it write to %s", dropInFile, strings.Join(missing, ", "))
+		s.ok("service", "%s now lets the service write to %s", dropInFile, strings.Join(missing, ", "))
 	}
 	return isNew || len(missing) > 0, nil
 }
@@ -211,7 +212,8 @@ func (s *setup) checkReadable(store config.Store) error {
 		return nil
 	}
 	if store.IsDirectory() && isHidden(u.Path+"/") {
-		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", u.Path), "let the other tool write below /var, or bind-mount its directory there")
+		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", u.Path),
+			"configure the other backup tool to write under /var, or bind-mount its directory there")
 	}
 	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
 	if len(store.Secrets()) == 0 && slices.ContainsFunc(kind.Credentials.Secrets, isExported) {
@@ -249,7 +251,8 @@ func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, 
 // A share may refuse that, or map the users. The proof shows whether the service can write there.
 func giveToService(dir string) error {
 	if isHidden(dir) {
-		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", dir), "write a directory such as /var/backups/etcd into %s", option.DefaultConfig)
+		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", dir),
+			"set the store to a directory such as /var/backups/etcd in %s", option.DefaultConfig)
 	}
 	if err := mountpoint.Check(dir); err != nil {
 		return fail.As(storage.ErrUnavailable, err)
@@ -274,8 +277,8 @@ func giveToService(dir string) error {
 	case !hasFiles:
 		_ = os.Chown(dir, uid, gid)
 	case isOnlyForRoot && uid != 0:
-		return fail.WithHint(fail.Unsafef("%s has files, and does not belong to the user of the service", dir),
-			"if it has only backups: chown -R etcdha: %s && etcdha init", text.Quote(dir))
+		return fail.WithHint(fail.Unsafef("%s is not empty and is not owned by the service's user", dir),
+			"if the directory contains only backups, run: chown -R etcdha: %s && etcdha init", text.Quote(dir))
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (s *setup) showKeptFiles(f *config.File) (changed bool, err error) {
 	if err := host.WriteFile(dropInFile, string(content)+showHomes); err != nil {
 		return false, err
 	}
-	s.ok("service", "%s now lets it read /root and /home, because backups keep %s", dropInFile, kept[at])
+	s.ok("service", "%s now lets the service read /root and /home, because backups include %s", dropInFile, kept[at])
 	return true, nil
 }
 

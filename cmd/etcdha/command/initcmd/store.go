@@ -138,9 +138,9 @@ func (set *settings) addCredentials(c storage.Credentials) {
 
 func (s *setup) warnOfStore(set *settings) {
 	if !set.Remote {
-		s.Log.Warn("backups in a directory are lost with its disk, and all nodes need the same directory: prefer a bucket")
+		s.Log.Warn("prefer a bucket: backups in a directory are lost with its disk, and all nodes must share the directory")
 	}
 	if set.Secrets["sessionTokenFile"] != "" {
-		s.Log.Warn("these credentials expire, and the backups then stop: use long-lived credentials for the service")
+		s.Log.Warn("backups will stop when these credentials expire: use long-lived credentials for the service")
 	}
 }

@@ -49,7 +49,7 @@ member that etcdha alarm list names. A NOSPACE alarm comes back with the next wr
 you free space first.`,
 				Flags: slices.Concat([]cli.Flag{
 					cmdline.DryRunFlag(),
-					forceFlag(&disarm.forceUnsafe, "disarm CORRUPT alarms too, for this `REASON`"),
+					forceFlag(&disarm.forceUnsafe, "also disarm CORRUPT alarms, and state the `REASON`"),
 					disarm.format.Flag(),
 				}, disarm.cluster.Etcd.Flags()),
 				Action: cmdline.Action(disarmAlarms, disarm),

@@ -34,12 +34,12 @@ func memberApplyCommand() *cli.Command {
 	o := &applyOptions{store: option.Store{Need: option.Optional}}
 	return &cli.Command{
 		Name:  "apply",
-		Usage: "change the cluster to the members in a file, one step at a time",
+		Usage: "change the cluster's members to match a file, one step at a time",
 		UsageText: `etcdha member apply --target cluster.yaml --dry-run
 etcdha member apply --target cluster.yaml`,
-		Description: `The file is YAML: members, each with name and peerURLs, and optionally zone and
-learner. If a store is configured, a verified backup is taken before the first step.
-After a crash, a timeout or a change by another operator, repeat the command: it
+		Description: `The YAML file contains a list named members. Each entry has name and peerURLs, and
+optionally zone and learner. If a store is configured, a verified backup is taken before the
+first step. After a crash, a timeout or a change by another operator, repeat the command: it
 continues from the present state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "target", Destination: &o.target, Usage: "`FILE` with the members that the cluster should have; - is stdin"},
@@ -108,13 +108,13 @@ func (o *applyOptions) openBackup(ctx context.Context, c *cmdline.Call) (func(co
 	}
 	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
 	if len(opened) > 0 {
-		lost = o.tolerate(ctx, c, "the backup is not saved to one of the stores", lost)
+		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)
 	}
 	if err != nil || lost != nil {
 		return nil, errors.Join(err, lost)
 	}
 	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.store.Settings.KeptFiles(c, nil)); err != nil {
-		c.Log.Warn("the backup lacks the files of the control plane", "error", err)
+		c.Log.Warn("the backup will not include the control-plane files", "error", err)
 	}
 	config, err := o.step.cluster.Etcd.Config(ctx, c)
 	if err != nil {

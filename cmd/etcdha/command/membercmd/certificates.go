@@ -26,7 +26,8 @@ func (ch *memberChange) checkCertificates(ctx context.Context, o *membership.Obs
 			setup = ch.service.Setup
 		} else {
 			setup.Flags = membership.NewMemberFlags(o, p.Step.Name, p.Step.PeerURLs)
-			otherPaths = "\nif they have other paths, write the unit or manifest of etcd as on the other hosts: etcdha member join uses it"
+			otherPaths = "\nif the certificates are elsewhere, write an etcd unit or manifest like those on the other hosts; etcdha " +
+				"member join will use it"
 		}
 		if err := host.CheckNewMember(ctx, setup, leader.PeerURLs[0]); err != nil {
 			return fail.ReplaceHint(fmt.Errorf("%s was not added: %w", p.Step.Name, err), "%s%s", fail.Hint(err), otherPaths)

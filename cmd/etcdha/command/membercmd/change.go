@@ -31,7 +31,7 @@ func promoteCommand() *cli.Command {
 	o := new(stepOptions)
 	return &cli.Command{
 		Name:      "promote",
-		Usage:     "make a learner a voter, if it runs and has caught up",
+		Usage:     "promote a learner to a voter, if it is running and has caught up",
 		UsageText: "etcdha member promote m4",
 		ArgsUsage: idOrName,
 		Flags:     o.flags(),
@@ -58,7 +58,7 @@ func removeCommand() *cli.Command {
 	o := new(removeOptions)
 	return &cli.Command{
 		Name:  "remove",
-		Usage: "remove a member, after moving the leader to another one",
+		Usage: "remove a member; if it is the leader, transfer leadership first",
 		UsageText: `etcdha member remove m3 --dry-run
 etcdha member remove m3`,
 		ArgsUsage: idOrName,
@@ -115,7 +115,7 @@ func moveLeaderCommand() *cli.Command {
 	o := new(stepOptions)
 	return &cli.Command{
 		Name:  "move-leader",
-		Usage: "move the leader to another voter: the healthiest one, unless you name one",
+		Usage: "transfer leadership to another voter (by default, the healthiest)",
 		UsageText: `etcdha member move-leader
 etcdha member move-leader m2`,
 		ArgsUsage: "[ID|NAME|best]",
@@ -165,8 +165,9 @@ that never started is removed again, and a learner that has started stays. The e
 then 1.`,
 		Flags: o.step.flags(append([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated"),
-			&cli.BoolFlag{Name: "learner", Destination: &o.learner, Usage: "accepted as in etcdctl; every new member is a learner at first"},
-			waitFlag(&o.wait, 0, "wait for `TIME` until the new member has caught up, and promote it"),
+			&cli.BoolFlag{Name: "learner", Destination: &o.learner,
+				Usage: "accepted for compatibility with etcdctl; every new member starts as a learner"},
+			waitFlag(&o.wait, 0, "wait up to `TIME` for the new member to catch up, then promote it"),
 		}, o.start.flags()...)...),
 		Action: cmdline.Action(addMember, o),
 	}
@@ -183,7 +184,7 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	}
 	promotes := o.wait > 0
 	if promotes && o.learner {
-		return fail.Usagef("--learner and --wait exclude each other: --wait promotes the learner to a voter")
+		return fail.Usagef("--learner and --wait cannot be used together: --wait promotes the learner to a voter")
 	}
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, wait: o.wait, learner: o.learner,
@@ -214,13 +215,14 @@ func replaceCommand() *cli.Command {
 		Usage:     "replace a member by a new one",
 		UsageText: "etcdha member replace m3 m4 --peer-urls https://10.0.0.4:2380",
 		ArgsUsage: "OLD NEW",
-		Description: `OLD is a name or an id, NEW the name of the new member, which may be the same. A
-dead member is removed first, a live one last. While the command waits for the new
-etcd, it prints how to start it. After an interruption, repeat the command: it
-continues from the present state.`,
+		Description: `OLD is the name or id of the old member. NEW is the name of the new member, and may equal
+OLD. A dead member is removed before the new member is added. A live member is removed
+afterwards. While the command waits for the new etcd, it prints how to start it. After an
+interruption, repeat the command: it continues from the present state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated (default: those of the old one, on the same host)"),
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the old member on this host: its data is moved aside before the new member is started, and never deleted"},
+			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated (default: the old member's URLs)"),
+			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"),
+				Usage: "data `DIR` of the old member on this host; its data is renamed, not deleted, before the new member starts"},
 			&cli.StringFlag{
 				Name:        "wal-dir",
 				Destination: &o.walDir,

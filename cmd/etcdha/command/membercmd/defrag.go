@@ -25,9 +25,9 @@ func defragCommand() *cli.Command {
 		Name:      "defrag",
 		Usage:     "defragment every voter, one at a time, the leader last",
 		UsageText: "etcdha member defrag",
-		Description: `A member serves no requests while its db is rewritten, which takes about as long as
-writing it to the disk. Before each member, the others are checked again: all must be
-healthy. The leader is moved before its turn. etcd does not defragment learners.`,
+		Description: `A member serves no requests while its db is rewritten, which takes about as long as writing
+it to the disk. A member is defragmented only if all other members are healthy. The leader
+transfers leadership before it is defragmented. etcd does not defragment learners.`,
 		Flags:  append(append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...), cmdline.DryRunFlag()),
 		Action: cmdline.Action(defrag, o),
 	}
@@ -80,7 +80,7 @@ func EtcdctlDefragCommand() *cli.Command {
 	o := new(endpointOptions)
 	return &cli.Command{
 		Name:      "defrag",
-		Usage:     "defragment the members of --endpoints, as safely as member defrag",
+		Usage:     "defragment the members in --endpoints, with the safety checks of member defrag",
 		UsageText: "etcdha defrag --cluster",
 		Flags:     append(append([]cli.Flag{o.everyMemberFlag(), option.UnusedWriteOutFlag()}, o.etcd.Flags()...), cmdline.DryRunFlag()),
 		Action:    cmdline.Action(defragEndpoints, o),

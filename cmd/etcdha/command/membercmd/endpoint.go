@@ -50,7 +50,7 @@ func EndpointCommand() *cli.Command {
 	health, status, hash := new(endpointOptions), new(endpointOptions), new(endpointOptions)
 	return &cli.Command{
 		Name:   "endpoint",
-		Usage:  "query single members, as etcdctl does",
+		Usage:  "query individual members, as etcdctl does",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			{Name: "health", Usage: "check whether each endpoint can commit, and how long it takes",
@@ -202,7 +202,7 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 	busy := ""
 	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
 		if busy != "" {
-			return nil, fmt.Errorf("not asked: %s may still be hashing", busy)
+			return nil, fmt.Errorf("skipped: %s may still be hashing", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
 			return nil, err // it does not hash, either

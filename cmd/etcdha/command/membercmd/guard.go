@@ -46,10 +46,10 @@ func memberGuardCommand() *cli.Command {
 		UsageText: `etcdha member guard --dry-run
 etcdha member guard`,
 		Description: `After the loss of its disk, an etcd with --initial-cluster-state=new starts a new, empty
-cluster, and a kube-apiserver serves an empty Kubernetes from it. kubeadm starts the etcd
-of the first host like this. The command changes the file with which this host starts
-etcd, and kubeadm's configuration in the cluster. A static pod then restarts. If it does
-not become healthy, the old file is restored.`,
+cluster, and a kube-apiserver serves an empty Kubernetes from it. kubeadm starts the etcd of
+the first host like this. The command changes this host's etcd manifest or unit, and
+kubeadm's configuration in the cluster. A static pod then restarts. If it does not become
+healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
 			cmdline.YesFlag(&o.yes),
@@ -84,7 +84,7 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 				return err
 			}
 		}
-		console.Printf(c.Stdout, "nothing to do: without its data, the etcd of %s does not start\n", g.member.Label())
+		console.Printf(c.Stdout, "nothing to do: etcd on %s already refuses to start without its data\n", g.member.Label())
 		return nil
 	}
 	if o.dryRun {
@@ -140,7 +140,7 @@ func (g *guard) plan(ctx context.Context) error {
 		g.path, g.new = path, []byte(guarded)
 		console.PrintDiff(g.Stdout, path, g.old, g.new)
 		if i := etcdflags.OfHost("/").Installer; i != nil {
-			g.warn("each run of " + i.Name + " writes this file again: guard the member again afterwards")
+			g.warn("each run of " + i.Name + " overwrites this file, so run etcdha member guard again afterwards")
 		}
 	}
 	if err := g.planKubeadm(ctx); err != nil || !g.restarts() {
@@ -244,9 +244,10 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 	})
 	switch {
 	case ctx.Err() != nil:
-		console.Printf(g.Stderr, "see whether the etcd of %s has become healthy with its new manifest: etcdha member status\n", g.member.Label())
+		console.Printf(g.Stderr, "check whether the etcd of %s has become healthy with its new manifest: etcdha member status\n",
+			g.member.Label())
 	case errors.Is(err, membership.ErrTakenBack):
-		return fail.WithHint(err, "the log of the etcd that did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
+		return fail.WithHint(err, "to see why etcd did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")
 	case err == nil && g.stacked != nil:
 		return control.AwaitAPIServer(ctx, g.stacked)
 	}
@@ -260,7 +261,7 @@ func (g *guard) write(before, after []byte) error {
 		return err
 	}
 	if !bytes.Equal(data, before) {
-		return fail.WithHint(fmt.Errorf("%s was changed meanwhile", g.path), "look at it, and repeat the command")
+		return fail.WithHint(fmt.Errorf("%s was changed meanwhile", g.path), "review the file, then repeat the command")
 	}
 	return host.WriteFile(g.path, string(after))
 }

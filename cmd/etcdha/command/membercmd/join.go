@@ -36,7 +36,7 @@ func joinCommand() *cli.Command {
 	o := new(joinOptions)
 	return &cli.Command{
 		Name:  "join",
-		Usage: "make the etcd of this host a member of its cluster; can run at every boot",
+		Usage: "join this host's etcd to its cluster; safe to run at every boot",
 		UsageText: `etcdha member join
 etcdha member join --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379`,
 		ArgsUsage: "[NAME]",
@@ -45,7 +45,8 @@ adds or replaces the member. The member then receives the data from the cluster,
 a voter when it has caught up. Without a quorum, nothing is started on an empty disk: the
 command waits. It may be repeated at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "`URL`s of the member, comma separated (default: as in its manifest or unit, or at the address with which this host reaches the others)"),
+			peerURLsFlag(&o.peerURLs, "`URL`s of the member, comma separated (default: as in its manifest or unit, or this host's "+
+				"address on the route to the other members)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the member (default: as in its manifest or unit, or " + datadir.Default + ")"},
 			&cli.StringFlag{
 				Name:        "wal-dir",
@@ -147,10 +148,11 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		if damage := j.damage(ctx); damage != nil && d.Serves {
 			return true, j.putAside(ctx, seen.Owner, "are damaged: "+damage.Error())
 		} else if damage != nil { // without this member, the cluster may never get a quorum
-			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members serve, give their --endpoints; otherwise: etcdha restore salvage "+text.Quote(j.service.DataDir))
+			j.Log.Warn("the data are damaged", "error", damage, "hint", "if other members are running, pass their URLs with "+
+				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
 		if j.step.dryRun {
-			console.Printf(j.Stderr, "it would start etcd, if it does not run: %s\n", d.Why)
+			console.Printf(j.Stderr, "it would start etcd unless it is already running: %s\n", d.Why)
 			return false, nil
 		}
 		return j.startWithData(ctx, seen, d)
@@ -221,7 +223,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		j.ended++
 	}
 	if j.ended <= max(startPauses, j.runs) && cmdline.Now().Add(joinPause).Before(j.until) {
-		return true, notYet{errors.New("its etcd does not answer yet")}
+		return true, notYet{errors.New("the member's etcd does not answer yet")}
 	}
 	j.until = cmdline.Now().Add(j.wait)
 	return true, j.failedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
@@ -231,7 +233,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
 		return notYet{fail.WithHint(fmt.Errorf("nothing on this host starts etcd: %s", d.Why),
-			"write %s as on another host; if the others have a quorum, this command writes it", j.start.out)}
+			"create %s based on another host's copy; this command creates the file itself if the other members have quorum", j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
 	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})
@@ -313,7 +315,7 @@ func (j *joiner) change(ctx context.Context, goal membership.Goal, shows ...quor
 	_, locked := errors.AsType[*membership.LockedError](err)
 	switch {
 	case errors.Is(err, host.ErrStartsLater):
-		console.Printf(j.Stderr, "systemd starts etcd when this command has ended\n")
+		console.Printf(j.Stderr, "systemd will start etcd after this command exits\n")
 		return nil
 	case locked, errors.Is(err, fail.ErrUnsafe):
 		return notYet{err}

@@ -21,12 +21,12 @@ import (
 func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error) error {
 	if j.setAside && !errors.Is(err, host.ErrObstacle) {
 		console.Printf(j.Stderr, "%s\n", text.Error(err))
-		return j.putAside(ctx, owner, "do not let etcd start")
+		return j.putAside(ctx, owner, "prevent etcd from starting")
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-		`no damage was found in its data, so the member stays fix the cause, and repeat the command;
-for more of the log, run on its host: etcdha host log etcd if the log reports damaged data,
-replace the data on that host: %s`, j.withSetAside())
+		`no damage was found in its data, so the member was not replaced
+fix the cause, and repeat the command; for more of the log, run on its host: etcdha host log etcd
+if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
 }
 
 // withSetAside returns the command line with --set-aside.

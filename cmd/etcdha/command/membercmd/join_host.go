@@ -32,7 +32,8 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 		setup = etcdflags.Empty("/")
 	}
 	if own := setup.Value("name"); own != "" && j.name != "" && own != j.name {
-		return nil, fail.WithHint(fail.Usagef("%s runs etcd with the name %s, not %s", setup.Path, own, j.name), "omit the name, or change it there")
+		return nil, fail.WithHint(fail.Usagef("%s runs etcd with the name %s, not %s", setup.Path, own, j.name),
+			"omit the name, or change it in that file")
 	}
 	j.name = cmp.Or(j.name, setup.Value("name"))
 	if len(j.urls) == 0 {
@@ -69,13 +70,15 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	case setup.Path != "" && j.dataDir == "" && own == "":
 		return fail.WithHint(host.UnknownData(setup), "give --data-dir")
 	case j.walDir == "" && !walKnown:
-		return fail.WithHint(fail.Usagef("%s does not say where etcd has its WAL on this host", setup.Path), "give --wal-dir")
+		return fail.WithHint(fail.Usagef("%s does not specify where etcd's WAL is on this host", setup.Path), "give --wal-dir")
 	case j.dataDir != "" && datadir.InUse(db) && !option.SameFile(db, datadir.In(j.dataDir).DB):
-		return fail.WithHint(fail.Usagef("the etcd of %s runs, and its data are not in the directory %s, but in %s", setup.Path, j.dataDir, own), "omit --data-dir")
+		return fail.WithHint(fail.Usagef("the etcd of %s is running, but its data directory is not %s: it uses %s", setup.Path,
+			j.dataDir, own), "omit --data-dir")
 	}
 	for _, other := range etcdflags.All("/") {
 		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
-			return fail.WithHint(fail.Usagef("%s belongs to %s, and the endpoints to %s", j.dataDir, other.Path, setup.Path), "omit --data-dir")
+			return fail.WithHint(fail.Usagef("%s belongs to %s, but the endpoints belong to %s", j.dataDir, other.Path, setup.Path),
+				"omit --data-dir")
 		}
 	}
 	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
@@ -98,7 +101,7 @@ func (j *joiner) identify(ctx context.Context, o *membership.Observation) error 
 	switch {
 	case len(j.urls) > 0:
 	case len(here) > 1:
-		return fail.Usagef("several members are at addresses of this host: give the name or --peer-urls")
+		return fail.Usagef("several members use this host's addresses: specify the member's name or --peer-urls")
 	case len(here) == 1:
 		j.urls, j.name = here[0].PeerURLs, cmp.Or(here[0].Name, j.name)
 	default:

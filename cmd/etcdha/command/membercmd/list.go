@@ -31,7 +31,7 @@ func memberListCommand() *cli.Command {
 	o := new(memberListOptions)
 	return &cli.Command{
 		Name:      "list",
-		Usage:     "list the members as etcdctl does, also when quorum is lost",
+		Usage:     "list the members as etcdctl does, even when quorum is lost",
 		UsageText: "etcdha member list -w table",
 		Description: `The fields are: id, status, name, peer URLs, client URLs, whether it is a learner. Without
 quorum, the list comes from the members that answer, with a warning on stderr.`,
@@ -42,7 +42,7 @@ quorum, the list comes from the members that answer, with a warning on stderr.`,
 				Destination: &o.consistency,
 				Value:       "l",
 				Action:      cmdline.OneOf("consistency", "l", "s"),
-				Usage:       "l (linearizable) or s (one member's view); an explicit l fails if quorum is lost",
+				Usage:       "l (linearizable) or s (serializable: one member's view); if you specify l, the command fails without quorum",
 			},
 		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(listMembers, o),
@@ -93,7 +93,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 	}
 	first := seen.Lists[0]
 	if !seen.HasQuorum {
-		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: this is the list of %s, and may be old\n", holders(seen, first))
+		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: this list comes from %s and may be out of date\n", holders(seen, first))
 	}
 	for _, other := range seen.Lists[1:] {
 		if !first.Same(&other) {

@@ -185,7 +185,7 @@ func printNothingToDo(w io.Writer, findings []membership.Finding) {
 		fmt.Fprintln(w, "Nothing to do: the cluster is as it should be.")
 		return
 	}
-	fmt.Fprintln(w, "Nothing to do, but not all is well:")
+	fmt.Fprintln(w, "Nothing to do, but the cluster has problems:")
 	for _, f := range wrong {
 		printFinding(w, f)
 	}

@@ -65,7 +65,7 @@ func (r *stepReporter) Observed(o *membership.Observation, plan []membership.Pla
 		w = r.Stdout
 	}
 	if !first {
-		fmt.Fprintln(w, "\nThe cluster has changed, and so has the plan.")
+		fmt.Fprintln(w, "\nThe cluster has changed, so the plan was updated.")
 	}
 	r.printSteps(w, o, plan)
 	if first {
@@ -234,7 +234,7 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 // next returns what to run after the command, and what to do before that, which may be "".
 func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 	if r.last.Kind == quorum.Update && r.start.onStep == "" { // else the hook has restarted it
-		return "The URLs were not tried. Restart the etcd of " + r.last.Name + " with them, and then:", "etcdha member status"
+		return "The new peer URLs were not tested. Restart etcd on " + r.last.Name + " with these URLs, then run:", "etcdha member status"
 	}
 	if r.comes != nil {
 		if m := o.Member(idAt(o, r.comes.PeerURLs)); m != nil && m.Learner && m.Status == nil {

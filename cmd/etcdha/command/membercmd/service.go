@@ -46,7 +46,7 @@ func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 		if !slices.Contains(members, name) {
 			console.Printf(w, "\nIf %s leaves for good, stop its service and delete its secrets. Run there:\n"+
 				"  systemctl disable --now etcdha; rm -rf /etc/etcdha\n"+
-				"If it is lost, replace the credentials and the node key: docs/keys.md\n", name)
+				"If the host is lost, replace the credentials and the node key: docs/keys.md\n", name)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func (o *startOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		option.RenderFlag(&o.render, "print the configuration of the new member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
-		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "`COMMAND` for sh -c, run after each step and when a new etcd has to be started, with the step as JSON on stdin"},
+		&cli.StringFlag{Name: "on-step", Destination: &o.onStep, Action: cmdline.NotEmpty("on-step"), Usage: "shell `COMMAND` to run " +
+			"after each step and whenever a new etcd must be started; it receives the step as JSON on stdin"},
 	}
 }
 
@@ -156,10 +157,10 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 func (r *stepReporter) printOldHost(n membership.StartedMember) {
 	w := r.Stderr
 	if len(n.Flags) > 0 {
-		console.Printf(console.Verbatim(w), "   Give it the settings of the other members: %s\n", strings.Join(n.Flags, " "))
+		console.Printf(console.Verbatim(w), "   Use the same settings as the other members: %s\n", strings.Join(n.Flags, " "))
 	}
-	fmt.Fprint(w, `   Before its first start, if an old member ran on its host: take the old unit or manifest
-   away, since an etcd with old flags and an empty directory bootstraps a new cluster.
+	fmt.Fprint(w, `   If an old member ran on that host, remove its unit or manifest before you start the new member.
+   An etcd with old flags and an empty directory bootstraps a new cluster.
 `)
 	if r.dataDir == "" {
 		fmt.Fprintf(w, "   Then move its data aside: %s\n", n.AsideCommand())

@@ -36,7 +36,7 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
 		cmdline.YesFlag(&o.yes),
-		forceFlag(&o.forceUnsafe, "continue although it is unsafe, for this `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
+		forceFlag(&o.forceUnsafe, "continue even if it is unsafe, and state the `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
 	}, o.cluster.Etcd.Flags())
 }
 
@@ -71,7 +71,9 @@ const (
 
 func (o *removalOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers", apiserversAuto, apiserversNone), Usage: "`auto`: if this etcd stores Kubernetes objects, remove a member only when no kube-apiserver uses it; none: do not check"},
+		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers",
+			apiserversAuto, apiserversNone), Usage: "with `auto`, a member of a Kubernetes etcd is removed only after all " +
+			"kube-apiservers stop using it; none skips this check"},
 		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"), Usage: "do not wait for the kube-apiserver of this `HOST`, a name or an address; may be repeated"},
 	}
 }
@@ -83,7 +85,7 @@ func (o *removalOptions) find(m *option.Cluster, stderr io.Writer) (*controlplan
 	case o.apiservers == apiserversAuto:
 		return apiserversOf(m, stderr, excused), nil
 	case len(excused) > 0:
-		return nil, fail.Usagef("--unconfirmed and --apiservers none contradict each other: with none, no apiserver is asked")
+		return nil, fail.Usagef("--unconfirmed cannot be used with --apiservers none, which skips all apiserver checks")
 	}
 	return nil, nil
 }

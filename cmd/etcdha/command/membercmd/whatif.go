@@ -31,8 +31,8 @@ func whatIfCommand() *cli.Command {
 		Usage: "show the quorum after members fail, are added or are removed; changes nothing",
 		UsageText: `etcdha member what-if --lose m1,m2
 etcdha member what-if --add m4,m5 --lose m1,m2`,
-		Description: `Removals and additions come first, then the failures. A new member counts as a
-healthy voter, as after its promotion.`,
+		Description: `Removals and additions are simulated before failures. A new member counts as a healthy
+voter.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{Name: "lose", Destination: &o.lose, Usage: "`MEMBERS` that fail, names or ids, comma separated"},
 			&cli.StringSliceFlag{Name: "add", Destination: &o.add, Usage: "`NAMES` of new members, comma separated"},
@@ -148,7 +148,7 @@ func printMoments(w io.Writer, o *membership.Observation, moments []moment) {
 	_ = tab.Flush() // as with all text for people
 	for _, m := range moments {
 		if m.err != nil {
-			console.Printf(w, "\n  %s  now it would be refused: %v\n", console.Paint(w, console.Yellow, "warn"), m.err)
+			console.Printf(w, "\n  %s  this change would currently be refused: %v\n", console.Paint(w, console.Yellow, "warn"), m.err)
 		}
 	}
 	last := moments[len(moments)-1].state

@@ -19,7 +19,7 @@ func CheckBareDB(ctx context.Context, c *cmdline.Call, src *source.Source) error
 		return err
 	}
 	if whole := salvageLine(ctx, src); whole != "" {
-		c.Log.Warn("the db can lack the newest writes", "hint", whole)
+		c.Log.Warn("the db may be missing the newest writes", "hint", whole)
 	}
 	return nil
 }

@@ -78,7 +78,8 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
 	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or created again, and continued in another lineage",
-		append(attributes, "hint", "unless that is a copy of this cluster, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
+		append(attributes, "hint",
+			"unless that lineage belongs to a copy of this cluster, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
 // FromChoice returns the source that reads a choice.
@@ -111,7 +112,7 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 	if err != nil || end.Revision <= src.LastRevision() {
 		return // the backup does not depend on the log
 	}
-	c.Log.Warn("the store has changes after this backup, which are not restored",
+	c.Log.Warn("the changes captured after this backup will not be restored",
 		"revisions", end.Revision-src.LastRevision(), "until", end.Until.UTC().Format(time.RFC3339),
 		"hint", fmt.Sprintf("to restore them too, use 'now' instead of the backup id, or add --rev %d", end.Revision))
 }
@@ -132,7 +133,7 @@ func (o *Source) TryCopies(c *cmdline.Call, src *source.Source, use func(*source
 		if !IsDamagedOrGone(err) {
 			break
 		}
-		c.Log.Warn("a copy cannot be used: trying the one in "+other.Catalog.Store.String(), "error", err)
+		c.Log.Warn("this copy of the backup is unusable: trying the copy in "+other.Catalog.Store.String(), "error", err)
 		next := o.FromChoice(c, other)
 		next.Moment = src.Moment
 		err = use(next)

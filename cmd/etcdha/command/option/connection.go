@@ -59,7 +59,8 @@ type ConnectionFlag struct {
 
 // ConnectionTable has etcdctl's names, defaults and variables.
 var ConnectionTable = []ConnectionFlag{
-	{Name: "endpoints", field: func(o *Connection) any { return &o.endpoints }, address: true, usage: "`URL`s of members, comma separated (default: those that this host uses, or 127.0.0.1:2379)"},
+	{Name: "endpoints", field: func(o *Connection) any { return &o.endpoints }, address: true,
+		usage: "`URL`s of members, comma separated (default: the endpoints that this host uses, or 127.0.0.1:2379)"},
 	{Name: "discovery-srv", alias: "d", field: func(o *Connection) any { return &o.domain }, address: true, nonEmpty: true, usage: "`DOMAIN` whose SRV records name the members, instead of --endpoints"},
 	{Name: "discovery-srv-name", field: func(o *Connection) any { return &o.service }, address: true, usage: "`NAME` of the service in the SRV records"},
 	{Name: "insecure-discovery", value: true, field: func(o *Connection) any { return &o.insecureDiscovery }, address: true, usage: "also use the http:// servers of the SRV records"},
@@ -71,7 +72,8 @@ var ConnectionTable = []ConnectionFlag{
 	{Name: "insecure-transport", value: true, field: func(o *Connection) any { return &o.Client.InsecureTransport }, usage: "connect without TLS if no certificate is given"},
 
 	{Name: "password-file", field: func(o *Connection) any { return &o.passwordFile }, anyCluster: true, usage: "`FILE` whose first line is the password"},
-	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, identity: true, anyCluster: true, usage: "`NAME[:PASSWORD]`; asks for a missing password"},
+	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, identity: true, anyCluster: true,
+		usage: "`NAME[:PASSWORD]`; prompts for the password if it is omitted"},
 	{Name: "password", field: func(o *Connection) any { return &o.passwordText }, Secret: func(value string) string { return value }, anyCluster: true, usage: "`PASSWORD`; --password-file is safer"},
 
 	{Name: "dial-timeout", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.DialTimeout }, anyCluster: true, usage: "`TIME` limit for logging in"},
@@ -240,7 +242,7 @@ func checkVariables() error {
 	for _, variable := range os.Environ() {
 		name, _, _ := strings.Cut(variable, "=")
 		if likeAddress.MatchString(name) && !slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return slices.Contains(cmdline.Env(f.Name), name) }) {
-			return fail.WithHint(fail.Usagef("%s is not a variable of etcdctl 3, and no endpoint is given", name),
+			return fail.WithHint(fail.Usagef("%s is not an etcdctl v3 variable, and no endpoint was specified", name),
 				"set ETCDCTL_ENDPOINTS to the client URLs of the members, or ETCDCTL_DISCOVERY_SRV to the domain of their SRV records")
 		}
 	}
@@ -269,9 +271,9 @@ func (o *Connection) readPassword(ctx context.Context, c *cmdline.Call, config *
 		return nil
 	}
 	if !term.IsTerminal(int(os.Stdin.Fd())) {
-		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "give --password-file, or ETCDHA_PASSWORD in the environment")
+		return fail.WithHint(fail.Usagef("no password for user %q", config.User), "pass --password-file, or set ETCDHA_PASSWORD")
 	}
 	password, err := console.AskSecret(ctx, "Password: ")
 	config.Password = string(password)
-	return fail.WithHint(err, "give --password-file, or ETCDHA_PASSWORD in the environment")
+	return fail.WithHint(err, "pass --password-file, or set ETCDHA_PASSWORD")
 }

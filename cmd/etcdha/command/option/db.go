@@ -158,7 +158,8 @@ func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Sourc
 	if err != nil {
 		return nil, err
 	}
-	c.Log.Info("read only the parts of the backup that have its latest changes; the others were not verified", "read", console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
+	c.Log.Info("only the parts of the backup that contain its latest changes were read; the rest was not verified", "read",
+		console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
 	return &OpenDB{Verification: &snapshot.Verification{DB: h.DB}, Name: src.Name, Close: h.Close}, nil
 }
 
@@ -169,7 +170,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		return nil, err
 	}
 	if in.Report != nil && !in.DB.HasDigest() { // it was copied from a data directory
-		c.Log.Warn("the db has no digest: if it was copied while etcd ran, keys can be missing")
+		c.Log.Warn("the db has no digest: if it was copied while etcd was running, keys may be missing")
 		if err := CheckBareDB(ctx, c, src); err != nil {
 			return nil, errors.Join(err, in.Close())
 		}
@@ -183,7 +184,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		return nil, errors.Join(err, in.Close())
 	}
 	if err := in.Checks.Err(); err != nil {
-		c.Log.Warn("the snapshot is good, but something that is stored beside it is damaged", "error", err)
+		c.Log.Warn("the snapshot is intact, but another part of the backup is damaged", "error", err)
 	}
 	return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 }

@@ -51,7 +51,7 @@ func SameFile(a, b string) bool {
 // ReadTarget reads the file of --target; - is stdin.
 func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 	if name == "" {
-		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "docs/membership.md shows such a file")
+		return membership.Target{}, fail.WithHint(fail.Usagef("member apply needs --target"), "see docs/membership.md for an example file")
 	}
 	read := func() ([]byte, error) { return textfile.Read(name) }
 	if name == "-" {
@@ -81,8 +81,9 @@ func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
 	names, omitted, err := host.KeptFiles(values)
 	if err != nil && !c.IsSet("with-files") {
-		err = fail.As(fail.ErrUsage, fmt.Errorf("the files that the configuration keeps: %w", err))
-		return nil, fail.ReplaceHint(err, "run this on a control-plane host of its cluster, or name other files with --with-files")
+		err = fail.As(fail.ErrUsage, fmt.Errorf("cannot back up the files listed in the configuration: %w", err))
+		return nil, fail.ReplaceHint(err,
+			"run this on a control-plane host of the configured cluster, or name other files with --with-files")
 	}
 	if err != nil {
 		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
@@ -94,7 +95,7 @@ func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Fil
 		c.Log.Info("keeping in the backup", "file", name)
 	}
 	for _, name := range omitted {
-		c.Log.Warn("used by the control plane, but not kept in the backup", "file", name)
+		c.Log.Warn("the control plane uses a file that the backup does not include", "file", name)
 	}
 	files, err := snapshot.ReadFiles(names...)
 	areConfigured := !c.IsSet("with-files") && s.Cluster != nil

@@ -27,18 +27,18 @@ func (o *Keep) Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name:        "keep-moments",
 			Destination: &o.Moments,
-			Usage:       "keep the backups and captured changes that restore every moment of the last `TIME`, such as 7d",
+			Usage:       "keep the backups and captured changes needed to restore any moment in the last `TIME`, such as 7d",
 		},
 		&cli.StringFlag{
 			Name:        "keep-lineages",
 			Destination: &o.Lineages,
-			Usage:       "remove the earlier lineages that ended more than `TIME` before the newest proven backup, such as 8w",
+			Usage:       "remove lineages that ended more than `TIME` (such as 8w) before the newest re-verified or rehearsed backup",
 		},
 		&cli.StringFlag{
 			Name:        "time-zone",
 			Destination: &o.Zone,
 			Value:       "UTC",
-			Usage:       "`ZONE` in which hours, days and weeks begin, such as Europe/Berlin",
+			Usage:       "time `ZONE` in which hours, days and weeks begin, such as Europe/Berlin",
 		},
 		number("keep-last", "keep the newest `N` backups", &o.Policy.Last),
 		number("keep-hourly", "keep one backup per hour for the last `N` hours that have backups", &o.Policy.Hourly),

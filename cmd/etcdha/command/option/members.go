@@ -49,7 +49,8 @@ type Members struct {
 
 // ZoneFlag returns --zone.
 func (o *Members) ZoneFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: "zone", Destination: &o.Zones, Usage: "`NAME=ZONE` of a member; the members of a zone fail together; may be repeated"}
+	return &cli.StringSliceFlag{Name: "zone", Destination: &o.Zones,
+		Usage: "assign a member to a failure zone, as `NAME=ZONE`; may be repeated"}
 }
 
 // Open connects to the cluster. The caller closes the client.
@@ -126,7 +127,7 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 		return nil, nil, fail.WithHint(errors.New("quorum is lost, and nothing can be changed without it"), "etcdha member status")
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
-			"run it on the host of the leader; etcdha member status")
+			"run this command on the leader's host; to find the leader, run: etcdha member status")
 	}
 	return seen, leader, nil
 }

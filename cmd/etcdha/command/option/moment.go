@@ -98,7 +98,7 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 	case !o.IsGiven(c):
 		return nil
 	case c.IsSet("at") && c.IsSet("rev"):
-		return fail.Usagef("--at and --rev are two ways to choose a moment: give one")
+		return fail.Usagef("--at and --rev cannot be used together")
 	case c.IsSet("rev") && o.Revision < 1:
 		return fail.Usagef("--rev %d: revisions begin at 1", o.Revision)
 	case c.IsSet("rev"):
@@ -122,9 +122,10 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 		return nil, err
 	}
 	if lineage := src.Backup.Cluster.Lineage; len(src.Choice.Lineages) > 1 {
-		c.Log.Warn("several lineages have that moment", "using", lineage, "hint", "choose one, the newest first: "+src.Choice.LineageFlags())
+		c.Log.Warn("several lineages contain that moment", "using", lineage, "hint",
+			"choose a lineage (newest first): "+src.Choice.LineageFlags())
 	} else if len(src.Choice.Lineages) == 1 {
-		c.Log.Info("using the lineage that has that moment", "lineage", lineage)
+		c.Log.Info("using the lineage that contains that moment", "lineage", lineage)
 	}
 	if src.Choice.Moment == nil {
 		c.Log.Info("using the first backup after that moment", "id", src.Name)
@@ -148,13 +149,13 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	}
 	last, _ := timeline.Time(math.MaxInt64)
 	if o.time.After(last.Add(LeaseGap)) {
-		return 0, fail.WithHint(fail.Usagef("the snapshot ends at %s", InUTC(last)), "omit --at to use all of it")
+		return 0, fail.WithHint(fail.Usagef("the snapshot ends at %s", InUTC(last)), "omit --at to use the whole snapshot")
 	}
 	revision, ok := timeline.Revision(o.time)
 	if !ok {
 		_, first := timeline.Time(0)
 		return 0, fail.WithHint(fail.Usagef("the history of the snapshot begins at %s, after --at %s", InUTC(first), o.at),
-			"the nearest moments are --at %s, and the backup before it: @%s in place of --at", InUTC(first), InUTC(o.time))
+			"use --at %s for the earliest moment, or replace --at with @%s to select the previous backup", InUTC(first), InUTC(o.time))
 	}
 	o.chosen = revision
 	return revision, nil
@@ -215,7 +216,8 @@ func (o *State) RevisionIn(ctx context.Context, c *cmdline.Call, in *OpenDB) (in
 	}
 	revision, err := o.Moment.choose(ctx, in.DB)
 	if err == nil && (revision < first || revision > last) {
-		err = fail.WithHint(fail.Usagef("%s does not have revision %d", in.Name, revision), "it has every revision from %d to %d", first, last)
+		err = fail.WithHint(fail.Usagef("%s does not have revision %d", in.Name, revision), "it has every revision from %d to %d",
+			first, last)
 	}
 	return revision, err
 }

@@ -193,10 +193,11 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 		c.Log.Warn("values that look damaged are left out", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
 	}
 	if s.OtherKeys == salvage.Partial {
-		c.Log.Warn("revisions are missing: objects can be old, missing, or back from deletion, and have no history", "hint", hint)
+		c.Log.Warn("revisions are missing: objects have no history and may be outdated or missing, and deleted objects may reappear",
+			"hint", hint)
 	}
 	if s.OtherKeys == salvage.Prefix {
-		c.Log.Warn("the directory can lack the newest writes", "hint", hint)
+		c.Log.Warn("the data directory may be missing the newest writes", "hint", hint)
 	}
 	var in *OpenDB
 	file, _, err := s.WriteTemporary(ctx)

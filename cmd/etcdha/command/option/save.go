@@ -36,7 +36,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, nil, err
 	}
 	if keys.Lineage != "" {
-		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: save determines the lineage itself", o.Cluster), "give the name alone")
+		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the lineage, because snapshot save determines it "+
+			"automatically", o.Cluster), "give the name alone")
 	}
 	for _, url := range wanted {
 		catalog := *keys

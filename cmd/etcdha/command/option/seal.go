@@ -47,7 +47,7 @@ func (o *Seal) KeyFlags() []cli.Flag {
 func (o *Seal) CheckPlain(c *cmdline.Call) (protects bool, err error) {
 	for _, flag := range []string{"encrypt-to", "recipients-file", "sign-key"} {
 		if c.IsTyped(flag) {
-			return false, fail.WithHint(fail.Usagef("--%s: a FILE is neither encrypted nor signed", flag),
+			return false, fail.WithHint(fail.Usagef("--%s: a snapshot saved to a FILE cannot be encrypted or signed", flag),
 				"use --store for an encrypted or signed backup")
 		}
 	}

@@ -96,7 +96,8 @@ func (o options) addTo(command *cli.Command) {
 		Destination: &named,
 		Action:      cmdline.NotEmpty("config"),
 		EnvVars:     []string{"ETCDHA_CONFIG"},
-		Usage:       "daemon configuration `FILE` that supplies the stores, keys, cluster and connection; " + os.DevNull + " for none",
+		Usage: "daemon configuration `FILE` that supplies the stores, keys, cluster and connection; use " + os.DevNull + " to " +
+			"read no configuration",
 		DefaultText: DefaultConfig,
 	})
 	action := command.Action
@@ -189,7 +190,7 @@ func checkKnown(flag string, values ...string) error {
 		return nil
 	}
 	err := fail.Usagef("--%s: the configuration reads this value from a variable or a file that is missing here", flag)
-	return fail.WithHint(err, "give that flag; etcdha daemon check names what is missing")
+	return fail.WithHint(err, "pass the flag yourself, or run etcdha daemon check to see what is missing")
 }
 
 // configured returns what the file gives to the commands that this one prints.

@@ -136,9 +136,9 @@ func (r *request) undecided(f *config.File) error {
 	}
 	err := fail.Usagef("choose a cluster of %s: %s", f.Path, strings.Join(names, ", "))
 	if r.name != "" {
-		return fail.WithHint(err, "the file does not have %q; for its backups, give --store", r.name)
+		return fail.WithHint(err, "the configuration has no cluster %q; to use that cluster's backups, pass --store", r.name)
 	}
-	return fail.WithHint(err, "set ETCDHA_CLUSTER, or give --cluster NAME where the command has it")
+	return fail.WithHint(err, "set ETCDHA_CLUSTER, or pass --cluster NAME if the command supports that flag")
 }
 
 func filter[T any](all []T, keep func(T) bool) []T {

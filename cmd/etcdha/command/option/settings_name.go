@@ -31,12 +31,12 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 		o.dropName(c, "using the backups named "+DefaultName+" in this store")
 		return
 	}
-	c.Log.Warn("the store also has backups of this cluster that are named "+DefaultName, "hint", "to use those: --cluster "+DefaultName)
+	c.Log.Warn("the store also has backups of this cluster under the name "+DefaultName, "hint", "to use those: --cluster "+DefaultName)
 }
 
 // dropName goes back to the default name.
 func (o *Store) dropName(c *cmdline.Call, why string) {
-	c.Log.Warn(why, "hint", "for the backups of the cluster in "+o.Settings.File+": --cluster "+o.Cluster)
+	c.Log.Warn(why, "hint", "to use the backups of the cluster configured in "+o.Settings.File+", add --cluster "+o.Cluster)
 	o.Cluster, o.isNamed, o.Settings.Cluster = DefaultName, false, nil
 }
 

@@ -99,7 +99,7 @@ func (o *Store) complete(given []string) error {
 		}
 		if last := meant[len(meant)-1]; !last.IsDirectory() && !SamePlace(meant[0].URL, last.URL) {
 			err := fail.Usagef("--store is ambiguous: it matches the stores %s and %s of %s", meant[0].Name, last.Name, o.Settings.File)
-			return fail.WithHint(err, "omit it to use all stores, or add the endpoint to its URL")
+			return fail.WithHint(err, "omit --store to use all stores, or add the endpoint to the store URL")
 		}
 		o.completed[url] = inherit(o.WithParams(url), meant[0].URL)
 	}
@@ -109,7 +109,8 @@ func (o *Store) complete(given []string) error {
 // WarnOfOthers warns if the user has given only some stores of the cluster.
 func (o *Store) WarnOfOthers(c *cmdline.Call) {
 	if cluster := o.Settings.Cluster; cluster != nil && len(o.URLs.Value()) < len(cluster.Stores) {
-		c.Log.Warn("the cluster has other stores, which may have newer data", "hint", "without --store and ETCDHA_STORE, all are read")
+		c.Log.Warn("the cluster has other stores, which may have newer data", "hint",
+			"to read all stores, omit --store and unset ETCDHA_STORE")
 	}
 }
 
@@ -160,7 +161,7 @@ func (s Settings) KeptFiles(c *cmdline.Call, given []string) []string {
 	}
 	present, missing := host.SplitKeptFiles(s.Cluster.WithFiles)
 	for _, name := range missing {
-		c.Log.Warn("the backup lacks a file of "+s.File+", which cannot be read here", "file", name)
+		c.Log.Warn("a file listed in "+s.File+" cannot be read on this host, so the backup omits it", "file", name)
 	}
 	return present
 }
@@ -203,7 +204,7 @@ func lacksSecret(store *config.Store) bool {
 func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {
 	if store := o.credentialsFor(rawURL); store != nil && lacksSecret(store) && !shellHasCredentials(rawURL) {
 		c.Log.Warn("the credentials of store "+store.Name+" are in a file or a variable that cannot be read here",
-			"hint", "etcdha daemon check --config "+text.Quote(o.Settings.File)+" names it")
+			"hint", "to see what is missing, run: etcdha daemon check --config "+text.Quote(o.Settings.File)+"")
 	}
 }
 

@@ -103,7 +103,7 @@ func withLineages(c *cmdline.Call, arg string, err error) error {
 			}
 			lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
 		}
-		return fail.ReplaceHint(err, "the live cluster does not identify a lineage. "+
+		return fail.ReplaceHint(err, "cannot determine the lineage from the live cluster. "+
 			"Run the command for the lineage that you want; the newest is first:\n%s", strings.Join(lines, "\n"))
 	}
 	return err
@@ -183,7 +183,7 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
-		c.Log.Info("if a cluster was restored from this file before, use twice the bump for the second restore, and so on",
+		c.Log.Info("if you have restored this file before, multiply the bump by 2 for the second restore, by 3 for the third, and so on",
 			"bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
@@ -192,7 +192,9 @@ func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (u
 		return 0, err
 	}
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.Log.Info("if a cluster was restored from this backup before, and has no backup yet, give a higher bump", "bump-revision", bump,
-		"hint", fmt.Sprintf("--bump-revision %d, and %d more for each further restore", bump+restore.KubernetesBump, restore.KubernetesBump))
+	c.Log.Info("use a higher bump if you have restored this backup before and the restored cluster was never backed up",
+		"bump-revision", bump,
+		"hint", fmt.Sprintf("use --bump-revision %d, and add %d for each further restore", bump+restore.KubernetesBump,
+			restore.KubernetesBump))
 	return bump, nil
 }

@@ -68,7 +68,7 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 			Name:        "cluster",
 			Destination: &o.Cluster,
 			Value:       DefaultName,
-			Usage:       "your `NAME` for the cluster, or NAME/LINEAGE for one lineage of it",
+			Usage:       "`NAME` of the cluster in the store, or NAME/LINEAGE to select one lineage",
 			EnvVars:     []string{"ETCDHA_CLUSTER"},
 		},
 	}
@@ -81,7 +81,8 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 
 // DeletedFlag returns --deleted.
 func (o *Store) DeletedFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "deleted", Destination: &o.Deleted, Usage: "in a store with versions, also use deleted backups and changes that were not locked"}
+	return &cli.BoolFlag{Name: "deleted", Destination: &o.Deleted,
+		Usage: "in a versioned store, also use deleted backups and changes, even if they were not locked"}
 }
 
 // KeyFlags returns the flags for the keys that open and verify backups.
@@ -133,7 +134,7 @@ func (o *Store) KeepOne(c *cmdline.Call) (string, error) {
 	}
 	all := o.URLs.Value()
 	if len(all) > 1 && !o.areConfigured {
-		return "", fail.Usagef("--store is given %d times, and %s takes one", len(all), c.Name)
+		return "", fail.Usagef("--store is given %d times, but %s accepts only one store", len(all), c.Name)
 	}
 	if len(all) > 1 {
 		c.Log.Warn("using only the first store of the cluster", "hint", "for the next one: --store "+text.Quote(all[1]))
@@ -200,7 +201,7 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
-			c.Log.Warn("this is a directory of this host, not a bucket: a bucket is s3://bucket/prefix", "store", store.String())
+			c.Log.Warn("this store is a local directory, not a bucket: for a bucket, use s3://bucket/prefix", "store", store.String())
 		}
 	}
 	return store, err
@@ -268,9 +269,9 @@ func NoBackups(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog)
 	none := fail.Usagef("no backups of cluster %s in %s", path.Join(catalog.Cluster, catalog.Lineage), catalog.Store)
 	switch {
 	case len(clusters) > 0:
-		return fail.WithHint(none, "it holds backups of: %s; --cluster NAME chooses one", strings.Join(clusters, ", "))
+		return fail.WithHint(none, "the store holds backups of: %s; select one with --cluster NAME", strings.Join(clusters, ", "))
 	case errors.Is(err, snapshot.ErrForeign):
-		return fail.WithHint(none, "it holds many objects that are not backups; are the store and --cluster right?")
+		return fail.WithHint(none, "the store holds many objects that are not backups; check the store URL and --cluster")
 	case err != nil:
 		return err
 	}

@@ -194,7 +194,7 @@ func CheckFiles(c *cli.Context) error {
 		if _, err := os.Lstat(file); !isURL || strings.Contains(scheme, "/") || err == nil {
 			continue
 		}
-		return fail.WithHint(fail.Usagef("%s:... is a URL, and %s needs a FILE on this host", scheme, c.Command.HelpName),
+		return fail.WithHint(fail.Usagef("%s:... is a URL, but %s needs a FILE on this host", scheme, c.Command.HelpName),
 			"for a backup in a store, use --store URL and the backup id or \"latest\"; download other files first")
 	}
 	return nil

@@ -49,7 +49,7 @@ func WarnOfPassed(c *cmdline.Call, passed []source.Passed) {
 		if p.ID == "" {
 			c.Log.Warn("skipping a store that may have newer data", "store", source.Place(p.URL), "error", p.Reason)
 		} else {
-			c.Log.Warn("a backup is passed over", "store", source.Place(p.URL), "reason", p.Reason)
+			c.Log.Warn("skipping a backup", "store", source.Place(p.URL), "reason", p.Reason)
 		}
 	}
 }

@@ -27,12 +27,13 @@ func lookCommand() *cli.Command {
 	o := new(lookAtHostOptions)
 	o.store.Need = option.Optional
 	return &cli.Command{
-		Name: "look", Hidden: true, Usage: "print the state of this host, for recover",
+		Name: "look", Hidden: true, Usage: "print the state of this host (used by etcdha recover)",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
 			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the Nodes of the control plane"},
-			&cli.BoolFlag{Name: "public-address", Destination: &o.public, Usage: "print only what answers at the controlPlaneEndpoint"},
+			&cli.BoolFlag{Name: "public-address", Destination: &o.public,
+				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "what else to observe, as `JSON`"},
 		}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
@@ -157,9 +158,10 @@ type inspectOptions struct {
 func inspectCommand() *cli.Command {
 	o := new(inspectOptions)
 	return &cli.Command{
-		Name: "inspect", Hidden: true, Usage: "verify a snapshot, and print what identifies its cluster, for recover", ArgsUsage: option.FileOrID,
-		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
-		Action: cmdline.Action(inspect, o),
+		Name: "inspect", Hidden: true, Usage: "verify a snapshot and print its cluster's identity (used by etcdha recover)",
+		ArgsUsage: option.FileOrID,
+		Flags:     slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
+		Action:    cmdline.Action(inspect, o),
 	}
 }
 

@@ -60,7 +60,8 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
 	}
 	for _, u := range plan.Abandoned {
-		console.Printf(c.Stdout, "%s counts as gone for good. It may have newer data, and must never start with them.\n", u.Label())
+		console.Printf(c.Stdout,
+			"%s counts as gone for good. Its etcd may have newer data, and must never be started with that data.\n", u.Label())
 	}
 	printLoss(c, plan.Loss, v.GoesBack())
 }
@@ -181,7 +182,7 @@ func (p *progress) waiting(step *recovery.Step, limit time.Duration) {
 }
 
 func (p *progress) waitingForEndpoint(limit time.Duration) {
-	p.report("controlPlaneEndpoint", fmt.Sprintf("wait for an answer of this cluster, for at most %s", limit))
+	p.report("controlPlaneEndpoint", fmt.Sprintf("wait up to %s for this cluster to answer", limit))
 }
 
 func (p *progress) did(step *recovery.Step, took time.Duration, printed string, err error) {

@@ -42,17 +42,18 @@ const startService = "systemctl enable --now etcdha"
 func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		console.PrintThen(c.Stdout, "The service of etcdha is stopped on "+namesOf(s.Stopped)+". Run there:", startService)
+		console.PrintThen(c.Stdout, "The etcdha service is stopped on "+namesOf(s.Stopped)+". Run there:", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
 	case len(installed) > 0:
 		_, where := chooseHost(installed, isHere)
-		console.PrintThen(c.Stdout, "The service of etcdha is missing on "+namesOf(s.Missing)+". Run "+where+":",
+		console.PrintThen(c.Stdout, "The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where+":",
 			"etcdha init"+hostsFlag(s.Missing))
 	default:
 		i, where := chooseHost(s.Missing, isHere)
-		console.Printf(c.Stdout, "\nThese hosts lack the service of etcdha. Unless it runs elsewhere, backups, capture and alerts have ended.")
+		console.Printf(c.Stdout,
+			"\nThe etcdha service is missing on these hosts. Backups, capture and alerts have stopped, unless it runs elsewhere.")
 		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
 		console.PrintThen(c.Stdout, "Run "+where+", with the recovery key and the credentials of the store:", o.initLine(c, v.Backup)+start)
 	}

@@ -47,7 +47,7 @@ func Command(steps ...*cli.Command) *cli.Command {
 	yes.Usage = "do not prompt; use --gone and --lose-after to accept losses"
 	return &cli.Command{
 		Name:  "recover",
-		Usage: "bring back a control plane whose etcd is lost, on all of its hosts",
+		Usage: "recover a control plane on all of its hosts after etcd is lost",
 		UsageText: `etcdha recover --store s3://backups/etcd --identity key.txt
 etcdha recover --hosts cp1,cp2,cp3 --dry-run
 etcdha recover --at 2026-11-20T02:40:00Z`,
@@ -67,15 +67,17 @@ command is interrupted, run it again. With --at, the whole cluster goes back in 
 				Name:        "target",
 				Destination: &o.target,
 				Action:      cmdline.NotEmpty("target"),
-				Usage:       "recover to the members in this `FILE` (same format as for member apply); the hosts can be new",
+				Usage: "rebuild the cluster with the members listed in this `FILE` (same format as for member apply); the hosts " +
+					"can be new",
 			},
-			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"), Usage: "`HOST` that will never start again, a name or an address; may be repeated"},
+			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"),
+				Usage: "name or address of a `HOST` that is permanently lost; may be repeated"},
 			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
 			&cli.StringSliceFlag{
 				Name:        "replace",
 				Destination: &o.replace,
 				Action:      cmdline.NoneEmpty("replace"),
-				Usage:       "replace another `CLUSTER` that recover found on the hosts; its objects are lost",
+				Usage:       "allow recover to replace a different `CLUSTER` found on the hosts; that cluster's objects will be lost",
 			},
 			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
@@ -161,7 +163,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
 		console.PrintThen(c.Stderr,
-			"The API may be down, and the data are unchanged. To start the API without the rollback:", c.Name+c.Repeat(kept...))
+			"The API may be down, but the data are unchanged. To start the API without the rollback:", c.Name+c.Repeat(kept...))
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
@@ -194,7 +196,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")
 	default: // an old disk could be taken for the newest data
-		hint := "fix that; to use only the data on the hosts, omit --store, and give --config " + os.DevNull
+		hint := "fix the error; or, to use only the data on the hosts, omit --store and pass --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
 	}
 	if err != nil {
@@ -234,7 +236,8 @@ func (o *recoverOptions) approve(
 		_, flags := plan.OpenRisks()
 		return nil, fail.WithHint(fail.Unsafef("this plan was not approved"), "to run this plan: %s%s", c.Retyped(), flags)
 	case !o.yes:
-		return nil, cmp.Or(plan.Unanswered(), fail.WithHint(fail.Usagef("there is no terminal to ask on"), "add --yes to run the plan"))
+		return nil, cmp.Or(plan.Unanswered(), fail.WithHint(fail.Usagef("cannot ask for confirmation without a terminal"),
+			"add --yes to run the plan"))
 	default:
 		return plan, plan.Unanswered()
 	}

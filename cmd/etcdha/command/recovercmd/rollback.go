@@ -26,9 +26,9 @@ func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ e
 	case o.at == "":
 		return wanted, nil
 	case c.IsSet("rev"):
-		return wanted, fail.Usagef("--at and --rev are two ways to choose a moment: give one")
+		return wanted, fail.Usagef("--at and --rev cannot be used together")
 	case !o.hasStore():
-		return wanted, fail.WithHint(fail.Usagef("--at needs the store of the backups"), "give --store, or set ETCDHA_STORE")
+		return wanted, fail.WithHint(fail.Usagef("--at requires a backup store"), "give --store, or set ETCDHA_STORE")
 	}
 	if _, isID := (snapshot.Listing{ID: o.at}).Began(); isID {
 		return recovery.Rollback{At: o.at}, nil
@@ -94,7 +94,7 @@ func (o *recoverOptions) checkReadable(v *recovery.View) error {
 	}
 	h := v.Hosts[max(0, slices.IndexFunc(v.Hosts, func(h *recovery.Host) bool { return h.BackupHint != "" }))]
 	err := fail.Unsafef("cannot go back to %s: %v", o.wanted.At, cmp.Or(o.unusable, errors.New(h.BackupErr)))
-	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "this lists all moments: etcdha snapshot list --history"))
+	return fail.WithHint(err, "%s", cmp.Or(h.BackupHint, "to list all restorable moments: etcdha snapshot list --history"))
 }
 
 // previewOf returns the text that says which objects a rollback changes, or "" for another recovery.
@@ -119,7 +119,8 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	if r.Saved == nil {
 		return
 	}
-	console.Printf(c.Stdout, "Backup %s has the replaced cluster up to revision %d, after all kube-apiservers had stopped.\n",
+	console.Printf(c.Stdout,
+		"Backup %s contains the replaced cluster up to revision %d. It was taken after all kube-apiservers had stopped.\n",
 		r.Saved.ID, r.Saved.Revision)
 	console.Printf(c.Stdout, "If other clients wrote to etcd after that, their writes are only in the old data.\n")
 	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}

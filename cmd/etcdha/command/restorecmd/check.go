@@ -33,8 +33,8 @@ func restoreCheckCommand() *cli.Command {
 		Usage:     "compare the restored cluster with the snapshot, and show what remains to be done",
 		UsageText: "etcdha restore check backup.db",
 		ArgsUsage: option.FileOrID,
-		Description: `Run it when the restored cluster serves. It reads the cluster and changes nothing. The exit
-code is 10 if something is missing.`,
+		Description: `Run this command once the restored cluster is up. It reads the cluster and changes nothing.
+The exit code is 10 if something is missing.`,
 		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(checkWithResult, o),
 	}
@@ -83,7 +83,7 @@ func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, ar
 	}
 	own, err := src.Catalog.SameLife(ctx, src.Backup, is.Status)
 	if err == nil && own {
-		return fail.WithHint(fail.Usagef("%s is a backup of this cluster itself, which was not restored since", src.Name),
+		return fail.WithHint(fail.Usagef("%s was taken from this cluster, and the cluster has not been restored since", src.Name),
 			"give the id of the backup that was restored: etcdha snapshot list")
 	}
 	return err

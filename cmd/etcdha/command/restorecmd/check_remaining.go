@@ -15,13 +15,13 @@ import (
 // printRemaining prints what a restore leaves to do in Kubernetes.
 func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, is *check.Cluster, etcd option.Connection) {
 	w := c.Stdout
-	fmt.Fprint(w, "\nWhat remains, unless it is done:\n")
+	fmt.Fprint(w, "\nRemaining steps, if not already done:\n")
 	fmt.Fprintf(w, "- %s\n", apiservercmd.AfterRestore(ctx, c, etcd)) // of several lines
 	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: "+
-		"their caches can be newer than the snapshot.\n  recover does that on the control-plane nodes of kubeadm. "+
+		"their caches can be newer than the snapshot.\n  etcdha recover restarts them on kubeadm control-plane nodes. "+
 		"On each worker:\n    systemctl restart kubelet\n")
 	if is.NodesErr != nil {
-		console.Printf(w, "- delete nodes that have not come back; they cannot be read here: %v\n", is.NodesErr)
+		console.Printf(w, "- delete nodes that have not come back; the node list cannot be read here: %v\n", is.NodesErr)
 	} else if lost := check.MissingNodes(is.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {
 		fmt.Fprintf(w, "- %s\n", lost) // of several lines; what is not ours in them is quoted
 	}

@@ -26,7 +26,7 @@ func restoreFilesCommand() *cli.Command {
 	o := new(restoreFilesOptions)
 	return &cli.Command{
 		Name:  "files",
-		Usage: "restore the files of a host that are kept in a backup",
+		Usage: "restore the host files, such as CAs and keys, from a backup",
 		UsageText: `etcdha restore files latest --store /var/backups/etcd --identity key.txt
 etcdha restore files latest --store /var/backups/etcd --identity key.txt --apply`,
 		ArgsUsage: "ID",
@@ -86,7 +86,7 @@ func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFi
 			return err
 		}
 	}
-	return fail.WithHint(fail.Usagef("backup %s does not keep %s", id, o.print), "without --print, the command lists the kept files")
+	return fail.WithHint(fail.Usagef("backup %s does not keep %s", id, o.print), "omit --print to list the files in the backup")
 }
 
 // placeAll prints the state of each file of a backup.
@@ -115,7 +115,8 @@ func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, fil
 		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
 	}
 	if differ > 0 && o.apply {
-		return fail.WithHint(fmt.Errorf("not restored, because this host has other files with these names: %d", differ), "move the existing files to another place if you do not need them, and repeat the command")
+		return fail.WithHint(fmt.Errorf("files not restored because this host has different files with the same names: %d", differ),
+			"move the existing files to another place if you do not need them, and repeat the command")
 	}
 	return nil
 }

@@ -38,12 +38,13 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
 		case hasOwn: // even a drop-in would override the addresses of this host
 			f = whole
-			p.log.Warn("this host keeps its own configuration: copy the settings of the cluster into it, such as the flags of kube-apiserver",
+			p.log.Warn("this host's configuration was not replaced: copy the cluster's settings into it, such as the kube-apiserver flags",
 				"from", f.Name)
 		default:
 			if data, removed := p.withoutOtherHost(ctx, f.Data); len(removed) > 0 {
 				f.Data, adapted = data, append(adapted, whole)
-				p.log.Warn("settings of the old host are left out: add what this host needs", "file", f.Name, "keys", strings.Join(removed, ","))
+				p.log.Warn("settings specific to the old host were omitted: add the equivalent settings for this host", "file",
+					f.Name, "keys", strings.Join(removed, ","))
 			}
 		}
 		adapted = append(adapted, f)
@@ -89,7 +90,7 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 		return fileReissued, nil
 	case slices.Contains(filesearch.Replaceable("/", p.installer), f.Name):
 		*f = beside(*f, id)
-		p.log.Warn("this host keeps its own version of a file: compare it with the version in the backup", "kept", f.Name)
+		p.log.Warn("an existing file on this host was not replaced: compare it with the version in the backup", "kept", f.Name)
 		return p.place(*f)
 	}
 	return fileDiffers, nil

@@ -50,8 +50,10 @@ etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
 port of this host. With it, kubeadm init keeps the data of etcd, and changes no restored
 object. DIR is the data directory of a member that does not run.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"), Usage: "`NAME` of the member of etcd (default: as in DIR, or that of the node)"},
-			&cli.StringFlag{Name: "peer-urls", Destination: &o.peerURLs, Action: cmdline.NotEmpty("peer-urls"), Usage: "`URL`s of the member, comma separated; the first has the address of the node (default: as in DIR)"},
+			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"),
+				Usage: "`NAME` of the etcd member (default: the name stored in DIR, or the node name)"},
+			&cli.StringFlag{Name: "peer-urls", Destination: &o.peerURLs, Action: cmdline.NotEmpty("peer-urls"),
+				Usage: "`URL`s of the member, comma separated; the first URL sets the node's address (default: read from DIR)"},
 			&cli.StringFlag{
 				Name:        "etcd-servers",
 				Destination: &o.servers,
@@ -60,7 +62,8 @@ object. DIR is the data directory of a member that does not run.`,
 			},
 			&cli.UintFlag{Name: "bind-port", Destination: &o.port, Usage: "`PORT` of kube-apiserver (default: as before)"},
 			&cli.StringFlag{Name: "patches", Destination: &o.patches, Action: cmdline.NotEmpty("patches"), Usage: "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)"},
-			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly, Usage: "read no data of etcd: enough to write a kubeconfig on a control-plane node"},
+			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly,
+				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
 			o.encryption.Flag(),
 		}, o.state.Flags(), o.look.Flags()),
 		Action: cmdline.Action(printKubeadmConfig, o),
@@ -110,7 +113,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
 		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would make new ones in %s", host.KubeadmPKI, dir),
-			"move them there, and make %s a link to that directory", host.KubeadmPKI)
+			"move the CAs to kubeadm's directory, and make %s a link to that directory", host.KubeadmPKI)
 	}
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {
@@ -123,7 +126,8 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 	}
 	node.External = settings.ExternalEtcdHere(servers)
 	if here := node.External; here != nil && here.CertFile != settings.External.CertFile {
-		c.Log.Warn("this host lacks the certFile of etcd.external", "missing", settings.External.CertFile, "using", here.CertFile)
+		c.Log.Warn("the file named by etcd.external.certFile is missing on this host", "missing", settings.External.CertFile, "using",
+			here.CertFile)
 	}
 	return nil
 }
@@ -132,7 +136,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*host.KubeadmCluster, error) {
 	switch {
 	case o.nodeOnly && (len(c.Args) > 0 || o.look.Now):
-		return nil, fail.Usagef("--node-only reads no data of etcd: omit FILE|ID|DIR and --now")
+		return nil, fail.Usagef("--node-only does not read etcd data: omit FILE|ID|DIR and --now")
 	case o.nodeOnly:
 		return host.KubeadmWithoutCluster(ctx)
 	}
@@ -161,7 +165,7 @@ func (o *kubeadmConfigOptions) cluster(ctx context.Context, c *cmdline.Call) (*h
 // clusterInDir reads a data directory, whose member is the default of --name and --peer-urls.
 func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call, dir string) (cluster *host.KubeadmCluster, err error) {
 	if o.look.Now || o.state.Moment.IsGiven(c) || c.IsSet("before") {
-		return nil, fail.Usagef("a data directory is read as it is: omit --now, --at, --rev and --before")
+		return nil, fail.Usagef("--now, --at, --rev and --before cannot be used with a data directory")
 	}
 	files := datadir.In(dir)
 	if datadir.InUse(files.DB) {
@@ -198,7 +202,8 @@ func checkDataDir(cluster *host.KubeadmCluster, dir string) error {
 		return err
 	}
 	if wanted, err := os.Stat(settings.DataDir); err != nil || !os.SameFile(given, wanted) {
-		return fail.WithHint(fail.Unsafef("the data are in %s, but kubeadm starts etcd in %s", dir, settings.DataDir), "move %s there, and name that directory", filepath.Join(dir, "member"))
+		return fail.WithHint(fail.Unsafef("the data are in %s, but kubeadm starts etcd in %s", dir, settings.DataDir),
+			"move %s to the directory that kubeadm uses, and pass that directory instead", filepath.Join(dir, "member"))
 	}
 	return nil
 }
@@ -214,7 +219,8 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 	}
 	cluster, err := host.ReadKubeadmCluster(ctx, db, revision, prefix, keys.Decrypt)
 	if err == nil && cluster.Configuration == "" {
-		return nil, fail.WithHint(errors.New("the data have no ConfigMap kube-system/kubeadm-config"), "if kubeadm has set up this cluster, give the --etcd-prefix of its kube-apiserver")
+		return nil, fail.WithHint(errors.New("the etcd data contain no ConfigMap kube-system/kubeadm-config"),
+			"if kubeadm has set up this cluster, give the --etcd-prefix of its kube-apiserver")
 	}
 	return cluster, err
 }
@@ -222,7 +228,7 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 // warnOfGaps logs what the configuration cannot bring back.
 func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.KubeadmNode) {
 	if cluster.Kubelet == "" {
-		c.Log.Warn("the data have no ConfigMap kube-system/kubelet-config: kubelet gets the defaults of kubeadm")
+		c.Log.Warn("the etcd data contain no ConfigMap kube-system/kubelet-config, so kubelet will use kubeadm's defaults")
 	}
 	if len(cluster.Encryption) > 0 && cluster.EncryptionHere() == nil {
 		c.Log.Warn("this host lacks the encryption keys for Secrets: restore the file, and repeat the command",
@@ -230,7 +236,7 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 	}
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
-		c.Log.Warn("the cluster has no controlPlaneEndpoint: kube-proxy and the other nodes use the old address, "+
-			"so assign that address to this host", "address", cluster.APIServers[0].String())
+		c.Log.Warn("assign the old control-plane address to this host: the cluster has no controlPlaneEndpoint, so kube-proxy and the "+
+			"other nodes still use that address", "address", cluster.APIServers[0].String())
 	}
 }

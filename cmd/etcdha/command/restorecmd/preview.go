@@ -204,7 +204,7 @@ func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 		if i == 0 {
 			fmt.Fprintf(w, "\n%s. Stop the Pods that write to them now:\n", console.Paint(w, console.Red, "Volumes are claimed twice"))
 		}
-		console.Printf(w, "  %s: by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
+		console.Printf(w, "  %s: claimed by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 func RecoverPreviewCommand() *cli.Command {
 	o := &restoreOptions{preview: previewOptions{wanted: true, onlyChanges: true}}
 	return &cli.Command{
-		Name: "preview", Hidden: true, Usage: "print which objects a restore changes, for recover", ArgsUsage: option.FileOrID,
+		Name: "preview", Hidden: true, Usage: "print which objects a restore changes (used by etcdha recover)", ArgsUsage: option.FileOrID,
 		Flags:  slices.Concat(o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(previewChanges, o),
 	}
@@ -38,7 +38,7 @@ func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 func printChanges(w io.Writer, p *preview.Preview, back, present *source.Opened) {
 	keys := text.Count(back.Report.TotalKeys, "key")
 	if present == nil {
-		fmt.Fprintf(w, "\nThe cluster will have %s. It does not answer, so it is not known which objects change.\n", keys)
+		fmt.Fprintf(w, "\nThe cluster will have %s. The changed objects cannot be listed, because the cluster does not answer.\n", keys)
 	} else {
 		fmt.Fprintf(w, "\nThe cluster will have %s, and has %d now.\n", keys, present.Report.TotalKeys)
 	}

@@ -39,7 +39,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 			console.Paint(w, console.Yellow, "EMERGENCY  the data come from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
-		console.Printf(w, "  %s    objects can be old, missing, or back from deletion; lost revisions: %s\n", console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
+		console.Printf(w, "  %s    objects may be outdated or missing, and deleted objects may reappear; lost revisions: %s\n",
+			console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
 		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
@@ -72,8 +73,10 @@ func dataDirOf(o restore.Options) string { return cmp.Or(o.DataDir, o.Name+".etc
 // have the same ids.
 func printIdentity(w io.Writer, o restore.Options) {
 	if !slices.ContainsFunc(o.PeerURLs, isRemote) {
-		fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Yellow, fmt.Sprintf("No other host can join this member, which is known as %s.\n"+
-			"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.", text.Line(strings.Join(o.PeerURLs, ",")))))
+		fmt.Fprintf(w, "\n%s\n", console.Paint(w, console.Yellow,
+			fmt.Sprintf("No other host can join this member, because its peer URL is %s.\n"+
+				"For members on several hosts, give --name, --initial-cluster and --initial-advertise-peer-urls.",
+				text.Line(strings.Join(o.PeerURLs, ",")))))
 	}
 	if o.Token == "" && o.RestoreID == "" {
 		fmt.Fprint(w, "\nIf an earlier cluster was restored from this snapshot for the same members, stop it first: it has the same ids.\n"+
@@ -84,10 +87,12 @@ func printIdentity(w io.Writer, o restore.Options) {
 // printInherited prints the alarms and the downgrade that were in the snapshot.
 func printInherited(w io.Writer, r *dbfile.Report) {
 	for _, a := range r.Alarms {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s from the snapshot, which blocks writes; once the cluster runs: etcdctl alarm disarm", a.Type)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("alarm      %s is set in the snapshot and blocks writes; "+
+			"once the cluster is up, run: etcdctl alarm disarm", a.Type)))
 	}
 	if r.DowngradeTo != "" {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  to %s from the snapshot, which would continue; to prevent that, once the cluster runs: etcdctl downgrade cancel", r.DowngradeTo)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  to %s is in progress in the snapshot; to "+
+			"cancel it once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
 	}
 }
 
@@ -115,7 +120,8 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 			}
 			wal = "is " + wal
 		}
-		console.Printf(w, "\nNames and peer URLs are as before: the old units and manifests start the members unchanged, if their --data-dir is %s and their --wal-dir %s\n", dir, wal)
+		console.Printf(w, "\nNames and peer URLs are as before. You can reuse the old units and manifests if their --data-dir is %s "+
+			"and their --wal-dir %s\n", dir, wal)
 	} else {
 		member := o.member
 		member.Token = r.Token
@@ -124,7 +130,8 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 		}
 	}
 	if o.joinLater {
-		console.Printf(w, "\nA restore makes only voters. Once they run, add the learner of the target:\n  etcdha member apply --target %s\n", text.Quote(o.target))
+		console.Printf(w, "\nA restore creates only voters. Once they are running, add the learner from the target file:\n  etcdha "+
+			"member apply --target %s\n", text.Quote(o.target))
 	}
 	return nil
 }
@@ -135,7 +142,7 @@ func printFlags(w io.Writer, o restore.Options) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(w, "\nStart the members with these flags, and certificates, client URLs and the rest as before:\n")
+	fmt.Fprint(w, "\nStart the members with these flags, and keep their other settings, such as certificates and client URLs:\n")
 	for _, member := range flags {
 		fmt.Fprintf(w, "\n  etcd")
 		for _, flag := range member {
@@ -200,9 +207,10 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	}
 	switch {
 	case o.image == "":
-		return fail.WithHint(fail.Usagef("--render static-pod: neither this host nor %s has the version of etcd", src.Name), "give the image of the old members: --image=%s", membership.Image("VERSION"))
+		return fail.WithHint(fail.Usagef("--render static-pod: cannot determine the etcd version from this host or from %s",
+			src.Name), "give the image of the old members: --image=%s", membership.Image("VERSION"))
 	case host.ImageVersion(o.image) == "":
-		return fail.Usagef("--image %s: its tag has no version of etcd, such as 3.6.16", o.image)
+		return fail.Usagef("--image %s: the tag must contain an etcd version, such as 3.6.16", o.image)
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func rehearseCommand() *cli.Command {
 	o := new(rehearseOptions)
 	return &cli.Command{
 		Name:  "rehearse",
-		Usage: "restore into a throwaway cluster, compare every member, discard it",
+		Usage: "test a restore in a temporary cluster, and compare every member with the snapshot",
 		UsageText: `etcdha restore rehearse backup.db
 etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 		ArgsUsage: option.FileOrID,
@@ -92,7 +92,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 	if o.drill {
 		if o.keep {
-			return fail.Usagef("--keep and --drill exclude each other: a drill leaves no cluster to keep")
+			return fail.Usagef("--keep and --drill cannot be used together: a drill destroys the cluster")
 		}
 		if err := drill.Add(&r); err != nil {
 			return err
@@ -118,7 +118,8 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		return errors.Join(err, jsonErr)
 	}
 	if checks.ContentErr() == nil {
-		fmt.Fprintf(c.Stdout, "\n%s in %.1f s. A recovery also stops and starts the control plane\n", console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
+		fmt.Fprintf(c.Stdout, "\n%s in %.1f s. A real recovery also needs time to restart the control plane\n",
+			console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
 		raise := ""
 		if src.HasKubernetes(ctx) {
 			raise = " --kubernetes"

@@ -50,35 +50,44 @@ func (o *restoreOptions) flags() []cli.Flag {
 	o.source.Store.Need = o.need
 	m := &o.member
 	return slices.Concat([]cli.Flag{
-		&cli.StringFlag{Name: "data-dir", Destination: &m.DataDir, Usage: "`DIR` of the new member: new, empty, or holding only lost+found (default: NAME.etcd)"},
+		&cli.StringFlag{Name: "data-dir", Destination: &m.DataDir,
+			Usage: "data `DIR` of the new member; if it exists, it must be empty except for lost+found (default: NAME.etcd)"},
 		&cli.StringFlag{Name: "wal-dir", Destination: &m.WALDir, Usage: "`DIR` of the member's WAL (default: in --data-dir)"},
-		&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside, Usage: "accept other files in --data-dir, and rename its stopped member when the new one is complete"},
+		&cli.BoolFlag{Name: "set-aside", Destination: &o.setAside,
+			Usage: "allow a non-empty --data-dir; the stopped member's old data is renamed once the restored data is complete"},
 		&cli.StringFlag{Name: "name", Destination: &m.Name, Value: host.DefaultName, Usage: "`NAME` of the new member"},
 		&cli.StringFlag{Name: "initial-cluster", Destination: &m.InitialCluster, Value: host.DefaultName + "=" + host.DefaultPeerURL, Usage: "all new members, `NAME=PEER-URL,...`"},
 		&cli.StringFlag{
 			Name:        "target",
 			Destination: &o.target,
 			Action:      cmdline.NotEmpty("target"),
-			Usage: "`FILE` with the new members, as for member apply, in place of --initial-cluster; " +
-				"--name is needed only if no member has an address of this host",
+			Usage: "`FILE` that lists the new members (see member apply), instead of --initial-cluster; add --name if no member uses " +
+				"this host's address",
 		},
-		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token, Usage: "`TOKEN` of the new cluster (default: made from the snapshot, the members and the bump)"},
+		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
+			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and the bump)"},
 		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes this restore from others of the same snapshot"},
-		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "accept a db without digest, as copied from a data directory, and changes that differ from a HashKV"},
-		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision, Usage: "`N` to add to the revision, so that it does not go back"},
+		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "allow a db that has no digest (such as a copy " +
+			"from a data directory), and ignore HashKV mismatches in captured changes"},
+		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision,
+			Usage: "add `N` to the revision, so that clients never see it decrease"},
 		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted, Usage: "mark everything before the bump as compacted"},
 		&cli.BoolFlag{
 			Name:        "kubernetes",
 			Destination: &o.kubernetes,
 			Usage:       "bump the revision and mark it compacted for Kubernetes, and make sure that no kube-apiserver runs",
 		},
-		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver, Usage: "`URL` of a kube-apiserver that must not answer, with --kubernetes"},
-		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped, Usage: "continue although a kube-apiserver seems to run"},
-		&cli.StringFlag{Name: "owner", Destination: &o.owner, Usage: "`USER[:GROUP]` of the result (default: the owner of --data-dir)"},
+		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver,
+			Usage: "with --kubernetes: refuse to restore if a kube-apiserver answers at this `URL`"},
+		&cli.BoolFlag{Name: "apiserver-stopped", Destination: &o.apiserverStopped,
+			Usage: "continue even if a kube-apiserver appears to be running"},
+		&cli.StringFlag{Name: "owner", Destination: &o.owner,
+			Usage: "`USER[:GROUP]` that will own the restored files (default: the owner of --data-dir)"},
 		option.RenderFlag(&o.render, "print the configuration of the restored member as `FORM`: flags, static-pod or systemd"),
 		option.OutFlag(&o.out),
-		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render static-pod (default: that of this host's old manifest, or of the member in the backup)"},
+		&cli.StringFlag{Name: "image", Destination: &o.image, Action: cmdline.NotEmpty("image"), Usage: "`IMAGE` of etcd for --render " +
+			"static-pod (default: the image in this host's old manifest, or an image of the backup's etcd version)"},
 		option.SpoolFlag(&o.spoolDir),
 		o.format.ResultFlag(),
 	}, o.moment.Flags(), o.without.flags(), o.preview.flags(), o.source.Flags())
@@ -220,7 +229,7 @@ func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err err
 		return err
 	}
 	if m.Token != "" && c.IsSet("restore-id") {
-		return fail.Usagef("--initial-cluster-token and --restore-id are two ways to choose the token: give one")
+		return fail.Usagef("--initial-cluster-token and --restore-id cannot be used together: both set the cluster token")
 	}
 	if o.setAside {
 		m.SetAside = option.AsideSuffix()

@@ -47,7 +47,8 @@ cluster.
 
 With --check, the same commands are run on a throwaway cluster with the newest backup.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.BoolFlag{Name: "check", Destination: &o.check, Usage: "lose members of a throwaway cluster, and recover with the commands of the runbook"},
+			&cli.BoolFlag{Name: "check", Destination: &o.check,
+				Usage: "test the runbook: simulate member failures in a temporary cluster, and run the recovery commands"},
 			&cli.StringFlag{Name: "service", Destination: &o.service, Action: cmdline.OneOf("service", membership.RenderStaticPod, membership.RenderSystemd), Usage: "how the hosts run etcd: `static-pod` or systemd (default: as on this host)"},
 			option.EtcdFlag(&o.etcd), option.SpoolFlag(&o.spoolDir),
 		}, o.source.Flags()),
@@ -84,7 +85,7 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 	}
 	if len(o.source.Store.VerifyKeys.Value()) > 0 {
 		c.Log.Warn("the newest runbook in the store is not printed, because runbooks are not signed: omit --verify-key to print it",
-			"hint", "if the configuration has that key: --store URL --config "+os.DevNull)
+			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
 		return lost
 	}
 	c.Log.Warn("the cluster does not answer: this is the newest runbook in the store", "error", lost)
@@ -190,7 +191,8 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 // rehearse runs the commands on a throwaway cluster.
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Installer != nil {
-		return fail.WithHint(fail.Usagef("--check cannot run the commands of %s", book.Installer.Name), "to prove the backup: etcdha restore rehearse latest --kubernetes")
+		return fail.WithHint(fail.Usagef("--check cannot run the commands of %s", book.Installer.Name),
+			"to test the backup: etcdha restore rehearse latest --kubernetes")
 	}
 	if book.Backup == nil {
 		return fail.WithHint(fail.Usagef("--check needs a backup"), "give --store, or set ETCDHA_STORE")

@@ -46,11 +46,12 @@ are only read. Without --out and --store on the command line, the command only s
 can be recovered.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "write the snapshot to this `FILE`"},
-			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "do everything in --spool-dir, print the verdict, and keep nothing"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun,
+				Usage: "do a trial run in --spool-dir, print the result, and delete the temporary files"},
 			&cli.BoolFlag{
 				Name:        "accept-missing",
 				Destination: &o.acceptMissing,
-				Usage:       "recover all remaining data, although objects can be old, missing, or back from deletion",
+				Usage:       "recover all remaining data, even though objects may be outdated or missing, and deleted objects may reappear",
 			},
 			option.SpoolFlag(&o.spoolDir), o.format.Flag(),
 		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory to read backups from and to save the result to; may be repeated")),
@@ -75,7 +76,7 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 		}
 	}
 	if plan.Err() != nil && len(plan.Doubtful) > 0 {
-		err = fail.ReplaceHint(err, "another member or a backup may have a sound copy; "+
+		err = fail.ReplaceHint(err, "another member or a backup may have an intact copy; "+
 			"to make a snapshot without the values that look damaged:\n%s --accept-missing --out %s",
 			o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
 	}
@@ -167,7 +168,7 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.Backup) error {
 	err := o.seal.Apply(save)
 	if err == nil && o.wouldBePlain(newest) {
-		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, and this one would not be"),
+		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, but the new backup would not be"),
 			"give --encrypt-to; to only read the store, set ETCDHA_STORE in place of --store")
 	}
 	return err

@@ -56,17 +56,19 @@ func (s salvaged) print(w io.Writer) {
 	printList(w, "Not used, because it may have a different history", s.Ignored)
 	s.printVerdict(w)
 	if s.HasV2Keys() {
-		fmt.Fprintf(w, "%s: this etcd has some, and no snapshot contains them. Keep the data directories\n",
+		fmt.Fprintf(w, "%s: this etcd has v2 keys, which snapshots cannot contain. Keep the data directories\n",
 			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
 	}
 	for _, m := range s.Strangers {
-		console.Printf(w, "%s does not fit the raft log in %s. Leave out a member that was removed, or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
+		console.Printf(w, "%s does not match the raft log in %s. Omit any member that was removed, or was started with "+
+			"--force-new-cluster\n", m.Dir, s.Members[0].Dir)
 	}
 	if s.result != nil {
 		printSalvageResult(w, s.result)
 	}
 	if s.Unverified > 0 {
-		fmt.Fprintf(w, "  changed bytes can go unnoticed in %s without a second copy; another member or any backup may provide a copy\n",
+		fmt.Fprintf(w,
+			"  corruption in %s may go undetected without a second copy; add another member's directory or a backup to compare with\n",
 			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
@@ -92,7 +94,7 @@ func (s salvaged) printDamage(w io.Writer) {
 }
 
 func (s salvaged) printVerdict(w io.Writer) {
-	voters := fmt.Sprintf("%d of %d voters are available with the end of their raft log", s.Survivors, s.Voters)
+	voters := fmt.Sprintf("%d of %d voters still have their newest raft log entries", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
 		colour := console.Green
@@ -100,10 +102,10 @@ func (s salvaged) printVerdict(w io.Writer) {
 			colour = console.Yellow
 		}
 		headline := console.Paint(w, colour, "Every acknowledged write can be recovered"+s.reservation("but"))
-		fmt.Fprintf(w, "\n%s: %s.\nIf one was copied while its etcd ran, keys can be missing\n", headline, voters)
+		fmt.Fprintf(w, "\n%s: %s.\nIf a directory was copied while its etcd was running, keys may be missing\n", headline, voters)
 	case salvage.Prefix:
 		if s.Survivors > s.Voters/2 {
-			voters = "the raft logs have a gap, or do not fit the db"
+			voters = "the raft logs have a gap, or do not match the db"
 		}
 		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
 		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
@@ -116,7 +118,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 			return
 		}
 		headline := console.Paint(w, console.Red, "Revisions are missing")
-		fmt.Fprintf(w, "\n%s: objects can be old, missing, or back from deletion%s\n", headline, s.reservation("and"))
+		fmt.Fprintf(w, "\n%s: objects may be outdated or missing, and deleted objects may reappear%s\n", headline, s.reservation("and"))
 		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
 		if s.SettingsLost {
 			fmt.Fprintln(w, "  users, roles and alarms of etcd are lost, and its authentication is off")
@@ -129,7 +131,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 func (s salvaged) printDoubt(w io.Writer) {
 	others := "The other keys have every acknowledged write"
 	if s.OtherKeys != salvage.Complete {
-		others = "The other keys can lack the newest writes"
+		others = "The other keys may be missing the newest writes"
 	}
 	lost := console.Paint(w, console.Red, english.Plural(len(s.Doubtful), "object", "")+" cannot be recovered")
 	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s%s\n", lost, others, s.reservation("but"))
@@ -198,7 +200,7 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 	}
 	if result.Refused > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused,
-			"request", "")+" of a user without permission left out; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
+			"request", "")+" skipped because the user lacked permission; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
 	}
 	if result.OverQuota > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction",

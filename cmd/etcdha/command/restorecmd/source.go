@@ -56,7 +56,8 @@ func withoutKey(err error) error {
 	if !errors.Is(err, seal.ErrNoIdentity) {
 		return err
 	}
-	return fail.ReplaceHint(err, "%s\n%s\n%s", fail.Hint(err), "the flag is --identity FILE; etcdha init wrote such a key to etcdha-recovery-key.txt",
+	return fail.ReplaceHint(err, "%s\n%s\n%s", fail.Hint(err),
+		"pass the private key with --identity FILE; etcdha init wrote such a key to etcdha-recovery-key.txt",
 		"without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
 			"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
 }
@@ -70,7 +71,7 @@ func withHostSetAside(err error, dataDir string) error {
 	if own := etcdflags.OfHost("/"); own.IsManaged() || !isSameDir(dataDir, own.DataDir()) {
 		return err
 	}
-	return fail.ReplaceHint(err, "if etcd can serve with these data, keep them: a restore can lose recent writes\n"+
+	return fail.ReplaceHint(err, "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"+
 		"to restore anyway, first stop etcd and rename its data: etcdha host set-aside")
 }
 
@@ -84,11 +85,13 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 			continue
 		}
 		return fail.WithHint(fail.Unsafef("data directory %s would be restored into itself", dir),
-			"try to start its etcd first, which loses nothing; to restore here instead, add --set-aside, which renames its data")
+			"first try to start etcd with this directory, which loses no data; to restore anyway, add --set-aside to rename the old data")
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
-		return fail.WithHint(fail.Usagef("the members of a new cluster need the same snapshot, and %s makes one for this host only", c.Name),
-			"make it once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore that", quoteAll(c.Args))
+		return fail.WithHint(fail.Usagef("all members of a new cluster need the same snapshot, but %s would create a different "+
+			"snapshot on each host", c.Name),
+			"create the snapshot once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore from it",
+			quoteAll(c.Args))
 	}
 	return nil
 }

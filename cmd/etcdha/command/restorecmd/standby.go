@@ -64,13 +64,13 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case fits:
 		return alone, nil
 	default:
-		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "give --store for another moment or cluster")
+		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "pass --store to restore a different moment or cluster")
 	}
 	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.Log.Warn("the store does not answer: using the standby, at "+at, "error", err)
 		return alone, nil
 	}
-	withoutStore := "with --config /dev/null, and without --store and ETCDHA_STORE, \"now\" selects the standby, at " + at
+	withoutStore := "use \"now\" with --config /dev/null, and without --store and ETCDHA_STORE, to restore the standby at " + at
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
 		fallBack := func(err error) *source.Source {
@@ -88,7 +88,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
-		return nil, fail.WithHint(fail.Usagef("\"now\" selects %s in the store, whose newest backup is older than the standby", other),
+		return nil, fail.WithHint(fail.Usagef("\"now\" selects %s in the store, but that lineage's newest backup is older than the "+
+			"standby", other),
 			"--cluster %s chooses the store; %s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
 		c.Log.Warn("the store is behind the standby: using the standby, at "+at, "store", src.LastRevision())

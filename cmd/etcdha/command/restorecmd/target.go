@@ -30,7 +30,8 @@ import (
 // names and addresses than before. A learner joins the cluster later: a restore makes only voters.
 func (o *restoreOptions) useTarget(ctx context.Context, c *cmdline.Call) error {
 	if c.IsTyped("initial-cluster", "initial-advertise-peer-urls") {
-		return fail.Usagef("--target has the names and peer URLs of all members: omit --initial-cluster and --initial-advertise-peer-urls")
+		return fail.Usagef("--target already sets the names and peer URLs of all members: omit --initial-cluster and " +
+			"--initial-advertise-peer-urls")
 	}
 	target, err := option.ReadTarget(o.target, c.Stdin)
 	if err != nil {
@@ -129,8 +130,8 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
-	fmt.Fprint(w, "\nIf the disk of a host is lost and you do not restore there, leave its etcd stopped. Once the others serve, replace its\n"+
-		"member before that etcd starts: etcdha member replace --help\n")
+	fmt.Fprint(w, "\nIf a host has lost its disk and you do not restore on it, keep its etcd stopped. Once the other members are "+
+		"up,\nreplace that host's member: etcdha member replace --help\n")
 	return nil
 }
 
@@ -150,7 +151,7 @@ func storeElsewhere(c *cmdline.Call, from *option.Store, choice *source.Choice) 
 		flags += unlessTyped(c, "config", file)
 	}
 	if hasCredentials(from) {
-		files = append(files, from.Settings.File+" with the secrets that it names")
+		files = append(files, from.Settings.File+" and the secrets that it refers to")
 	} else if c.IsTyped("config") && from.Settings.File != "" {
 		files = append(files, from.Settings.File)
 	}

@@ -41,7 +41,7 @@ func (o *restoreOptions) storageVersion(ctx context.Context, c *cmdline.Call, sr
 	}
 	opened, err := openDB(ctx, src, o.spoolDir)
 	if err != nil {
-		c.Log.Warn("the version of the data is unknown", "error", err)
+		c.Log.Warn("cannot determine which etcd version wrote the data", "error", err)
 		return ""
 	}
 	defer opened.Close()

@@ -32,7 +32,8 @@ const webhooks = "webhooks"
 
 func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "leave out the object `TYPE/NAME`, or all admission " + webhooks + ", and keep the values as files; may be repeated"},
+		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "omit the object " +
+			"`TYPE/NAME` (or all admission " + webhooks + ") from the restore, and save the omitted objects as files; may be repeated"},
 		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace, Usage: "`NAMESPACE` of the objects of --without"},
 		o.prefix.Flag(),
 	}
@@ -74,7 +75,7 @@ func (o *withoutOptions) selection() (restore.Selection, error) {
 			return nil
 		})
 		if err == nil && !known {
-			err = fail.Usagef("--without: the snapshot has no objects of Kubernetes below %s", prefix)
+			err = fail.Usagef("--without: the snapshot has no Kubernetes objects under %s", prefix)
 		}
 		for _, w := range wanted {
 			if err == nil {
@@ -122,7 +123,8 @@ func (w *leftOut) check() error {
 	case w.what == webhooks || len(w.found) == 1:
 		return nil
 	case len(w.found) == 0:
-		return fail.WithHint(fail.Usagef("--without %s: the snapshot has no such object", w.what), "write it as for kubectl get, with -n for its namespace")
+		return fail.WithHint(fail.Usagef("--without %s: the snapshot has no such object", w.what),
+			"name the object as you would for kubectl get, with -n for its namespace")
 	}
 	return fail.WithHint(fail.Usagef("--without %s: there are %d such objects, for example in namespace %s",
 		w.what, len(w.found), w.found[0].Namespace), "-n chooses one")

@@ -27,7 +27,7 @@ Examples are a new cluster with an older revision, and a cluster with less than 
 keys. Later backups of the same cluster are accepted as well, unless they have lost more. If
 the backup is already trusted, the command records that other clusters no longer use its
 cluster name.`,
-		Flags:  o.flags("`TEXT` that is stored with the record"),
+		Flags:  o.flags("`TEXT` that records why the backup was accepted"),
 		Action: cmdline.Action(accept, o),
 	}
 }
@@ -80,7 +80,7 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
 		err, isChanged = errors.Join(err, storeErr), isChanged || len(retired) > 0
 		for _, lineage := range retired {
-			console.Printf(c.Stdout, "%s/%s is retired in %s: its backups stay, and \"latest\" means the cluster of %s\n",
+			console.Printf(c.Stdout, "%s/%s is retired in %s: its backups stay, and \"latest\" now refers to the cluster of %s\n",
 				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
 		}
 	}

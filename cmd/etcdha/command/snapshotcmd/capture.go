@@ -91,7 +91,7 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 		return cmp.Or(err, ctx.Err())
 	}
 	if errors.Is(status.Err, storage.ErrUnavailable) {
-		c.Log.Warn("the store lacks the newest changes", "revision", status.Revision, "error", status.Err)
+		c.Log.Warn("the newest changes have not been written to the store", "revision", status.Revision, "error", status.Err)
 		return status.Err
 	}
 	console.Printf(c.Stdout, "Captured up to revision %d in %s\n", status.Revision, s.Catalogs[0].Store)

@@ -40,11 +40,11 @@ func copyCommand() *cli.Command {
 		UsageText: `etcdha snapshot copy latest --store /var/backups/etcd --to s3://bucket/prefix
 etcdha snapshot copy --all --store /var/backups/etcd --to /mnt/backups`,
 		ArgsUsage: "ID|--all",
-		Description: `Existing copies are skipped. Repeat the command to continue after an interruption,
-or to keep two stores in sync. Captured changes are not copied.
+		Description: `Existing copies are skipped. Repeat the command to continue after an interruption, or to
+keep two stores in sync. Captured changes are not copied.
 
 With --encrypt-to, the copies are encrypted. Backups that are encrypted to other recipients
-need an --identity. --sign-key signs the copy of a signed backup again.`,
+need an --identity. --sign-key re-signs the copies of signed backups.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "all", Destination: &o.all, Usage: "copy all backups of the cluster; with --cluster NAME/LINEAGE, only those of that lineage"},
@@ -79,7 +79,8 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if err != nil {
 		return err
 	}
-	if c.Would("copy %s, unless the other store has them", english.Plural(len(backups), "backup", "")) { // opening the target can create it
+	if c.Would("copy %s, skipping any that the target store already has", english.Plural(len(backups), "backup",
+		"")) { // opening the target can create it
 		for _, b := range backups {
 			o.result.add(c, b.ID, snapshot.Copied{}, nil)
 		}
@@ -91,7 +92,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	}
 	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
 		return fail.WithHint(fail.Usagef("--to is the source store, and backups cannot be changed in place"),
-			"encrypt them to another directory or prefix")
+			"write the encrypted copies to another directory or prefix")
 	}
 	o.warn(ctx, c, backups, to, seal)
 	if err := cmp.Or(o.copyTo(ctx, c, backups, to, seal), unreadable); err != nil {
@@ -112,7 +113,7 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
 		c.Log.Warn("the captured changes are not copied, only backups",
-			"hint", "etcdha snapshot get now FILE keeps the newest state; to have all changes in both stores, capture into both")
+			"hint", "etcdha snapshot get now FILE saves the newest state; to keep all changes in both stores, capture into both")
 	}
 }
 
@@ -198,7 +199,7 @@ func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedB
 			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
 			failed = append(failed, err)
 		case copied.Damaged != nil:
-			fmt.Fprintf(w, "  %s  %s  %s, but without records that are damaged\n", console.Paint(w, console.Yellow, "part"), b.ID,
+			fmt.Fprintf(w, "  %s  %s  %s, but its damaged records were skipped\n", console.Paint(w, console.Yellow, "part"), b.ID,
 				map[bool]string{true: "copied", false: "exists already"}[copied.Data])
 			failed = append(failed, copied.Damaged)
 		case copied.Data:

@@ -24,9 +24,9 @@ func deleteCommand() *cli.Command {
 		Usage:     "delete one backup, unless it is protected",
 		UsageText: "etcdha snapshot delete 20261120T235211Z-r48213-9f3a --store /var/backups/etcd",
 		ArgsUsage: "ID",
-		Description: `A backup stays if it is held, locked, the newest one, or the newest proven one. Changes
-captured after a deleted backup can be restored only if the change log reaches back to an
-older backup.`,
+		Description: `Held and locked backups cannot be deleted. The newest backup and the newest re-verified or
+rehearsed backup are also protected. Changes captured after a deleted backup can be restored
+only if the change log reaches back to an older backup.`,
 		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), cmdline.YesFlag(&o.yes)}, o.source.Flags()...),
 		Action: cmdline.Action(deleteBackup, o),
 	}

@@ -33,8 +33,8 @@ func diffCommand() *cli.Command {
 		UsageText: `etcdha snapshot diff backup.db --now
 etcdha snapshot diff monday.db friday.db -n shop`,
 		ArgsUsage: "FILE|ID [FILE|ID]",
-		Description: `With --now, the first snapshot is compared with the running cluster. The data of Secrets is not
-printed, only that it has changed.`,
+		Description: `With --now, the first snapshot is compared with the running cluster. Changed Secrets are
+listed, but their data is not printed.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also show changes by controllers"},

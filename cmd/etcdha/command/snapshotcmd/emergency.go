@@ -23,7 +23,8 @@ func (o *saveOptions) joinBackups(ctx context.Context, c *cmdline.Call, clusterI
 		case err == nil:
 			joined, left = append(joined, catalog), append(left, urls[i])
 		case errors.Is(err, fail.ErrUsage) && (s.File != "" || s.Out != nil) && !o.store.IsTyped(c):
-			c.Log.Warn("the emergency backup is only a file", "store", catalog.Store.String(), "reason", err, "hint", fail.Hint(err))
+			c.Log.Warn("the emergency backup is saved only to the file, not to this store", "store", catalog.Store.String(), "reason",
+				err, "hint", fail.Hint(err))
 		default:
 			lost = errors.Join(lost, fmt.Errorf("store %s: %w", catalog.Store, err))
 		}
@@ -58,9 +59,11 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 		case b.Kind != snapshot.KindOrdinary:
 			continue
 		case b.Encryption != nil && s.Seal.Recipients == nil:
-			return fail.WithHint(fail.Usagef("the backups of %s are encrypted, and this one would not be", catalog.Cluster), "encrypt it with --encrypt-to, or give a FILE on this host")
+			return fail.WithHint(fail.Usagef("the backups of %s are encrypted, but this one would not be", catalog.Cluster),
+				"encrypt it with --encrypt-to, or give a FILE on this host")
 		case l.Signed && s.SignKey == nil:
-			return fail.WithHint(fail.Usagef("the backups of %s are signed, and this one would not be", catalog.Cluster), "sign it with --sign-key")
+			return fail.WithHint(fail.Usagef("the backups of %s are signed, but this one would not be", catalog.Cluster),
+				"sign it with --sign-key")
 		}
 		return nil
 	}
@@ -97,7 +100,7 @@ func nameIn(ctx context.Context, catalog *snapshot.Catalog, clusterID uint64) (s
 		return names[0], nil
 	}
 	return "", fail.WithHint(fail.Usagef("cannot determine the name of this cluster in the store"),
-		"it holds backups of: %s; --cluster NAME chooses one", strings.Join(all, ", "))
+		"the store holds backups of: %s; select one with --cluster NAME", strings.Join(all, ", "))
 }
 
 // hasCluster reports whether a store has backups of the cluster with the given id under a name.

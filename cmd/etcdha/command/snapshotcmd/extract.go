@@ -40,8 +40,8 @@ etcdha snapshot extract backup.db --missing -n shop | kubectl apply --server-sid
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
 		Description: `Each object is printed as it was before its deletion began, without the fields that the
 server sets. Objects that a controller recreates are omitted, unless you name them as
-TYPE/NAME. Without FILE|ID, the objects come from the newest backup, or from the one that
-has the revision or time. Secrets are printed in plain text.`,
+TYPE/NAME. Without FILE|ID, the objects come from the newest backup, or from the backup that
+covers the requested revision or time. Secrets are printed in plain text.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 		}, o.state.Flags(), []cli.Flag{
@@ -116,7 +116,7 @@ func extract(ctx context.Context, c *cmdline.Call, o *extractOptions) error {
 func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, err error) {
 	switch {
 	case o.keys != "" && (what != "" || o.namespace != "" || o.missing || o.changed):
-		return e, fail.Usagef("--prefix selects keys of etcd: it takes no TYPE, --namespace, --missing or --changed")
+		return e, fail.Usagef("--prefix selects raw etcd keys, and cannot be combined with TYPE, --namespace, --missing or --changed")
 	case o.raw && (o.missing || o.changed):
 		return e, fail.Usagef("--raw prints what was stored: it cannot be combined with --missing or --changed")
 	}
@@ -133,20 +133,22 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 // reportExtracted logs what was printed, and returns an error if something is missing.
 func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
-		c.Log.Warn("objects were deleted with their namespace: if any are missing, print them as they were with --before", "revision", r.Cascade)
+		c.Log.Warn("objects were deleted with their namespace: if any are missing, use --before to print them from before the "+
+			"deletion", "revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.Log.Info("left out, because a controller recreates them or they have finished; name one as TYPE/NAME to print it",
+		c.Log.Info("left out objects that have finished or that a controller recreates; name one as TYPE/NAME to print it",
 			"objects", r.Omitted)
 	}
 	if r.Removed > 0 {
-		c.Log.Warn("left out, because Kubernetes has removed their types, such as PodSecurityPolicy", "objects", r.Removed)
+		c.Log.Warn("left out objects of types that Kubernetes has removed, such as PodSecurityPolicy", "objects", r.Removed)
 	}
 	if r.Ending > 0 {
-		c.Log.Warn("left out, because the running cluster is still deleting them: repeat this when they are gone", "objects", r.Ending)
+		c.Log.Warn("left out objects that the running cluster is still deleting: repeat the command when they are gone", "objects",
+			r.Ending)
 	}
 	if r.Twice {
-		c.Log.Info("kubectl refuses custom resources whose definition is new: apply the output twice")
+		c.Log.Info("kubectl rejects custom resources until their CRD exists: apply the output twice")
 	}
 	switch {
 	case r.Unread > 0:
@@ -155,10 +157,10 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil
 	case r.Removed > 0:
-		return errors.New("Kubernetes has removed the type of all objects that were selected") //nolint:staticcheck // a proper name
+		return errors.New("all selected objects are of types that Kubernetes has removed") //nolint:staticcheck // a proper name
 	case r.Deletion > 0:
 		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: its deletion began at revision %d", revision, r.Deletion),
-			"print it as it was before: --before %d", r.Deletion)
+			"to print the object from before its deletion, add --before %d", r.Deletion)
 	}
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")
 }

@@ -36,8 +36,10 @@ func getCommand() *cli.Command {
 		UsageText: "etcdha snapshot get latest backup.db --store /var/backups/etcd",
 		ArgsUsage: "ID FILE",
 		Flags: slices.Concat([]cli.Flag{
-			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "raise the revision as Kubernetes needs it, for the restore of k3s, RKE2, k0s or Talos"},
-			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump, Usage: "`N` to add to the revision, in place of what --kubernetes adds"},
+			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes,
+				Usage: "bump the revision for Kubernetes; use this if k3s, RKE2, k0s or Talos will restore the file"},
+			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
+				Usage: "add `N` to the revision, instead of the default bump of --kubernetes"},
 			cmdline.DryRunFlag(),
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(get, o),
@@ -47,7 +49,7 @@ func getCommand() *cli.Command {
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
-			return fail.WithHint(fail.Usagef("%s exists, and a single argument is the file to write", c.Args[0]),
+			return fail.WithHint(fail.Usagef("%s already exists: a single argument names the output file, not the source", c.Args[0]),
 				"to read from this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first",
 				text.Quote(c.Args[0]))
 		}
@@ -59,7 +61,7 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	id, file := c.Args[0], c.Args[1]
 	if bumps := o.kubernetes || o.bump > 0; bumps || o.moment.IsGiven(c) || id == source.Now {
 		if option.SameFile(id, file) {
-			return fail.Usagef("%s would be replaced by a part of itself: name another FILE", file)
+			return fail.Usagef("%s is both the source and the output: choose another output FILE", file)
 		}
 		return getMoment(ctx, c, o, id, file)
 	}

@@ -111,7 +111,7 @@ func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	switch loss := cmdline.Now().Sub(h.Complete()); {
 	case len(h.Periods()) == 0:
 	case loss < 0:
-		fmt.Fprintf(w, "\nThe possible data loss is not known: the store is dated %s ahead of this clock.\n", roundUp(-loss))
+		fmt.Fprintf(w, "\nThe possible data loss is not known: the store's timestamps are %s ahead of this host's clock.\n", roundUp(-loss))
 	default:
 		fmt.Fprintf(w, "\nA restore of now would lose at most the last %s.\n", roundUp(loss))
 	}

@@ -45,7 +45,7 @@ func releaseCommand() *cli.Command {
 	o := new(holdOptions)
 	return &cli.Command{
 		Name:      "release",
-		Usage:     "end the holds of a backup",
+		Usage:     "release all holds on a backup",
 		UsageText: "etcdha snapshot release latest --store /var/backups/etcd",
 		ArgsUsage: "ID",
 		Flags:     o.flags("`TEXT` that is stored with the release"),
@@ -64,7 +64,7 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is held%s: no prune removes it until it is released\n", copies[0].ID, o.where(copies))
+	fmt.Fprintf(c.Stdout, "%s is held%s: prune will not remove it until it is released\n", copies[0].ID, o.where(copies))
 	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c))
 	return nil
 }
@@ -147,7 +147,8 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, err
 	}
 	if o.source.Store.Deleted {
-		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name), "etcdha snapshot copy --deleted keeps one in another store")
+		return nil, nil, fail.WithHint(fail.Usagef("%s does not apply to deleted backups", c.Name),
+			"to keep a deleted backup, copy it to another store with etcdha snapshot copy --deleted")
 	}
 	option.ShowHidden(c, catalog)(ctx)
 	catalog.Connect = o.source.Connector(c)
@@ -156,7 +157,8 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, err
 	}
 	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
-		return nil, nil, fail.WithHint(fail.Unsafef("backup %s is only an old version: %s", b.ID, h), "etcdha snapshot copy keeps it in another store")
+		return nil, nil, fail.WithHint(fail.Unsafef("backup %s exists only as an old object version: %s", b.ID, h),
+			"to keep the backup, copy it to another store with etcdha snapshot copy")
 	}
 	return catalog, b, nil
 }

@@ -29,7 +29,7 @@ func inspectCommand() *cli.Command {
 	o := new(inspectOptions)
 	return &cli.Command{
 		Name:  "inspect",
-		Usage: "print what the space of a db is used for: types, namespaces, the largest objects, history",
+		Usage: "show what uses the space in a db: types, namespaces, the largest objects and history",
 		UsageText: `etcdha snapshot inspect --now
 etcdha snapshot inspect backup.db -w svg > space.svg`,
 		ArgsUsage: "[FILE|ID|DIR]",
@@ -98,7 +98,7 @@ func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
 	}
 	rows.Print(c.Stdout, rows.Widths())
 	if more := len(u.Types) - most; more > 0 {
-		console.Printf(c.Stdout, "and %d more; -w json has all\n", more)
+		console.Printf(c.Stdout, "and %d more; -w json lists them all\n", more)
 	}
 	for _, list := range []struct {
 		title   string

@@ -120,7 +120,8 @@ func list(ctx context.Context, c *cmdline.Call, o *listOptions) error {
 // whole store, it logs nothing.
 func logOtherClusters(ctx context.Context, log *slog.Logger, catalog *snapshot.Catalog) {
 	if clusters, err := catalog.Clusters(ctx); err == nil && len(clusters) > 1 {
-		log.Info("the store has several clusters; --cluster NAME lists another one", "listed", catalog.Cluster, "clusters", strings.Join(clusters, ","))
+		log.Info("the store has several clusters; use --cluster NAME to list another cluster", "listed", catalog.Cluster, "clusters",
+			strings.Join(clusters, ","))
 	}
 }
 

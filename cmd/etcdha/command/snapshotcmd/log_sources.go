@@ -63,7 +63,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	catalog, history := now.Catalog, now.History
 	backups, unreadable, err := catalog.ResolveSince(ctx, r.since, r.look.Source.Live(r.Call))
 	for _, p := range unreadable {
-		r.Log.Warn("a backup cannot be read, and the list may lack its changes", "id", p.ID, "error", p.Err)
+		r.Log.Warn("a backup cannot be read, so its changes may be missing from the list", "id", p.ID, "error", p.Err)
 	}
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 		r.advance(p)
 		err := r.addSnapshot(ctx, source.FromBackup(&own, b, cmdline.Now), until)
 		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes after it have their own times
-			r.Log.Warn("the changes in a backup are left out", "id", b.ID, "error", err)
+			r.Log.Warn("skipping the changes in one backup", "id", b.ID, "error", err)
 		} else if err != nil {
 			return err
 		}
@@ -140,7 +140,8 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 // advance notes the next period, and warns of a hole before it.
 func (r *logReader) advance(next snapshot.Period) {
 	if r.reached.Last > 0 && next.First > r.reached.Last {
-		r.Log.Warn("no backup has the changes in between", "from", option.InUTC(r.reached.Until), "to", option.InUTC(next.Since))
+		r.Log.Warn("the list has a gap: no backup contains the changes in this period", "from", option.InUTC(r.reached.Until), "to",
+			option.InUTC(next.Since))
 	}
 	r.reached = next
 }
@@ -170,7 +171,8 @@ func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) 
 		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
 	}
 	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
-		c.Log.Warn("the history of the snapshot begins after --since: it does not have the changes in between", "from", option.InUTC(since), "to", option.InUTC(changes.First))
+		c.Log.Warn("the history of the snapshot begins after --since, so earlier changes are not listed", "from", option.InUTC(since),
+			"to", option.InUTC(changes.First))
 	}
 }
 

@@ -35,12 +35,12 @@ func pruneCommand() *cli.Command {
 		Usage: "remove old backups by a retention policy; without --apply, only show the plan",
 		UsageText: `etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14
 etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --apply`,
-		Description: `The command always keeps the newest backup, the newest backup that was verified again, and
-the newest rehearsed one. It also keeps backups that are held, locked by the store, or dated
-in the future. Backups of other lineages of the cluster are removed only by --keep-lineages;
-select a lineage with --cluster NAME/LINEAGE. Files of interrupted saves and copies are
-removed after a day. Without --keep-moments, captured changes are kept after the newest two
-backups that stay.`,
+		Description: `The command always keeps the newest backup, the newest re-verified backup, and the newest
+rehearsed one. It also keeps backups that are held, locked by the store, or dated in the
+future. Backups of other lineages of the cluster are removed only by --keep-lineages; select
+a lineage with --cluster NAME/LINEAGE. Files of interrupted saves and copies are removed
+after a day. Without --keep-moments, only the changes captured after the two newest
+remaining backups are kept.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
@@ -156,7 +156,7 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 		console.PrintRow(tab, "  "+action, d.Backup.ID, strings.Join(d.Reasons, ", "))
 	}
 	if l := plan.Changes; l != nil {
-		console.PrintRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", before the moments that are kept")
+		console.PrintRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", older than the retention period")
 	}
 	for _, l := range plan.ExpiredChanges {
 		console.PrintRow(tab, "  REMOVE", l.Name, "with its last backup")

@@ -39,7 +39,7 @@ type saveOptions struct {
 // RecoverSaveCommand returns what recover --at runs on a host, because it has to know the backup.
 func RecoverSaveCommand() *cli.Command {
 	command := newSaveCommand(&saveOptions{printsManifest: true})
-	command.Hidden, command.Usage = true, "take a backup, and print its manifest, for recover"
+	command.Hidden, command.Usage = true, "take a backup, and print its manifest (used by etcdha recover)"
 	command.UsageText, command.Description = "", ""
 	return command
 }
@@ -68,8 +68,12 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "no-clobber", Destination: &o.noClobber, Usage: "refuse to replace FILE"},
-			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto), Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)), Usage: "compare with the live member: on, off, or auto (if a store is given and it takes less than a second)"},
-			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency, Usage: "save from one member without a leader; the backup is marked, and \"latest\" never selects it"},
+			&cli.StringFlag{Name: "live-hash", Destination: &o.liveHash, Value: string(snapshot.LiveAuto),
+				Action: cmdline.OneOf("live-hash", string(snapshot.LiveAuto), string(snapshot.LiveOn), string(snapshot.LiveOff)),
+				Usage: "compare the snapshot with the live member: on, off or auto; auto compares only when saving to a store, and " +
+					"only if comparing takes under a second"},
+			&cli.BoolFlag{Name: "emergency", Destination: &o.emergency,
+				Usage: "save from one member even if the cluster has no leader; \"latest\" never selects an emergency backup"},
 			&cli.StringFlag{
 				Name:        "from",
 				Destination: &o.from,
@@ -78,7 +82,8 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 				Usage: "source of the db: host (copy the local member's file), stream (download from a member), or auto " +
 					"(host if possible)",
 			},
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Usage: "data `DIRECTORY` of the member on this host (default: that of the running etcd)"},
+			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir,
+				Usage: "data `DIRECTORY` of the member on this host (default: the directory that the running etcd uses)"},
 			option.WithFilesFlag(&o.files),
 			option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
@@ -177,7 +182,7 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 	case c.Args[0] != "-":
 		s.File = c.Args[0]
 	case console.IsTerminal(c.Stdout):
-		return fail.WithHint(fail.Usagef("a snapshot is not written to a terminal"), "redirect stdout to a file or a pipe")
+		return fail.WithHint(fail.Usagef("refusing to write a snapshot to a terminal"), "redirect stdout to a file or a pipe")
 	default:
 		s.Out = console.DataWriter(c.Stdout)
 	}
@@ -211,7 +216,8 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 		checks = append(snapshot.Checks{stored.Check}, checks...)
 	}
 	if s.Emergency {
-		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that others had. \"latest\" never selects its backup"))
+		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that "+
+			"other members had. \"latest\" never selects its backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
 	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, text.Count(saved.Report.TotalKeys, "key"))

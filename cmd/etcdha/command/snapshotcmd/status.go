@@ -28,7 +28,7 @@ func statusCommand() *cli.Command {
 	o := new(statusOptions)
 	return &cli.Command{
 		Name:      "status",
-		Usage:     "print the status of a snapshot: the fields of etcdutl, and more",
+		Usage:     "print the status of a snapshot, like etcdutl but with more fields",
 		UsageText: "etcdha snapshot status backup.db -w table",
 		ArgsUsage: "FILE|ID",
 		Flags:     append([]cli.Flag{o.format.Flag(), option.SpoolFlag(&o.spoolDir)}, o.source.Flags()...),

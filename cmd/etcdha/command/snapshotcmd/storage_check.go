@@ -36,7 +36,7 @@ func storageCheckCommand() *cli.Command {
 	o := &storageCheckOptions{store: option.Store{IsArgument: true}}
 	return &cli.Command{
 		Name:  "check",
-		Usage: "test that a store does everything that backups need",
+		Usage: "test that a store supports every operation that backups need",
 		UsageText: `etcdha storage check /var/backups/etcd
 etcdha storage check s3://bucket/prefix --s3-region eu-central-1`,
 		ArgsUsage: "[URL]",
@@ -71,7 +71,8 @@ func checkStorage(ctx context.Context, c *cmdline.Call, o *storageCheckOptions) 
 		return jsonErr
 	}
 	if checks.Err() != nil {
-		return fail.WithHint(fail.Verificationf("the store lacks something that is required"), "docs/storage.md lists what a store must do, and the rights that it needs")
+		return fail.WithHint(fail.Verificationf("the store lacks a required feature"),
+			"docs/storage.md lists the required store features and permissions")
 	}
 	if err != nil {
 		return fmt.Errorf("check store: %w", err)

@@ -37,7 +37,8 @@ func verifyCommand() *cli.Command {
 etcdha snapshot verify latest --store /var/backups/etcd --live`,
 		ArgsUsage: option.FileOrID,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.GenericFlag{Name: "live", Value: &o.live, Usage: "compare with the member that it was taken from; --live=all compares with every member"},
+			&cli.GenericFlag{Name: "live", Value: &o.live,
+				Usage: "compare the snapshot with the member that it came from; --live=all compares with every member"},
 			o.format.Flag(), option.SpoolFlag(&o.spoolDir),
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(verify, o),
@@ -157,7 +158,7 @@ func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
 	if err == nil && !same {
 		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or created again after the backup"),
-			"compare it with a backup of its current lineage: etcdha snapshot list")
+			"compare the cluster with a backup from its current lineage: etcdha snapshot list")
 	}
 	return err
 }
