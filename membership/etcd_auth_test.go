@@ -108,7 +108,7 @@ func observeLearner(t *testing.T, c *throwaway.Cluster, root *membership.EtcdCli
 		t.Errorf("it was started at %s, and again at %s", began, again)
 	}
 	config.Endpoints = []string{m.ClientURL}
-	if _, err := connect(t, config).Status(t.Context(), m.ClientURL); !strings.Contains(fail.Hint(err), "give the endpoint of a voter too") {
+	if _, err := connect(t, config).Status(t.Context(), m.ClientURL); !strings.Contains(fail.Hint(err), "add the endpoint of a voter") {
 		t.Errorf("the learner alone: %v (hint: %s)", err, fail.Hint(err))
 	}
 

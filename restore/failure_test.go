@@ -57,7 +57,7 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 		{"a record changed, with a digest that fits", input(dbtest.Seal(bytes.ReplaceAll(dbtest.Unseal(good), []byte("\x0a\x10/registry/pods/e"), []byte("\x0b\x10/registry/pods/e")))),
 			fail.ErrVerification, `verify snapshot: page `},
 		{"half a page is missing", input(good[:len(good)-2048]), fail.ErrVerification, "its digest trailer says "},
-		{"some bytes are missing", input(good[:len(good)-100]), fail.ErrVerification, "file ends here"},
+		{"some bytes are missing", input(good[:len(good)-100]), fail.ErrVerification, "file was cut off here"},
 		{"the digest is missing", input(dbtest.Unseal(good)), fail.ErrVerification, "no digest trailer"},
 		{"pages are missing, with a digest that fits", input(dbtest.Seal(good[:len(good)/2/4096*4096])), fail.ErrVerification, "verify snapshot: page "},
 		{"nothing comes", writes(len(good), func(context.Context, io.Writer) error { return nil }), fail.ErrVerification, "bytes early"},

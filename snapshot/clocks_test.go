@@ -58,7 +58,7 @@ func TestASaveThatIsSweptFails(t *testing.T) {
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	target := newMemory()
 	s.options.Catalogs = []*snapshot.Catalog{{Store: swept(target), Cluster: "prod"}}
-	if err := s.mustFail("do it again"); kindOf(err) != nil {
+	if err := s.mustFail("upload: try again"); kindOf(err) != nil {
 		t.Errorf("%v has the kind %v", err, kindOf(err))
 	}
 	if backups, problems := list(t, &snapshot.Catalog{Store: target, Cluster: "prod"}); len(backups) != 0 || len(problems) != 0 {
@@ -151,7 +151,7 @@ func TestRemovalChecksKeptBackups(t *testing.T) {
 		"is gone": func(c *snapshot.Catalog, newest *snapshot.Backup) {
 			must(c.Store.Delete(t.Context(), keyOf(newest.Manifest, "manifest.json")))
 		},
-		"is no longer proven": func(c *snapshot.Catalog, newest *snapshot.Backup) {
+		"is no longer verified": func(c *snapshot.Catalog, newest *snapshot.Backup) {
 			must(c.AddReport(t.Context(), newest, snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 1, 0), Checks: failed}))
 		},
 	} {

@@ -76,9 +76,10 @@ func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOpt
 	case err != nil:
 		return false, err
 	case there.DB != b.DB:
-		return false, fail.Verificationf("another backup with the same id is there")
+		return false, fail.Verificationf("another backup with the same id exists in the destination")
 	case o.changes(&Backup{Manifest: there}):
-		return false, fail.WithHint(fail.Unsafef("it is there already, and not encrypted to these recipients"), "copy it to another directory or prefix")
+		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to these "+
+			"recipients"), "copy it to another directory or prefix")
 	}
 	err = to.checkPresent(ctx, &Backup{Manifest: there, prefix: b.prefix})
 	if err == nil && b.Files != nil && there.Files != nil && *there.Files == *b.Files {
@@ -103,9 +104,9 @@ func (c *Catalog) copyUnchanged(ctx context.Context, b *Backup, to *Catalog, man
 
 // leftThere adds the hint for an object that is in the way.
 func (c *Catalog) leftThere(err error) error {
-	return fail.WithHint(err, "a failed copy or save has left this object. It is never listed, "+
-		"and etcdha snapshot prune --apply --store %s removes it after a day, or when its Object Lock has ended; "+
-		"until then, copy to another directory or prefix", text.Quote(c.Store.String()))
+	return fail.WithHint(err, "this object is left over from a failed copy or save, and is not listed as a backup. For now, copy to "+
+		"another directory or prefix. After a day, and once any Object Lock has expired, remove the object with: etcdha snapshot prune "+
+		"--apply --store %s", text.Quote(c.Store.String()))
 }
 
 // copyData copies the data object and the files.
@@ -139,8 +140,8 @@ func (c *Catalog) checkPresent(ctx context.Context, b *Backup) error {
 			return nil
 		}
 	}
-	return fail.WithHint(fail.Verificationf("the backup exists there, but its data is missing or has another size"),
-		"see what is damaged, and remove that by hand: etcdha snapshot verify %s --store %s", b.ID, text.Quote(c.Store.String()))
+	return fail.WithHint(fail.Verificationf("the backup exists in the destination, but its data is missing or has the wrong size"),
+		"remove the damaged objects by hand; to find them, run: etcdha snapshot verify %s --store %s", b.ID, text.Quote(c.Store.String()))
 }
 
 // copyRecords copies the missing reports and holds. damaged names those that it skips.
@@ -207,7 +208,7 @@ func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 }
 
 // errSwept means that a prune has removed an upload that was still in progress.
-var errSwept = errors.New("a prune has removed the data meanwhile: do it again")
+var errSwept = errors.New("a prune removed the data during the upload: try again")
 
 // putSame puts data, unless the object exists with the same content. It always reads the
 // object back, because a store may confirm a put and change the data.

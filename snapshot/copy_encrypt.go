@@ -38,7 +38,7 @@ func (o *CopyOptions) changes(b *Backup) bool {
 // records stay the same. The copy has a manifest of its own.
 func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, manifest []byte, o CopyOptions) (out Copied, err error) {
 	if !c.CanOpen(b) {
-		return out, fmt.Errorf("encrypt it to other recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
+		return out, fmt.Errorf("re-encrypt the backup to different recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
 	}
 	key, err := c.keyForCopy(ctx, b, manifest, o.SignKey)
 	if err != nil {
@@ -90,7 +90,7 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 	case err != nil:
 		return nil, err
 	case key == nil:
-		return nil, fail.WithHint(fail.Usagef("it is signed, and a copy that is encrypted on the way needs a new signature"), "give --sign-key")
+		return nil, fail.WithHint(fail.Usagef("the backup is signed, so a newly encrypted copy needs a new signature"), "give --sign-key")
 	}
 	keys := c.VerifyKeys
 	if len(keys) == 0 {

@@ -167,7 +167,7 @@ func TestAnEncryptedCopyThatFailsAndIsLocked(t *testing.T) {
 	if _, err := v.catalog(v.store).CopyWith(ctx, v.backups[0], locked, o); !errors.Is(err, context.Canceled) {
 		t.Errorf("interrupted: %v", err)
 	}
-	if _, err := v.copyWith(t, to, o); !errors.Is(err, storage.ErrExist) || !strings.Contains(fail.Hint(err), "when its Object Lock has ended; until then, copy to another") {
+	if _, err := v.copyWith(t, to, o); !errors.Is(err, storage.ErrExist) || !strings.Contains(fail.Hint(err), "For now, copy to another") {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -167,7 +167,8 @@ func TestAnotherBackupWithTheSameIDIsNotTouched(t *testing.T) {
 	other.DB = sumOf([]byte("other content"))
 	c.to.commit(&other)
 	before := c.to.clone().objects
-	if copied, err := c.copy(t, c.to); !errors.Is(err, fail.ErrVerification) || copied != (snapshot.Copied{}) || !strings.Contains(err.Error(), "another backup with the same id is there") {
+	if copied, err := c.copy(t, c.to); !errors.Is(err, fail.ErrVerification) || copied != (snapshot.Copied{}) ||
+		!strings.Contains(err.Error(), "another backup with the same id exists") {
 		t.Errorf("%+v, error %v", copied, err)
 	}
 	if diff := cmp.Diff(before, c.to.objects); diff != "" {

@@ -26,7 +26,8 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		return nil, err
 	}
 	if len(right) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is on, and no majority of the voters is known to hold the same data"),
+		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is on, and etcdha cannot confirm "+
+			"that a majority of the voters hold the same data"),
 			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
 				"--endpoints=URL")
 	}

@@ -28,10 +28,11 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	p.Changes, p.Leftovers = nil, nil
 	switch {
 	case len(p.Decisions) == 0:
-		return nil, fail.WithHint(fail.Unsafef("backup %s stays: its records cannot be read", b.ID), "etcdha snapshot verify %s", b.ID)
+		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its records cannot be read", b.ID),
+			"etcdha snapshot verify %s", b.ID)
 	case p.Decisions[0].Keep:
-		return nil, fail.WithHint(fail.Unsafef("backup %s stays: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"release its holds, wait for the end of its lock, or take and prove a newer backup: "+
+		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
+			"release the backup's holds, wait for its lock to expire, or take and verify a newer backup: "+
 				"etcdha snapshot save && etcdha snapshot verify latest")
 	}
 	return p, nil

@@ -99,7 +99,8 @@ func needsIdentity(b *Backup, err error) error {
 		return err
 	}
 	return fail.WithHint(err, "give an identity, the private key of one of: %s\n"+
-		"to compare the key in FILE with these: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64; or, for one of ssh: ssh-keygen -lf FILE",
+		"to print the fingerprint of an age key: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64; for an ssh key: "+
+		"ssh-keygen -lf FILE",
 		strings.Join(b.Encryption.Recipients, ", "))
 }
 
@@ -175,8 +176,8 @@ func checkStored(b *Backup, is seal.Sum) error {
 		return nil
 	}
 	if is.Size > b.Stored.Size { // one more was read, to see that
-		return fail.Verificationf("backup %s: stored bytes are larger than the manifest says (%d bytes)", b.ID, b.Stored.Size)
+		return fail.Verificationf("backup %s: the stored data is larger than the manifest says (%d bytes)", b.ID, b.Stored.Size)
 	}
-	return fail.Verificationf("backup %s: stored bytes are %d with SHA-256 %.16s…, the manifest says %d with %.16s…",
+	return fail.Verificationf("backup %s: the stored data is %d bytes with SHA-256 %.16s…, but the manifest says %d bytes with %.16s…",
 		b.ID, is.Size, is.SHA256, b.Stored.Size, b.Stored.SHA256)
 }

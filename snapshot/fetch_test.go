@@ -66,15 +66,15 @@ func TestDamagedObjectsAreFound(t *testing.T) {
 		data []byte
 		text string
 	}{
-		{"emptied", []byte{}, "stored bytes are 0 "},
-		{"cut in half", good[:len(good)/2], "stored bytes are "},
-		{"cut by a byte", good[:len(good)-1], "stored bytes are "},
-		{"with a byte more", append(bytes.Clone(good), 0), "stored bytes are "},
-		{"twice", append(bytes.Clone(good), good...), "stored bytes are "},
-		{"with an empty frame more", append(bytes.Clone(good), 0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0), "stored bytes are "},
-		{"of another backup", other.store.objects[other.data], "stored bytes are "},
-		{"not compressed", k.stream, "stored bytes are "},
-		{"sealed anew, in another way", sealed(t, k.stream), "stored bytes are "},
+		{"emptied", []byte{}, "stored data is 0 "},
+		{"cut in half", good[:len(good)/2], "stored data is "},
+		{"cut by a byte", good[:len(good)-1], "stored data is "},
+		{"with a byte more", append(bytes.Clone(good), 0), "stored data is "},
+		{"twice", append(bytes.Clone(good), good...), "stored data is "},
+		{"with an empty frame more", append(bytes.Clone(good), 0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0), "stored data is "},
+		{"of another backup", other.store.objects[other.data], "stored data is "},
+		{"not compressed", k.stream, "stored data is "},
+		{"sealed anew, in another way", sealed(t, k.stream), "stored data is "},
 		{"missing", nil, "has a manifest but no data"},
 	}
 	for _, test := range tests {
@@ -129,7 +129,7 @@ func TestPlainFileOfADirectory(t *testing.T) {
 		{"a changed trailer", flipped(good, len(good)-1), "its digest trailer says "},
 		{"another db with its own trailer", dbtest.Replace(t, good, "k8s\x00 pod", "k8s\x00 pot"), "the manifest says "},
 		{"a byte more", append(bytes.Clone(good), 0), "announced size"},
-		{"a byte less", good[:len(good)-1], "stored bytes are "},
+		{"a byte less", good[:len(good)-1], "stored data is "},
 	} {
 		must(os.WriteFile(object, test.data, 0o600))
 		if err := s.catalog.Get(t.Context(), b, s.file()); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), test.text) {
@@ -199,7 +199,7 @@ func TestDecompressionIsLimited(t *testing.T) {
 	var written counter
 	err := k.catalog.Fetch(t.Context(), k.backup, &written)
 	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(),
-		fmt.Sprintf("stored bytes are larger than the manifest says (%d bytes)", k.backup.Stored.Size)) {
+		fmt.Sprintf("stored data is larger than the manifest says (%d bytes)", k.backup.Stored.Size)) {
 		t.Errorf("error %v", err)
 	}
 	if limit := k.backup.DB.Size + dbfile.DigestSize + 1; int64(written) > limit {

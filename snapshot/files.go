@@ -72,7 +72,7 @@ func ReadFiles(names ...string) (*Files, error) {
 			failed = append(failed, fmt.Errorf("keep file: %w", err))
 		}
 		if archive.Len() > maxFiles {
-			return nil, fail.Usagef("keep files: they have more than %d MiB", maxFiles>>20)
+			return nil, fail.Usagef("the files to back up total more than %d MiB", maxFiles>>20)
 		}
 	}
 	if len(failed) > 0 {
@@ -188,7 +188,8 @@ func (o *SaveOptions) checkFilesOptions() error {
 	if o.Files == nil || len(o.Catalogs) > 0 && o.Seal.Recipients != nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("files are kept only in an encrypted backup: anyone with the keys of a cluster can become its administrator"),
+	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with the keys of a cluster "+
+		"can become its administrator"),
 		"encrypt the backup in the store with --encrypt-to")
 }
 
@@ -243,7 +244,7 @@ func (c *Catalog) checkFiles(ctx context.Context, b *Backup) (Checks, error) {
 	if b.Files == nil {
 		return nil, nil
 	}
-	check := Check{Name: RungFiles, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 as the manifest says", b.Files.Size)}
+	check := Check{Name: RungFiles, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Files.Size)}
 	_, err := c.readFiles(ctx, b)
 	if errors.Is(err, fail.ErrVerification) {
 		check.Verdict, check.Detail, err = Mismatch, err.Error(), nil

@@ -39,7 +39,7 @@ func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Rec
 		return nil, err
 	}
 	if archive.Len() > maxInstallation {
-		return nil, fail.Usagef("the configuration and its secrets have more than %d KiB", maxInstallation>>10)
+		return nil, fail.Usagef("the configuration and its secrets total more than %d KiB", maxInstallation>>10)
 	}
 	sealed, _, err := (&Files{archive: archive.Bytes()}).seal(ctx, to)
 	return sealed, err

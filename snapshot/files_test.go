@@ -93,7 +93,7 @@ func TestFilesNeedEncryption(t *testing.T) {
 		if destination == "file" {
 			s.options.Seal = seal.Options{Recipients: newAgeKey(t).recipients}
 		}
-		if err := s.mustFail("files are kept only in an encrypted backup"); !errors.Is(err, fail.ErrUsage) || member.snapshots.Load() != 0 {
+		if err := s.mustFail("can be saved only in an encrypted backup"); !errors.Is(err, fail.ErrUsage) || member.snapshots.Load() != 0 {
 			t.Errorf("%s: %v after %d streams", destination, err, member.snapshots.Load())
 		}
 	}

@@ -97,8 +97,8 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 }
 
 // stillLive is for a moment after the newest backup.
-const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave it running, add a backup with etcdha snapshot save " +
-	"and the same --store and --cluster, and repeat this command"
+const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave it running. Run etcdha snapshot save with the same " +
+	"--store and --cluster, then repeat this command"
 
 // ResolveTime finds the first backup that was taken after a time. If any backup has that moment in its history, this one
 // has. live is that of [Catalog.Resolve].
@@ -118,7 +118,7 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
-	return nil, fail.WithHint(err, "%s. Only if it is too late for that: the newest backup is %s", stillLive, newest.ID)
+	return nil, fail.WithHint(err, "%s. If that history is already gone, use the newest backup, %s", stillLive, newest.ID)
 }
 
 // ResolveSince returns as few backups as have the history since a time, oldest first. There can be holes between them. It

@@ -83,7 +83,8 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 	return nil, fail.WithHint(fmt.Errorf("copy the db file from this host: %w", err), "%s", hostHint)
 }
 
-const hostHint = "a copy needs a member on this host, root or the user of etcd, and a db of 16 MiB or more; otherwise let the member stream its db"
+const hostHint = "copying the db file requires a member on this host and a db of 16 MiB or more, and must run as root or as etcd's " +
+	"user. Otherwise, let the member stream its db"
 
 // logOnce logs why no file is copied, unless that was logged last.
 func (h *Host) logOnce(log *slog.Logger, err error) {
@@ -94,7 +95,7 @@ func (h *Host) logOnce(log *slog.Logger, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if reason != "" && reason != h.logged {
-		log.Info("cannot copy the db file from this host, a member streams it instead", "reason", reason)
+		log.Info("cannot copy the db file from this host, so a member streams it instead", "reason", reason)
 	}
 	h.logged = reason
 }

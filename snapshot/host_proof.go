@@ -31,7 +31,7 @@ func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files 
 		return etcdclient.Explain(m.Endpoint, err)
 	}
 	if id := listed.GetHeader().GetMemberId(); id != m.ID { // 0: a proxy, which lists itself
-		return fmt.Errorf("%s does not always lead to the same member", m.Endpoint)
+		return fmt.Errorf("requests to %s do not always reach the same member", m.Endpoint)
 	}
 	if m.Status.Leader == 0 { // it logs nothing; see takeCopy
 		return nil
@@ -49,7 +49,7 @@ func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files 
 			return err
 		}
 		if pause > time.Second/2 {
-			return fail.As(errForeign, fmt.Errorf("%s has the ids of %s, but another member writes it", files.DB, m))
+			return fail.As(errForeign, fmt.Errorf("%s contains the ids of %s, but another member is writing to that file", files.DB, m))
 		}
 		if err := timer.Sleep(ctx, pause); err != nil {
 			return err

@@ -75,15 +75,15 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 		{"the file is an old copy", replaceDB(func(h *hostMember, db []byte) []byte {
 			h.write(1)
 			return db
-		}), "it is an old copy"},
+		}), "is an old copy"},
 		{"the file is that of a twin with other values", replaceDB(func(_ *hostMember, db []byte) []byte {
 			return bytes.ReplaceAll(db, []byte("k8sk8s"), []byte("K8SK8S"))
 		}), "of the db file differs from the member's snapshot"},
 		{"a page differs from the member's snapshot", replaceDB(withAnotherPage), "of the db file differs from the member's snapshot"},
 		{"the file is empty", replaceDB(func(*hostMember, []byte) []byte { return nil }), "no valid meta page"},
 		{"the member restarts", once(restarts), "the member ends"},
-		{"the new connection leads to another member", func(h *hostMember) { h.elsewhere.Store(true) }, "does not always lead to the same member"},
-		{"the address has gone over to a clone", func(h *hostMember) { h.logged = nil }, "another member writes it"},
+		{"the new connection leads to another member", func(h *hostMember) { h.elsewhere.Store(true) }, "do not always reach the same member"},
+		{"the address has gone over to a clone", func(h *hostMember) { h.logged = nil }, "another member is writing"},
 		{"the member hangs", once(func(_ *hostMember, s snapshotStream) error { return silence(s) }), "makes no progress"},
 	}
 	for _, test := range tests {
@@ -100,7 +100,7 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 				test.spoil(h)
 			}
 			s, log, err := h.save(t, snapshot.FromAuto)
-			if err != nil || !strings.Contains(log, "gave up the copy of the db file") || !strings.Contains(log, test.reason) {
+			if err != nil || !strings.Contains(log, "stopped copying the db file") || !strings.Contains(log, test.reason) {
 				t.Fatalf("error %v, log %s", err, log)
 			}
 			wantSameBuckets(t, must1(os.ReadFile(s.file())), h.sent)
@@ -154,7 +154,7 @@ func TestWithoutALeaderTheHashProvesTheCopy(t *testing.T) {
 			s.options.Emergency = true
 			s.options.Member = must1(connect(t, h.fakeMember).ChooseOnHost(t.Context(), h.host(snapshot.FromHost), true))
 			_, err := s.save()
-			if (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "not proven to belong to the member") {
+			if (err == nil) != (future == nil) || err != nil && !strings.Contains(err.Error(), "cannot confirm that the db file") {
 				t.Errorf("error %v", err)
 			}
 		})
@@ -194,7 +194,8 @@ func TestADeadStoreDoesNotDelayTheStreamAfterADoubtfulCopy(t *testing.T) {
 		return errDown
 	}})
 	saved, err := s.save()
-	if saved == nil || !saved.File || err == nil || !strings.Contains(err.Error(), "did not end a cancelled upload") {
+	hasFile := saved != nil && saved.File
+	if !hasFile || err == nil || !strings.Contains(err.Error(), "to abort a cancelled upload") {
 		t.Fatalf("saved %+v, error %v", saved, err)
 	}
 	wantSameBuckets(t, must1(os.ReadFile(s.file())), h.sent)
@@ -244,7 +245,7 @@ func TestNotCopiedFromHost(t *testing.T) {
 		{"the data of a clone", func(h *hostMember, o *snapshot.Host) {
 			must(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
 			o.DataDir += "-clone"
-		}, "another member writes it", true},
+		}, "another member is writing", true},
 		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "too small to be copied", false},
 		{"a member that is behind", func(h *hostMember, _ *snapshot.Host) { h.status.IsLearner = true }, "is a learner", false},
 	}

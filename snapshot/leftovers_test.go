@@ -110,7 +110,7 @@ func TestLeftoverIsCheckedAgain(t *testing.T) {
 			left := plan(t, &snapshot.Catalog{Store: store, Cluster: "prod"}).Leftovers[0]
 			change(store, b)
 			before := len(store.objects)
-			if err := left.Remove(t.Context()); err == nil || !strings.Contains(err.Error(), "remove "+prefix+": somebody is writing to it") {
+			if err := left.Remove(t.Context()); err == nil || !strings.Contains(err.Error(), "remove "+prefix+": another process is writing to it") {
 				t.Errorf("error %v", err)
 			}
 			if len(store.objects) != before {

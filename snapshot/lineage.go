@@ -15,7 +15,7 @@ import (
 
 // lineageHint is also correct for the daemon. It always uses the lineage of the live
 // cluster, and its configuration cannot choose another one.
-const lineageHint = "on the command line, --cluster NAME/LINEAGE chooses one"
+const lineageHint = "on the command line, select a lineage with --cluster NAME/LINEAGE"
 
 func newLineage(clusterID uint64, random io.Reader) (string, error) {
 	suffix, err := randomHex(random, 4)
@@ -53,7 +53,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 	case 1:
 		return contenders[0].name, nil
 	}
-	return "", fail.WithHint(c.askWhich(contenders), "give the id of a backup in place of latest; "+lineageHint)
+	return "", fail.WithHint(c.askWhich(contenders), "specify a backup id instead of latest; "+lineageHint)
 }
 
 // askLive returns the status of the live cluster, or nil. It asks only if there is a choice.

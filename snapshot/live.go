@@ -57,7 +57,7 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 		// cache and returns the hash at the newest revision.
 		resp, err = m.hashKV(ctx, 0, hashTimeout)
 		if err == nil && hashedRevision(resp) != revision {
-			return liveResult{NotComparable, fmt.Sprintf("%s has gone on to revision %d", m, hashedRevision(resp))}
+			return liveResult{NotComparable, fmt.Sprintf("%s has advanced to revision %d", m, hashedRevision(resp))}
 		}
 	}
 	if err != nil {
@@ -69,11 +69,12 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 	}
 	switch {
 	case errors.Is(err, dbfile.ErrNotComparable):
-		return liveResult{NotComparable, fmt.Sprintf("%s hashed from compact revision %d, the snapshot has %d", m, resp.CompactRevision, report.CompactRevision)}
+		return liveResult{NotComparable, fmt.Sprintf("%s hashed from compact revision %d, but the snapshot is compacted at %d", m,
+			resp.CompactRevision, report.CompactRevision)}
 	case err != nil:
 		return liveResult{NotComparable, err.Error()}
 	case want != resp.Hash:
-		return liveResult{Mismatch, fmt.Sprintf("HashKV at revision %d is %08x here, %08x on %s", revision, want, resp.Hash, m)}
+		return liveResult{Mismatch, fmt.Sprintf("HashKV at revision %d is %08x here, but %08x on %s", revision, want, resp.Hash, m)}
 	}
 	return liveResult{Match, fmt.Sprintf("HashKV %08x at revision %d, same on %s", want, revision, m)}
 }

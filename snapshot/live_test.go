@@ -105,7 +105,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 			}
 			return e.hashKV(revision)
 		}
-		if got := live(t, v, member); got.Verdict != snapshot.NotComparable || !strings.Contains(got.Detail, "has gone on to revision 9") {
+		if got := live(t, v, member); got.Verdict != snapshot.NotComparable || !strings.Contains(got.Detail, "has advanced to revision 9") {
 			t.Errorf("%+v", got)
 		}
 	})
@@ -126,7 +126,8 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 		e.Put("more", "1")
 		member := newSource(t, e)
 		got := live(t, v, member)
-		if got.Verdict != snapshot.NotComparable || !strings.Contains(got.Detail, "hashed from compact revision 4, the snapshot has 8") {
+		if got.Verdict != snapshot.NotComparable ||
+			!strings.Contains(got.Detail, "hashed from compact revision 4, but the snapshot is compacted at 8") {
 			t.Errorf("%+v", got)
 		}
 		if n := member.hashes.Load(); n != 1 {

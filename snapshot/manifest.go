@@ -168,14 +168,14 @@ func (m *Manifest) check(id string) error {
 		return fail.Verificationf("manifest has unknown kind %q", m.Kind)
 	case m.Compression != seal.Zstd && m.Compression != seal.None, m.Encryption != nil && m.Encryption.Format != encryptionFormat,
 		m.Stored.Name != dataName(m.format()):
-		return fail.Verificationf("manifest names object %q, compression %q, and an encryption that does not match", m.Stored.Name,
+		return fail.Verificationf("manifest has an invalid combination of object %q, compression %q and encryption", m.Stored.Name,
 			m.Compression)
 	case len(m.DB.SHA256) != 2*dbfile.DigestSize || len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0 || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
-		return fail.Verificationf("manifest names files %q, and an encryption that does not match", m.Files.Name)
+		return fail.Verificationf("manifest has an invalid name or no encryption for the file archive %q", m.Files.Name)
 	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // maxFiles, and the end of the archive
-		return fail.Verificationf("manifest has files of %d bytes", m.Files.Archive.Size)
+		return fail.Verificationf("manifest has an invalid size for the file archive: %d bytes", m.Files.Archive.Size)
 	}
 	return nil
 }

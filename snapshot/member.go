@@ -148,7 +148,8 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 	ctx, cancel := m.short(ctx)
 	defer cancel()
 	if m.removed(ctx) {
-		err = fail.WithHint(fmt.Errorf("%s: this member was removed from the cluster", endpoint), "give the client URLs of its members")
+		err = fail.WithHint(fmt.Errorf("%s: this member was removed from the cluster", endpoint),
+			"give the client URLs of the cluster's current members")
 	} else {
 		m.Status, err = m.status(ctx)
 	}
@@ -317,7 +318,7 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 		refusals = append(refusals, m.String()+" "+reason)
 	}
 	return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: %s", strings.Join(refusals, "; ")),
-		"if quorum is lost, save what one survivor has: etcdha snapshot save FILE --emergency --endpoints=URL")
+		"if quorum is lost, save the data of one surviving member: etcdha snapshot save FILE --emergency --endpoints=URL")
 }
 
 const (

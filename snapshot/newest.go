@@ -115,7 +115,7 @@ func (f *Found) passUnreadable(l Listing, err error) {
 	}
 	f.pass(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
 	doubt := fmt.Errorf("backup %s is the newest and cannot be read: %w", l.ID, err)
-	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "give the id of an older backup to use that one"))
+	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))
 }
 
 // Later returns the readable backups that were passed over, oldest first.

@@ -16,7 +16,7 @@ import (
 
 // ErrWhole means that all of a backup has to be read, because a part of it would save too little or cannot be read. In the
 // second case, another error says why.
-var ErrWhole = errors.New("all of the backup has to be read")
+var ErrWhole = errors.New("the whole backup must be read")
 
 // History is the db of a backup of which only the parts were read that have the changes since its newest compaction. What
 // was read is unchanged since it was stored, by the checksums of its frames or by the authentication of age. Nothing is
@@ -97,7 +97,8 @@ func (h *History) complete(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	if content.CompactRevision != m.CompactRevision || last != m.Revision {
-		return fail.Verificationf("the stored db has the revisions %d to %d, and the manifest says %d to %d", content.CompactRevision, last, m.CompactRevision, m.Revision)
+		return fail.Verificationf("the stored db has the revisions %d to %d, but the manifest says %d to %d", content.CompactRevision,
+			last, m.CompactRevision, m.Revision)
 	}
 	return h.DB.ForEachRecord(ctx, m.CompactRevision, func(dbfile.Record) error { return nil })
 }

@@ -49,7 +49,7 @@ func (p *plainCheck) check() error {
 		return err
 	}
 	if !bytes.Equal(p.trailer, digest) {
-		return fail.Verificationf("SHA-256 of the db is %x, the digest trailer says %x", digest, p.trailer)
+		return fail.Verificationf("SHA-256 of the db is %x, but the digest trailer says %x", digest, p.trailer)
 	}
 	return nil
 }
@@ -57,7 +57,7 @@ func (p *plainCheck) check() error {
 // checkDigest compares the SHA-256 of a db with that in its manifest.
 func checkDigest(digest []byte, want seal.Sum) error {
 	if got := hex.EncodeToString(digest); got != want.SHA256 {
-		return fail.Verificationf("SHA-256 of the db is %s, the manifest says %s", got, want.SHA256)
+		return fail.Verificationf("SHA-256 of the db is %s, but the manifest says %s", got, want.SHA256)
 	}
 	return nil
 }

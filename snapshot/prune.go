@@ -122,7 +122,8 @@ func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, er
 	for _, p := range problems {
 		at, ok := idTime(p.ID)
 		if ok && p.Lineage != newest.Cluster.Lineage && at.After(newest.Started) && !at.After(now) {
-			return "", fail.WithHint(fmt.Errorf("newest lineage of the cluster: backup %s of %s cannot be read: %w", p.ID, p.Lineage, p.Err),
+			return "", fail.WithHint(fmt.Errorf("cannot determine the cluster's newest lineage: backup %s of %s cannot be read: %w",
+				p.ID, p.Lineage, p.Err),
 				lineageHint)
 		}
 	}
@@ -182,7 +183,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	var needed []int64 // revisions after which the log stays
 	for _, d := range plan {
 		if !d.Keep && d.Started.Before(p.forked) {
-			d.Keep, d.Reasons = true, []string{"may be of another cluster with the same name"}
+			d.Keep, d.Reasons = true, []string{"may belong to another cluster with the same name"}
 		}
 		if d.KeepLog {
 			needed = append(needed, byID[d.ID].Period().Last)

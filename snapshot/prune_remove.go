@@ -245,7 +245,7 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 			return err
 		}
 		if after != before && after != retention.Passed {
-			return fmt.Errorf("%w: the kept backup %s is no longer proven", ErrChanged, b.ID)
+			return fmt.Errorf("%w: backup %s, which the plan keeps, is no longer verified", ErrChanged, b.ID)
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func (c *Catalog) Resolve(ctx context.Context, ref string, live func(context.Con
 	}
 	for _, p := range found.Passed {
 		if p.Backup == nil && c.Log != nil {
-			c.Log.Warn("a backup is passed over", "store", c.Store.String(), "reason", p.Reason)
+			c.Log.Warn("skipping a backup", "store", c.Store.String(), "reason", p.Reason)
 		}
 	}
 	c.WarnOfSuspicious(ref, found.Backup, found.Later())
@@ -89,7 +89,8 @@ func (c *Catalog) byPrefix(ctx context.Context, listed []Listing, ref string) (*
 		for _, l := range matches {
 			ids = append(ids, l.ID)
 		}
-		return nil, fail.WithHint(fail.Usagef("%q is ambiguous: it matches %d backups: %s", ref, len(ids), strings.Join(ids, ", ")), "give more of the id")
+		return nil, fail.WithHint(fail.Usagef("%q is ambiguous: it matches %d backups: %s", ref, len(ids), strings.Join(ids, ", ")),
+			"specify more characters of the id")
 	}
 	backups, problems, err := c.readManifests(ctx, matches)
 	switch {
@@ -130,14 +131,14 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
 		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious: %s %s", ref, b.ID, b.Suspicious),
-			"give its id to use it anyway; if it is right: etcdha snapshot accept %s", b.ID)
+			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
 		return fail.WithHint(fail.Usagef("no backup %q in %s/%s, the current lineage", ref, c.Cluster, lineage),
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {
-		return fail.WithHint(fail.Usagef("no backup %q: %w", ref, found.Passed[0].Reason), "give its id to use it")
+		return fail.WithHint(fail.Usagef("no backup %q: %w", ref, found.Passed[0].Reason), "to use that backup, specify its id")
 	}
 	return nil
 }

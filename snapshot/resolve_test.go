@@ -73,8 +73,9 @@ func TestWaysToNameABackup(t *testing.T) {
 
 func TestNamesThatDecideNothing(t *testing.T) {
 	tests := []struct{ ref, text, hint string }{
-		{"20260103", `"20260103" is ambiguous: it matches 2 backups: 20260103T000000Z-r8-beef, 20260103T000000Z-r8-cafe`, "give more of the id"},
-		{"2026", `it matches 6 backups: `, "give more of the id"},
+		{"20260103", `"20260103" is ambiguous: it matches 2 backups: 20260103T000000Z-r8-beef, 20260103T000000Z-r8-cafe`,
+			"more characters of the id"},
+		{"2026", `it matches 6 backups: `, "more characters of the id"},
 		{"20270101", `no backup "20270101" of cluster prod in memory:`, "etcdha snapshot list"},
 		{"@2025-12-31T23:59:59Z", `no backup "@2025-12-31T23:59:59Z"`, "etcdha snapshot list"},
 		{"@yesterday", `invalid time "yesterday"`, "for example @2026-11-20T23:52:11Z"},
@@ -108,7 +109,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 		if !errors.Is(err, fail.ErrVerification) || !strings.HasPrefix(err.Error(), "backup "+newer+" is the newest and cannot be read: ") {
 			t.Errorf("%s: error %v", ref, err)
 		}
-		if !strings.Contains(fail.Hint(err), "id of an older backup") {
+		if !strings.Contains(fail.Hint(err), "older backup, specify its id") {
 			t.Errorf("%s: hint %q", ref, fail.Hint(err))
 		}
 	}

@@ -64,7 +64,7 @@ func (o *SaveOptions) fill() error {
 	}
 	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
-			return fail.Usagef("a catalog needs a store, and a cluster name that is one element of a path; got %q", c.Cluster)
+			return fail.Usagef("a catalog needs a store, and a cluster name that is a single path element; got %q", c.Cluster)
 		}
 	}
 	if err := o.Seal.Check(); err != nil {
@@ -221,9 +221,9 @@ func (s *save) verify(ctx context.Context) error {
 		return err
 	}
 	if had, has := s.Member.Status.Header.Revision, s.verified.Report.CurrentRevision(); has < had {
-		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but %s was already at %d: another member has sent "+
-			"it", has, s.Member, had),
-			"behind a proxy each request reaches another member: give the client URLs of the members themselves")
+		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but %s was already at %d: the snapshot came from "+
+			"another member", has, s.Member, had),
+			"a proxy may send each request to a different member: use the client URLs of the members themselves")
 	}
 	s.compareLive(ctx)
 	if err := s.verified.Checks.Err(); err != nil {

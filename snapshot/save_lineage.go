@@ -79,7 +79,7 @@ func (p Problem) ofStore() bool {
 // storeFailure returns the first problem that is a failure of the store, or nil.
 func storeFailure(problems []Problem) error {
 	if i := slices.IndexFunc(problems, Problem.ofStore); i >= 0 {
-		return fmt.Errorf("read backup %s, which the cluster may continue: %w", problems[i].ID, problems[i].Err)
+		return fmt.Errorf("read backup %s to determine the cluster's lineage: %w", problems[i].ID, problems[i].Err)
 	}
 	return nil
 }
@@ -101,7 +101,8 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 		s.Log.Warn("a new lineage begins: the newest backup cannot be read and may belong to another lineage",
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
 	case p.before != nil:
-		s.Log.Warn("a new lineage begins: the store has backups of this name from before a restore, or from another cluster. Give each "+
+		s.Log.Warn("a new lineage begins: the store has backups with this cluster name from before a restore, or from another cluster. "+
+			"Give each "+
 			"cluster its own name",
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
 	}

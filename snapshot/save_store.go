@@ -168,7 +168,7 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 // endTimeout is how long a store may take to end a cancelled upload and remove its parts.
 const endTimeout = 10 * time.Second
 
-var errNotEnded = errors.New("the store did not end a cancelled upload")
+var errNotEnded = errors.New("timed out waiting for the store to abort a cancelled upload")
 
 // renewTargets waits for the end of the cancelled uploads, and lets their targets begin again.
 // It leaves a store behind that does not end its upload, as on a dead mount.
@@ -264,8 +264,8 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 func (c *Catalog) readBack(ctx context.Context, b *Backup) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
-	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back and opened to the same bytes"},
-		Check{Name: RungStored, Verdict: Match, Detail: "read back, SHA-256 as it was sent; encrypted"}
+	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back and decoded to the original bytes"},
+		Check{Name: RungStored, Verdict: Match, Detail: "read back without decrypting, SHA-256 matches the upload"}
 	if !quiet.CanOpen(b) {
 		return sealed, quiet.CheckStored(ctx, b)
 	}

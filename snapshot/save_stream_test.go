@@ -66,7 +66,7 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 		{"ends at once", sends(nil),
 			fail.ErrVerification, "the stream of 0 bytes ends without a digest"},
 		{"ends early with a digest that fits", sends(dbtest.Seal(half[:len(half)/4096*4096])),
-			fail.ErrVerification, ": file ends here, meta page says "},
+			fail.ErrVerification, ": file was cut off here, but the meta page says "},
 		{"is no db at all", sends(dbtest.Seal(make([]byte, 8192))),
 			fail.ErrVerification, "structure: no valid meta page, not an etcd db"},
 		{"changes on the way", sends(flipped(good, len(good)/2)),

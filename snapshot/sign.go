@@ -62,7 +62,8 @@ func readKey(name, kind string) ([]byte, error) {
 	return block.Bytes, nil
 }
 
-const keyHint = "openssl genpkey -algorithm ed25519 -out sign.pem, and openssl pkey -in sign.pem -pubout -out verify.pem"
+const keyHint = "create a key pair with openssl genpkey -algorithm ed25519 -out sign.pem, and openssl pkey -in sign.pem -pubout -out " +
+	"verify.pem"
 
 // notAKey does not quote the content of the file, which may be secret.
 func notAKey(name, want string) error {

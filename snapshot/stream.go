@@ -99,7 +99,7 @@ func (t *trailed) check(size int64) error {
 		return fail.Verificationf("the stream of %d bytes ends without a digest: it was cut off", size)
 	}
 	if !bytes.Equal(t.last, computed[:]) {
-		return fail.Verificationf("SHA-256 of the stream is %x, the member sent %x", computed, t.last)
+		return fail.Verificationf("SHA-256 of the stream is %x, but the member sent %x", computed, t.last)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func TestSweepDuringACopy(t *testing.T) {
 	k := keep(t, 3)
 	target := newMemory()
 	_, err := k.catalog.Copy(t.Context(), k.backup, swept(target))
-	if err == nil || !strings.Contains(err.Error(), "do it again") {
+	if err == nil || !strings.Contains(err.Error(), "upload: try again") {
 		t.Errorf("error %v", err)
 	}
 	c := &snapshot.Catalog{Store: target, Cluster: "prod"}
@@ -59,7 +59,7 @@ func TestCopyDuringASweep(t *testing.T) {
 		t.Fatalf("leftovers %v", plan.Leftovers)
 	}
 	err := plan.Leftovers[0].Remove(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "do it again") {
+	if err == nil || !strings.Contains(err.Error(), "upload: try again") {
 		t.Errorf("error %v", err)
 	}
 	if backups, problems := list(t, k.catalog); len(backups) != 0 || len(problems) != 0 {

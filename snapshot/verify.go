@@ -34,7 +34,7 @@ func (v *Verification) Readable() error {
 	if v.sealed != nil {
 		return v.sealed
 	}
-	return fail.WithHint(errors.New("the backup is encrypted"), "give an identity, a private key that opens it")
+	return fail.WithHint(errors.New("the backup is encrypted"), "give an identity (private key) to decrypt the backup")
 }
 
 // Verify checks the digest, structure and records of the plain snapshot of size bytes in
@@ -102,7 +102,8 @@ func (v *Verification) inspect(ctx context.Context) error {
 
 func (v *Verification) addInspection(err error, took time.Duration) error {
 	if e, ok := errors.AsType[*dbfile.CorruptError](err); ok && e.Record {
-		v.Checks = append(v.Checks, Check{Name: RungStructure, Verdict: NotComparable, Detail: "the pages up to the damaged record are valid, the others were not read", Seconds: took.Seconds()})
+		v.Checks = append(v.Checks, Check{Name: RungStructure, Verdict: NotComparable,
+			Detail: "the pages up to the damaged record are valid; the remaining pages were not read", Seconds: took.Seconds()})
 		return v.add(RungRecords, err, "", took)
 	}
 	if err != nil {
@@ -121,7 +122,7 @@ func (v *Verification) add(rung string, err error, passed string, took time.Dura
 	switch {
 	case err == nil:
 	case errors.Is(err, dbfile.ErrNoDigest):
-		check.Verdict, check.Detail = Mismatch, "no digest trailer: the bytes cannot be proven"
+		check.Verdict, check.Detail = Mismatch, "no digest trailer: the checksum cannot be verified"
 	case errors.Is(err, dbfile.ErrCorrupt):
 		check.Verdict, check.Detail = Mismatch, err.Error()
 	default:

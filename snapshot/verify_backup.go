@@ -69,7 +69,7 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	}
 	if err := errors.Join(damaged...); err != nil {
 		check.Verdict, check.Detail = Mismatch,
-			err.Error()+": find the cause, then remove it by hand. The next checks cover the backup itself"
+			err.Error()+": find the cause, then remove the damaged record by hand. The next checks cover the backup itself"
 	}
 	return Checks{check}, nil
 }
@@ -120,7 +120,8 @@ func (c *Catalog) VerifyStored(ctx context.Context, b *Backup, now func() time.T
 
 // storedCheck returns the check of the stored bytes. err is the error of reading them.
 func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
-	check := Check{Name: RungStored, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 as the manifest says", b.Stored.Size), Seconds: took.Seconds()}
+	check := Check{Name: RungStored, Verdict: Match, Detail: fmt.Sprintf("%d bytes, SHA-256 matches the manifest", b.Stored.Size),
+		Seconds: took.Seconds()}
 	if errors.Is(err, fail.ErrVerification) {
 		check.Verdict, check.Detail, err = Mismatch, err.Error(), nil
 	}
@@ -166,7 +167,7 @@ func (v *Verification) compareManifest(m *Manifest) {
 	is := newManifest(r)
 	if is.StatusHash != m.StatusHash || is.Revision != m.Revision || is.TotalKeys != m.TotalKeys || is.HashKV.Hash != m.HashKV.Hash {
 		v.Checks = append(v.Checks, Check{Name: RungRecords, Verdict: Mismatch,
-			Detail: fmt.Sprintf("revision %d, %d keys, hash %08x; the manifest says %d, %d, %08x",
+			Detail: fmt.Sprintf("found revision %d, %d keys, hash %08x, but the manifest says revision %d, %d keys, hash %08x",
 				is.Revision, is.TotalKeys, is.StatusHash, m.Revision, m.TotalKeys, m.StatusHash)})
 	}
 }

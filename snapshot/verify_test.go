@@ -40,9 +40,9 @@ func TestVerifyFile(t *testing.T) {
 		{"a record changed, with a digest that fits", dbtest.Replace(t, good, "\x0a\x0d/registry/zzz", "\x0b\x0d/registry/zzz"),
 			[]string{"digest match", "structure not-comparable", "records mismatch"}, `bucket "key": `},
 		{"without its digest", dbtest.Unseal(good),
-			[]string{"digest mismatch", "structure match", "records match"}, "no digest trailer: the bytes cannot be proven"},
+			[]string{"digest mismatch", "structure match", "records match"}, "no digest trailer: the checksum cannot be verified"},
 		{"copied from a data directory", e.copied(),
-			[]string{"digest mismatch", "structure match", "records match"}, "no digest trailer: the bytes cannot be proven"},
+			[]string{"digest mismatch", "structure match", "records match"}, "no digest trailer: the checksum cannot be verified"},
 		{"empty", nil, []string{"structure mismatch"}, "the file is empty"},
 		{"something else", []byte(strings.Repeat("text\n", 1000)), []string{"structure mismatch"}, "text, not an etcd db"},
 	}

@@ -147,7 +147,7 @@ func TestPruneWithoutRule(t *testing.T) {
 	w.must(os.MkdirAll(filepath.Dir(other), 0o700))
 	w.must(os.Rename(manifest, other))
 	_, err := w.do(jobname.Prune, w.slot())
-	if err == nil || fail.Hint(err) != "on the command line, --cluster NAME/LINEAGE chooses one" {
+	if err == nil || fail.Hint(err) != "on the command line, select a lineage with --cluster NAME/LINEAGE" {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	for _, b := range all {

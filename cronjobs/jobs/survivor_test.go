@@ -41,7 +41,7 @@ func TestEmergencyBackup(t *testing.T) {
 	})
 
 	_, err = w.do(jobname.Snapshot, w.slot()) // an ordinary backup is refused
-	says(t, "without a leader", err, "save what one survivor has: etcdha snapshot save FILE --emergency --endpoints=URL")
+	says(t, "without a leader", err, "save the data of one surviving member: etcdha snapshot save FILE --emergency --endpoints=URL")
 	back := w.away("s3")
 	id, err := worker.SaveEmergency(t.Context())
 	w.must(err)

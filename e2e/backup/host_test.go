@@ -86,7 +86,7 @@ func TestAClonedMemberIsNotCopied(t *testing.T) {
 
 	file := filepath.Join(dir, "snapshot.db")
 	_, stderr, code := e2etest.Etcdha(t, "snapshot", "save", file, "--endpoints", url, "--from", "host", "--data-dir", filepath.Join(dir, "clone"))
-	if code == 0 || !strings.Contains(stderr, "another member writes it") {
+	if code == 0 || !strings.Contains(stderr, "another member is writing") {
 		t.Errorf("exit %d\n%s", code, stderr)
 	}
 	e2etest.MustEtcdha(t, "snapshot", "save", file, "--endpoints", url, "--from", "host")

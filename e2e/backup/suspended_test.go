@@ -44,7 +44,7 @@ func TestASuspendedCopyFreesTheMember_long(t *testing.T) {
 			if _, err := c.Client.Put(limited, "/after", "the defragmentation"); err != nil {
 				t.Errorf("put: %v", err)
 			}
-			if log := s.resume(t); !strings.Contains(log, "gave up the copy of the db file") {
+			if log := s.resume(t); !strings.Contains(log, "stopped copying the db file") {
 				t.Errorf("the copy was not given up:\n%s", log)
 			}
 			e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "restore", file, "--data-dir", filepath.Join(t.TempDir(), "data"))
@@ -72,7 +72,7 @@ func TestAMemberRestartsDuringACopy_long(t *testing.T) {
 			stop := changeInBackground(t, c)
 			log := s.resume(t)
 			stop()
-			if !strings.Contains(log, "gave up the copy of the db file") {
+			if !strings.Contains(log, "stopped copying the db file") {
 				t.Errorf("the copy was not given up:\n%s", log)
 			}
 			e2etest.MustRun(t, e2etest.Tool("etcd37/etcdutl"), "snapshot", "restore", file, "--data-dir", filepath.Join(t.TempDir(), "data"))

@@ -216,7 +216,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	c.Store = proxy.URL("changes", "etcd", "retries=1").String()
 	proxy.Plan(faultproxy.Fault{Kind: faultproxy.ResetBefore, Nth: 1, Times: -1, Match: func(r *http.Request) bool { return r.Method == http.MethodDelete || r.URL.Query().Has("delete") }})
 	refused := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
-	wait.Until(t, "the capture names its rights", refused.Saying("needs the right to delete below"))
+	wait.Until(t, "the capture names its rights", refused.Saying("needs permission to delete objects under"))
 	refused.Kill()
 	proxy.Plan()
 	first := c.Start()
@@ -226,7 +226,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	for i := range 40 { // more than a segment holds
 		c.Put(fmt.Sprint("/large/", i), strings.Repeat("x", 300<<10))
 	}
-	wait.Until(t, "the capture warns", first.Saying("the capture is interrupted"))
+	wait.Until(t, "the capture warns", first.Saying("the capture was interrupted"))
 	away := time.Now()
 	proxy.Plan()
 	c.UntilCaughtUp()
@@ -269,7 +269,7 @@ func TestCaptureWithKeys(t *testing.T) {
 	// The new keys alone are enough, and a capture without any is refused.
 	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")
 	c.PutStored("/a", "signed again")
-	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, and the changes after it would not be")
+	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, but the captured changes would be stored unencrypted")
 	c.OpenFlags = nil
 	c.ExpectFailure(1, []string{"snapshot", "verify", "now"}, "give an identity")
 }

@@ -62,8 +62,8 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 	case len(asBefore) == 1:
 		return asBefore[0], nil
 	}
-	return "", fail.WithHint(fail.Usagef("this host has the sockets of several container runtimes: %s", strings.Join(present, ", ")),
-		"name the socket for kubelet in its /etc/crictl.yaml, such as: runtime-endpoint: unix://%s", present[0])
+	return "", fail.WithHint(fail.Usagef("found the sockets of several container runtimes on this host: %s", strings.Join(present, ", ")),
+		"set the socket that kubelet uses in /etc/crictl.yaml, for example: runtime-endpoint: unix://%s", present[0])
 }
 
 func namedSockets(root fs.FS) (sockets []string) {

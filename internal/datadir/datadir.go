@@ -93,7 +93,7 @@ func ownerIn(name string) (Owner, error) {
 	var metadata etcdserverpb.Metadata
 	if err := proto.Unmarshal(ids.Data, &metadata); err != nil || ids.GetType() != wal.MetadataType {
 		return Owner{}, fmt.Errorf("read WAL %s: %w", name,
-			errors.Join(errors.New("it does not begin with the ids of member and cluster"), err))
+			errors.Join(errors.New("the file does not start with a member id and a cluster id"), err))
 	}
 	return Owner{Member: metadata.GetNodeID(), Cluster: metadata.GetClusterID()}, nil
 }

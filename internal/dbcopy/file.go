@@ -98,7 +98,7 @@ func (f *File) CheckedDigest() ([sha256.Size]byte, error) {
 		return digest, err
 	}
 	if digest != trailer {
-		return digest, fail.Verificationf("SHA-256 of the snapshot is %x, its digest trailer says %x", digest, trailer)
+		return digest, fail.Verificationf("SHA-256 of the snapshot is %x, but its digest trailer says %x", digest, trailer)
 	}
 	return digest, nil
 }

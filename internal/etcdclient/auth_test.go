@@ -99,7 +99,8 @@ func TestLoginWithoutQuorum(t *testing.T) {
 	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and without quorum nobody can log in with a password" {
 		t.Errorf("the reason is %q", reason)
 	}
-	if hint := fail.Hint(err); !strings.Contains(hint, "give a client certificate whose common name is a user with the role root") || !strings.Contains(hint, "copy its data directory") {
+	if hint := fail.Hint(err); !strings.Contains(hint, "use a client certificate whose common name is a user with the role root") ||
+		!strings.Contains(hint, "copy its data directory") {
 		t.Errorf("the hint is %q", hint)
 	}
 }

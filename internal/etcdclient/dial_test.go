@@ -35,8 +35,8 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 		{"none of its files", etcdclient.Config{CACert: missing + "-1", Cert: missing + "-2", Key: missing + "-3"},
 			"read CA: stat " + missing + "-1: no such file or directory; read client certificate: stat " + missing +
 				"-2: no such file or directory; read key of the client certificate: stat " + missing + "-3: no such file or directory"},
-		{"certificate without key", etcdclient.Config{Cert: cert}, "a client certificate and its key go together"},
-		{"key without certificate", etcdclient.Config{CACert: a.File, Key: key}, "a client certificate and its key go together"},
+		{"certificate without key", etcdclient.Config{Cert: cert}, "a client certificate and its key must be set together"},
+		{"key without certificate", etcdclient.Config{CACert: a.File, Key: key}, "a client certificate and its key must be set together"},
 		{"key of another", etcdclient.Config{Cert: cert, Key: otherKey}, cert + " with the key " + otherKey + ": tls: private key does not match public key"},
 		{"no certificate in it", etcdclient.Config{Cert: garbage, Key: key}, garbage + " has no certificate in PEM or DER"},
 	} {

@@ -37,7 +37,8 @@ func Discover(ctx context.Context, domain, service string, insecure bool) ([]str
 		}
 	}
 	if len(urls) == 0 {
-		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: its records have no https:// server", domain), "%s", recordsOf(domain, service))
+		return nil, fail.WithHint(fmt.Errorf("discover etcd in %s: the SRV records list no https:// server", domain), "%s",
+			recordsOf(domain, service))
 	}
 	return urls, nil
 }

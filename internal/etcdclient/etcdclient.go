@@ -96,7 +96,7 @@ func (c Config) load(endpoint string) (*clientv3.Config, error) {
 		return nil, err
 	}
 	if (c.Cert == "") != (c.Key == "") {
-		return nil, fail.Usagef("a client certificate and its key go together")
+		return nil, fail.Usagef("a client certificate and its key must be set together")
 	}
 	security, err := c.TLS()
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 // arrive first; see [Config.Diagnose].
 const (
 	closed     = "the connection was closed"
-	closedHint = "check that etcd is running; if it requires TLS or a client certificate, use https:// in the endpoint, and give the CA, a client certificate and its key"
+	closedHint = "check that etcd is running. If it requires TLS, use https:// in the endpoint, and specify the CA, a client " +
+		"certificate and its key"
 )
 
 // notAccepted is the reason if the server does not say why it refuses a client
@@ -44,21 +45,28 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"certificate required", "the server asks for a client certificate", "give a client certificate and its key, signed by etcd's CA"},
 	{"bad certificate", notAccepted, notAcceptedHint},
 	{"unknown certificate authority", notAccepted, notAcceptedHint},
-	{"incompatible key usage", "the server's certificate is not for servers", "it needs the extended key usage serverAuth"},
+	{"incompatible key usage", "the server's certificate is not valid for server authentication",
+		"it needs the extended key usage serverAuth"},
 	{"missing selected ALPN property", noHTTP2, noHTTP2Hint},
 	{"no application protocol", noHTTP2, noHTTP2Hint},
 	{"looked like an HTTP/1.1 header", noHTTP2, noHTTP2Hint + "; if it asks for TLS, use https:// in the endpoint"},
 	{"too many colons in address", "the endpoint is not a valid URL", "write https://HOST:PORT, with brackets around an IPv6 address only"},
 	{"missing port in address", "the endpoint has no port", "write https://HOST:PORT; members serve clients at port 2379 by default"},
 	{"first record does not look like a TLS handshake", "the server does not speak TLS", "use http:// in the endpoint"},
-	{"handshake failed: EOF", "the connection was closed instead of a TLS handshake", "does the server speak TLS? if not, use http:// in the endpoint"},
-	{"handshake failed: read", "the connection was closed instead of a TLS handshake", "does the server speak TLS? if not, use http:// in the endpoint"},
-	{"handshake failed: write", "the connection was closed instead of a TLS handshake", "does the server speak TLS? if not, use http:// in the endpoint"},
+	{"handshake failed: EOF", "the connection was closed during the TLS handshake",
+		"does the server speak TLS? if not, use http:// in the endpoint"},
+	{"handshake failed: read", "the connection was closed during the TLS handshake",
+		"does the server speak TLS? if not, use http:// in the endpoint"},
+	{"handshake failed: write", "the connection was closed during the TLS handshake",
+		"does the server speak TLS? if not, use http:// in the endpoint"},
 	{"error reading server preface", closed, closedHint},
 	{"broken pipe", closed, closedHint},
 	{"connection reset by peer", closed, closedHint},
-	{ErrLoginNeedsQuorum.Error(), "the member has no leader, and without quorum nobody can log in with a password", "omit the user, and give a client certificate whose common name is a user with the role root; or stop etcd, and copy its data directory"},
-	{ErrLearnerLogin.Error(), "the member is a learner, which accepts no login with a password", "give the endpoint of a voter too, or a client certificate whose common name is an etcd user"},
+	{ErrLoginNeedsQuorum.Error(), "the member has no leader, and without quorum nobody can log in with a password", "omit the user, " +
+		"and use a client certificate whose common name is a user with the role root. Alternatively, stop etcd and copy its data " +
+		"directory"},
+	{ErrLearnerLogin.Error(), "the member is a learner, which does not accept password logins",
+		"add the endpoint of a voter, or use a client certificate whose common name is an etcd user"},
 	{"invalid user ID or password", wrongPassword, "check user name and password"},
 	{"user name is empty", "authentication is on and no user was given", "give a user name and a password, or a client certificate whose common name is an etcd user"},
 	{"permission denied", "the user may not do this", "snapshots and hashes need the role root"},

@@ -33,7 +33,7 @@ var ErrLoginNeedsQuorum = errors.New("a login with a password needs quorum")
 
 // ErrLearnerLogin is the error of a login with a password at a learner. A token of a login at a voter is valid there; see
 // [Config.Login].
-var ErrLearnerLogin = errors.New("a learner accepts no login")
+var ErrLearnerLogin = errors.New("a learner does not accept logins")
 
 // loginAtOnce makes a login fail at once and with the reason. By default, the client waits for a
 // connection and the member for a leader, until the deadline.

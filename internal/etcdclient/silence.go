@@ -70,10 +70,11 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 	}
 	conn, dialErr := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
-		return because(endpoint, err, noConnection, "check the address, its host, and the proxy "+proxy.Host+", which HTTPS_PROXY names")
+		return because(endpoint, err, noConnection, "check the address, its host, and the proxy "+proxy.Host+" set in HTTPS_PROXY")
 	}
 	if dialErr != nil {
-		return because(endpoint, err, noConnection, "check the address, and whether its host is up; if it is, a firewall drops packets")
+		return because(endpoint, err, noConnection,
+			"check the address, and whether its host is up; if the host is up, a firewall is dropping packets")
 	}
 	defer conn.Close()
 	if security != nil {
@@ -113,8 +114,8 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 
 // searching returns the error of an etcd that serves no clients yet. It names the members that are missing.
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
-	const start = "start etcd on the hosts of the other members; with a majority of them, nothing is lost\n" +
-		"if they run, their hosts may have other addresses now: docs/membership.md#new-addresses\n" +
+	const start = "start etcd on the hosts of the other members; if a majority starts, nothing is lost\nif they are already running, " +
+		"their addresses may have changed: docs/membership.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
@@ -127,7 +128,7 @@ func (c Config) searching(ctx context.Context, endpoint string, security *tls.Co
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {
-		return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+", which all accept connections",
+		return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+", although all members accept connections",
 			"try again in a minute; if the members still do not connect, read the log of etcd")
 	}
 	return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)

@@ -9,7 +9,7 @@ import (
 )
 
 // refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].
-const refusedAsExpired = "the client certificate has expired, as the server sees it"
+const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
 // renewHint is for every expired certificate, because those of kubeadm expire on the same day.
 const renewHint = "renew it; if kubeadm made it, run on every control-plane node: kubeadm certs renew all\n" +
@@ -31,7 +31,7 @@ func parsePeriod(text string) (p period, ok bool) {
 	}
 	return period{
 		fmt.Sprintf("is not valid before %s, and the clock of this host says %s", found[3], found[1]),
-		"compare the clocks of the hosts (date -u); if this clock is right, the certificate was made while a clock was ahead: renew it",
+		"compare the clocks of the hosts (date -u); if this clock is right, renew the certificate, because its issuer's clock was ahead",
 	}, true
 }
 

@@ -69,7 +69,8 @@ func mainOf(host fs.FS) *Setup {
 	case len(others) == 1 && usual.Path == "":
 		return others[0]
 	}
-	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("this host has several units of etcd, such as %s, and the main one is not known", others[0].Path),
+	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("cannot identify the main etcd unit: this host has several etcd "+
+		"units, such as %s", others[0].Path),
 		"remove the units that are not used; for member join and member guard, you can select one with --endpoints")}
 }
 

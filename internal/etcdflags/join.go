@@ -54,8 +54,9 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 	if isPackaged(s.Path) {
 		return "", "", fail.WithHint(fail.Unsafef("%s belongs to a package, whose next update would undo the change", s.Path), "copy it to %s, and repeat the command", unitDirs[0])
 	}
-	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely, since it is composed from several places", s.Path, initialCluster),
-		"set it there by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
+	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely, because its value is assembled from several places",
+		s.Path, initialCluster),
+		"set these flags by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
 }
 
 // joiningDropIn returns a drop-in with both settings for a packaged unit, or "" if that would not have the effect. etcd refuses a

@@ -74,7 +74,7 @@ func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
 // checkKnown returns why a unit does not show where etcd has its data, or nil.
 func checkKnown(command []string, unit *systemdunit.Service, vars *systemdunit.Variables) error {
 	if len(command) == 0 {
-		return errors.New("it has no ExecStart= in a section [Service]")
+		return errors.New("it has no ExecStart= in a [Service] section")
 	}
 	dir, hasDir := Value(command, "data-dir")
 	file, hasFile := Value(command, "config-file")

@@ -36,7 +36,7 @@ func Limit(storage string) string {
 	if !Older(firstStrict, storage) {
 		return ""
 	}
-	return fmt.Sprintf("the data come from etcd %s, and an older etcd may not start with them", minorOf(storage))
+	return fmt.Sprintf("the data comes from etcd %s, and an older etcd may not start with it", minorOf(storage))
 }
 
 // Older reports whether both versions are known, and a is of an earlier minor release than b.

@@ -71,7 +71,7 @@ func caught(v any) error {
 	if c, ok := v.(carried); ok {
 		return c.err
 	}
-	return WithHint(&panicError{value: v, stack: debug.Stack()}, "this is a bug in etcdha; the log has the stack")
+	return WithHint(&panicError{value: v, stack: debug.Stack()}, "this is a bug in etcdha; see the log for the stack trace")
 }
 
 // carried is a panic of another goroutine.

@@ -74,5 +74,5 @@ func check(limit, dbSize, keys int64, members int, others int64) error {
 		gibibytes++
 	}
 	return fail.WithHint(fail.Unsafef("not enough memory for a rehearsal: it needs about %d MiB, and the limit of etcdha is %d MiB", need, limit),
-		"rehearse with fewer members, or on a host with more memory; in Kubernetes, make the manifests with --db-size %dGi", gibibytes)
+		"rehearse with fewer members, or on a host with more memory; in Kubernetes, generate the manifests with --db-size %dGi", gibibytes)
 }

@@ -44,7 +44,7 @@ func rancherRecovery(name, root, unit, config, joinPort string) *Recovery {
 		RestoreNote:   "In the unit and the configuration of " + name + ", use this host's addresses and the old token.",
 		Rejoin:        []string{SetAside(server + "/db"), start},
 		RejoinNote: "**First make sure that " + config + " has the token, and `server: https://HOST:" + joinPort +
-			"` with a host that serves.** Without that key, " + name + " bootstraps an empty cluster." + copyFiles,
+			"` where HOST is a working server.** Without `server:`, " + name + " bootstraps an empty cluster." + copyFiles,
 	}
 }
 
@@ -59,15 +59,16 @@ func k0sRecovery(root string) *Recovery {
 
 		Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"},
 		StartRestored: start,
-		RestoreNote:   "If k0s has a configuration, use this host's addresses and the old externalAddress in it.",
+		RestoreNote:   "If k0s has a configuration file, set this host's addresses and the old externalAddress there.",
 		Rejoin:        []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start}, // with a CA, earlier versions do not join
-		RejoinNote: "**First run `k0s token create --role=controller` on a host that serves, and put its output into the --token-file " +
-			"of the unit here.** The first controller lacks that flag: add it, and run `systemctl daemon-reload`. " +
+		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
+			"of this host's unit.** The first controller lacks that flag: add it, and run `systemctl daemon-reload`. " +
 			"Without a token, k0s bootstraps an empty cluster." + copyFiles,
 	}
 }
 
-const copyFiles = " A new host also needs the configuration, with its own addresses, and the files that it names, such as encryption keys."
+const copyFiles = " A new host also needs the configuration, edited for its own addresses. Copy the files that the configuration " +
+	"refers to, such as encryption keys."
 
 // ResetArgs returns the arguments with which k3s or RKE2 restores a snapshot. They include those of the unit, which the reset does
 // not read. They may have a token.

@@ -30,7 +30,7 @@ func (i *Installer) RecoverHint() string {
 	case i.Recovery == nil:
 		return "use the procedure of " + i.Name + ": " + i.Page
 	}
-	return "follow the steps for " + i.Name + " that this prints: etcdha restore runbook"
+	return "follow the steps for " + i.Name + " in the output of: etcdha restore runbook"
 }
 
 // QuorumHint returns the remedy for a cluster that does not serve. how is the result of [Installer.RecoverHint].

@@ -27,8 +27,9 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Unshared:      []string{"write-kubeconfig", "kubeconfig-output", "log", "cluster-reset"},
 		WorkDir:       server,
 
-		Log:       "journalctl -u " + unit,
-		Members:   "members come and go with the servers of " + name + ": remove one with kubectl delete node NAME, and add one with server: and token: in " + config,
+		Log: "journalctl -u " + unit,
+		Members: "members are added and removed with the servers of " + name + ". To remove a server, run kubectl delete node NAME. " +
+			"To add a server, set server: and token: in " + config,
 		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
 		Renew:     fmt.Sprintf("on one server after the other: systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word),
 		Recovery:  rancherRecovery(name, root, unit, config, joinPort),
@@ -64,10 +65,11 @@ func k0s(root, _ string) *Installer {
 		Unshared:   []string{"token-file", "spec.extensions", "spec.network", "spec.workerProfiles"},
 		WorkDir:    root,
 
-		Log:       "journalctl -u k0scontroller",
-		Members:   "members come and go with the controllers of k0s: remove one with k0s etcd leave --peer-address ADDRESS, and add one with a token of k0s token create --role=controller",
+		Log: "journalctl -u k0scontroller",
+		Members: "members are added and removed with the controllers of k0s. To remove a controller, run k0s etcd leave " +
+			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
 		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
-		Renew:     "k0s renews it at each start; on one controller after the other: systemctl restart k0scontroller",
+		Renew:     "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
 		Recovery:  k0sRecovery(root),
 	}
 }
@@ -77,9 +79,9 @@ func talos(_, _ string) *Installer {
 		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
 
 		Log:       "talosctl logs etcd",
-		Members:   "members come and go with the control-plane nodes of Talos: talosctl etcd members, talosctl reset",
+		Members:   "members are added and removed with the control-plane nodes of Talos: talosctl etcd members, talosctl reset",
 		Configure: "with Talos, set flags as cluster.etcd.extraArgs and so on in the machine configuration",
-		Renew:     "Talos renews it: talosctl reboot, on one node after the other",
+		Renew:     "Talos renews the certificate: run talosctl reboot on one node at a time",
 	}
 }
 
@@ -90,7 +92,7 @@ func openShift(_, _ string) *Installer {
 		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
 		Members:   "the etcd operator of OpenShift changes members when you replace a control-plane machine",
 		Configure: "OpenShift's operators set the flags: oc edit etcd/cluster",
-		Renew:     "the operators of OpenShift renew it: oc get clusteroperators",
+		Renew:     "the operators of OpenShift renew the certificate: oc get clusteroperators",
 	}
 }
 
@@ -101,9 +103,10 @@ func kubespray(_, _ string) *Installer {
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
 		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, Reissued: ssl + "/node-*.pem",
 
-		Members: "Kubespray writes the members (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the group etcd of its inventory: " +
-			"change that group, too, and set etcd_member_name for each host",
-		Configure: "with Kubespray, keep it in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, kube_kubeadm_apiserver_extra_args and so on",
-		Renew:     `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
+		Members: "Kubespray writes the members (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd group of " +
+			"its inventory. Update that group too, and set etcd_member_name for each host",
+		Configure: "with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
+			"kube_kubeadm_apiserver_extra_args and so on",
+		Renew: `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
 	}
 }

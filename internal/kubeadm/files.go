@@ -63,7 +63,8 @@ func Files(root string) (files, omitted []string, err error) {
 	host := os.DirFS(root)
 	p, err := staticpod.Read(host, staticpod.Find(host, "kube-apiserver"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fail.WithHint(fmt.Errorf("this is not a control-plane host of kubeadm: %w", err), "name each file in place of %s", Word)
+		return nil, nil, fail.WithHint(fmt.Errorf("this is not a control-plane host of kubeadm: %w", err),
+			"list the files individually instead of using %s", Word)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -119,7 +120,7 @@ func existing(root string, names, named []string) ([]string, error) {
 		case slices.Contains(named, name):
 			failed = append(failed, fmt.Errorf("kube-apiserver reads a file that is missing here: %w", err))
 		case noLink == nil:
-			failed = append(failed, fmt.Errorf("a file of kubeadm links to a file that is missing here: %w", err))
+			failed = append(failed, fmt.Errorf("a kubeadm file is a symlink whose target is missing: %w", err))
 		}
 	}
 	return there, errors.Join(failed...)

@@ -130,7 +130,8 @@ func TestLinkToNowhere(t *testing.T) {
 	if err := os.Symlink(root+"/mnt/ca.key", root+dir+"/pki/ca.key"); err != nil {
 		t.Fatal(err)
 	}
-	if got, _, err := Files(root); err == nil || !strings.Contains(err.Error(), "links to a file that is missing here: stat "+root+dir+"/pki/ca.key") {
+	if got, _, err := Files(root); err == nil ||
+		!strings.Contains(err.Error(), "a symlink whose target is missing: stat "+root+dir+"/pki/ca.key") {
 		t.Errorf("a link: %q, %v", got, err)
 	}
 	if err := os.WriteFile(root+dir+"/pki/sa.key", nil, 0o600); err != nil {

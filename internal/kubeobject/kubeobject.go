@@ -25,7 +25,7 @@ func Decode(value []byte, object any) error {
 	case inProtobuf && bytes.HasPrefix(value, protobufMagic):
 		var stored runtime.Unknown
 		if err := stored.Unmarshal(value[len(protobufMagic):]); err != nil || len(stored.Raw) == 0 {
-			return errors.Join(errors.New("it is not an object of Kubernetes"), err)
+			return errors.Join(errors.New("it is not a Kubernetes object"), err)
 		}
 		return message.Unmarshal(stored.Raw)
 	case bytes.HasPrefix(value, []byte("{")):

@@ -68,7 +68,7 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 		dir = path.Dir(dir)
 	}
 	if name == "service" || strings.HasSuffix(name, "-.service") {
-		return nil, &Error{Path: file, Reason: "belongs to several units", Hint: "give the unit that runs the program"}
+		return nil, &Error{Path: file, Reason: "belongs to several units", Hint: "specify the unit that runs the program"}
 	}
 	s := newService(hierarchyOf(h, dir), name)
 	main, ok := s.where.find(name)

@@ -21,7 +21,7 @@ var lineEnds = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
 // conf-parser.c. It ignores what systemd ignores with a warning. Beside an error, it returns the other settings.
 func settings(src File) (all []setting, err error) {
 	if strings.IndexByte(src.Text, 0) >= 0 {
-		return nil, badUnit(src, 0, errors.New("a NUL byte is in it"))
+		return nil, badUnit(src, 0, errors.New("it contains a NUL byte"))
 	}
 	text := lineEnds.Replace(strings.TrimPrefix(src.Text, "\ufeff")) + "\n"
 	var open strings.Builder // the lines that the next one continues

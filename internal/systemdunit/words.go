@@ -26,7 +26,7 @@ const (
 
 var (
 	errQuote  = errors.New("a quote is not closed")
-	errEscape = errors.New("an escape is not known")
+	errEscape = errors.New("unknown escape sequence")
 )
 
 // Fields splits a text as systemd splits the value of $VAR: at blanks outside of quotes.

@@ -63,13 +63,13 @@ func FindPEM(name string, data []byte, kind string) ([]byte, error) {
 func notFound(name, kind string, others []string, empty bool) error {
 	switch {
 	case empty:
-		return fmt.Errorf("%s is empty, and should have a %s", name, names[kind])
+		return fmt.Errorf("%s is empty, but should contain a %s", name, names[kind])
 	case kind == PrivateKey && slices.Contains(others, protectedKey):
 		return fail.WithHint(fmt.Errorf("the key in %s is protected by a password", name),
-			"write it to another file without one: (umask 077; openssl pkey -in %s -out NEW)", text.Quote(name))
+			"write a copy of the key without a password: (umask 077; openssl pkey -in %s -out NEW)", text.Quote(name))
 	case slices.Contains(others, keyStore):
-		return fail.WithHint(fmt.Errorf("%s is a PKCS #12 store, and a %s in PEM is needed", name, names[kind]),
-			"(umask 077; openssl pkcs12 -in %s -nodes -out NEW), which has the certificate and the key", text.Quote(name))
+		return fail.WithHint(fmt.Errorf("%s is a PKCS #12 store, but a %s in PEM format is required", name, names[kind]),
+			"extract the certificate and the key: (umask 077; openssl pkcs12 -in %s -nodes -out NEW)", text.Quote(name))
 	case len(others) > 0:
 		return fmt.Errorf("%s has no %s, but: %s", name, names[kind], strings.ToLower(strings.Join(others, ", ")))
 	}

@@ -53,7 +53,7 @@ func find(text string, characters map[rune]string) string {
 			if strings.Contains(text, "\n") {
 				what += fmt.Sprintf(" in line %d", 1+strings.Count(text[:i], "\n"))
 			}
-			return what + ", as in text from a web page"
+			return what + ", perhaps pasted from a web page"
 		}
 	}
 	return ""

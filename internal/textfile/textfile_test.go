@@ -68,7 +68,7 @@ func TestWhatIsNoCertificate(t *testing.T) {
 		data       []byte
 		want, hint string
 	}{
-		{"an empty file", textfile.Certificate, []byte("\n"), "is empty, and should have a certificate", ""},
+		{"an empty file", textfile.Certificate, []byte("\n"), "is empty, but should contain a certificate", ""},
 		{"a key", textfile.Certificate, key, "has no certificate, but: private key", ""},
 		{"a certificate", textfile.PrivateKey, cert, "has no private key, but: certificate", ""},
 		{"a key with a password", textfile.PrivateKey, pem.EncodeToMemory(block), "is protected by a password", "openssl pkey -in"},
@@ -90,9 +90,9 @@ func TestWhatIsNoCertificate(t *testing.T) {
 func TestPasted(t *testing.T) {
 	for text, want := range map[string]string{
 		"--endpoints https://a:1":    "",
-		"--endpoints\u00a0https://a": "a no-break space, as in text from a web page",
-		"a: b\nc:\u00a0d\n":          "a no-break space in line 2, as in text from a web page",
-		"\u2013-endpoints":           "a long dash, as in text from a web page",
+		"--endpoints\u00a0https://a": "a no-break space, perhaps pasted from a web page",
+		"a: b\nc:\u00a0d\n":          "a no-break space in line 2, perhaps pasted from a web page",
+		"\u2013-endpoints":           "a long dash, perhaps pasted from a web page",
 	} {
 		if got := textfile.Pasted(text); got != want {
 			t.Errorf("%q: %q, expected %q", text, got, want)

@@ -155,7 +155,7 @@ func (s *session) maintain(ctx context.Context) error {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("the capture cannot check that the store still has its backup", "error", err)
+			s.Log.Warn("cannot check that the capture's base backup is still in the store", "error", err)
 		}
 		if err := timer.Sleep(ctx, changelog.ListingPeriod(s.Interval)); err != nil {
 			return err
@@ -232,7 +232,7 @@ func (s *session) followAuth(ctx context.Context) error {
 			}
 		}
 		if err != nil && !warned && ctx.Err() == nil {
-			s.Log.Warn("the users and roles in the newest backup may be old", "error", err)
+			s.Log.Warn("the users and roles in the newest backup may be out of date", "error", err)
 		}
 		warned = err != nil
 	}

@@ -122,7 +122,7 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 	continues := end.First > 0 // its header was read
 	if continues {
 		if head < end.Last {
-			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, and its change log at %d", head, end.Last))
+			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, but its change log is at %d", head, end.Last))
 		}
 		if err := checkReached(index, base); err != nil {
 			return start{}, err
@@ -142,7 +142,8 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 // checkReached returns a *backupNeeded unless the revision of the newest backup leads to the end of the log.
 func checkReached(index *changelog.Index, base int64) error {
 	if n := len(index.Spans); n > 0 && base < index.Spans[n-1].First-1 {
-		return &backupNeeded{reason: fmt.Sprintf("the change log has no changes from revision %d of the newest backup to %d", base, index.Spans[n-1].First-1), loss: true}
+		return &backupNeeded{reason: fmt.Sprintf("the change log has a gap between revision %d (the newest backup) and revision %d",
+			base, index.Spans[n-1].First-1), loss: true}
 	}
 	return nil
 }

@@ -144,7 +144,7 @@ func (c *capture) failed(err error) {
 		if hint := fail.Hint(err); hint != "" {
 			attributes = append(attributes, "hint", hint)
 		}
-		c.Log.Warn("the capture is interrupted, and tries again", attributes...)
+		c.Log.Warn("the capture was interrupted, retrying", attributes...)
 	}
 	c.status.Err = err
 	c.report()

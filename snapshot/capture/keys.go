@@ -34,10 +34,12 @@ func (c *capture) checkProtection(ctx context.Context) error {
 	case errors.Is(err, storage.ErrUnavailable):
 		return err
 	case err == nil && b.Encryption != nil && c.Seal.Recipients == nil:
-		return fail.WithHint(fail.Usagef("backup %s is encrypted, and the changes after it would not be", b.ID),
-			"give the recipients of the backups: --encrypt-to, or encryption in the configuration. To stop encrypting, take a plain backup first")
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, but the captured changes would be stored unencrypted", b.ID),
+			"set the same recipients as for the backups, with --encrypt-to or with encryption in the configuration. To stop "+
+				"encrypting, take an unencrypted backup first")
 	case newest.Signed && c.SignKey == nil && c.status.Err == nil:
-		c.Log.Warn("the backups are signed, and the changes will not be: a restore with --verify-key refuses them", "hint", "give the signing key of the backups")
+		c.Log.Warn("the backups are signed, but the captured changes are not, so a restore with --verify-key will refuse the changes",
+			"hint", "use the same signing key as for the backups")
 	}
 	return nil
 }
@@ -49,13 +51,13 @@ func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *c
 	case err != nil:
 		return err
 	case !signed || !c.sharesRecipients(base):
-		return &backupNeeded{reason: "the newest backup uses other keys"}
+		return &backupNeeded{reason: "the newest backup uses different encryption or signing keys"}
 	case index.End.Last <= base.Period().Last:
 		return nil
 	}
 	_, unsigned := index.Spans[len(index.Spans)-1].Signed(base.Period().Last)
 	if keys := index.End.Keys; unsigned != nil || keys != "" && keys != changelog.KeysOf(c.Seal, c.SignKey) {
-		return &backupNeeded{reason: "the changes after the newest backup have other keys"}
+		return &backupNeeded{reason: "the changes after the newest backup use different encryption or signing keys"}
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) erro
 
 func (r *receiver) add(e *mvccpb.Event) (err error) {
 	if revision := e.GetKv().GetModRevision(); revision != r.revision {
-		return fmt.Errorf("%w: %s has sent revision %d in place of %d", errSkipped, r.member.name, revision, r.revision)
+		return fmt.Errorf("%w: %s sent revision %d instead of %d", errSkipped, r.member.name, revision, r.revision)
 	}
 	if lease := e.Kv.Lease; lease != 0 {
 		r.leases = append(r.leases, lease)

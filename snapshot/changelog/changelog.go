@@ -71,7 +71,7 @@ func (l *Log) Append(ctx context.Context, end Header, s *Segment, o seal.Options
 		return err
 	}
 	if size > maxBody {
-		return fmt.Errorf("revisions %d to %d have %d bytes, and the limit of a segment is %d", s.First, s.Last, size, maxBody)
+		return fmt.Errorf("revisions %d to %d are too large for a segment: %d bytes (limit: %d)", s.First, s.Last, size, maxBody)
 	}
 	sealing, err := seal.NewReader(ctx, plain, size, o)
 	if err != nil {
@@ -139,7 +139,7 @@ func (l *Log) CheckDeletion(ctx context.Context) error {
 		return fail.WithHint(fail.Usagef("%s locks its objects without keeping versions, so segments cannot be merged", l.Store),
 			"use lock-mode instead of a policy on the whole container, or capture to a second store")
 	case err != nil:
-		return fmt.Errorf("a capture needs the right to delete below %s: %w", l.prefix(), err)
+		return fmt.Errorf("a capture needs permission to delete objects under %s: %w", l.prefix(), err)
 	}
 	return nil
 }

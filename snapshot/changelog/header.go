@@ -115,7 +115,7 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 func readLine(r *bufio.Reader) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if err == io.EOF || errors.Is(err, bufio.ErrBufferFull) { //nolint:errorlint // a wrapped one is a failure of the store
-		return nil, fail.Verificationf("a header has no end")
+		return nil, fail.Verificationf("a header is not terminated")
 	}
 	return bytes.Clone(line), err
 }
@@ -138,6 +138,6 @@ func (h *Header) checkStored(is seal.Sum) error {
 	if is == h.Stored {
 		return nil
 	}
-	return fail.Verificationf("segment %d has %d bytes with SHA-256 %.16s…, its header says %d with %.16s…",
+	return fail.Verificationf("segment %d has %d bytes with SHA-256 %.16s…, but its header says %d bytes with %.16s…",
 		h.Number, is.Size, is.SHA256, h.Stored.Size, h.Stored.SHA256)
 }

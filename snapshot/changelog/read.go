@@ -90,7 +90,7 @@ func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit vis
 		case h.Number < first:
 			return nil
 		case h.Number != at.Number:
-			return fail.Verificationf("it has segment %d in place of %d", h.Number, at.Number)
+			return fail.Verificationf("found segment %d instead of %d", h.Number, at.Number)
 		case h.Previous != at.Previous && h.Previous != "" && at.Previous != "":
 			return fail.Verificationf("segment %d does not match the hash of the previous segment", h.Number)
 		}

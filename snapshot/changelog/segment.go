@@ -163,7 +163,7 @@ func (l *Log) open(h *Header, sealed io.Reader) (*Segment, error) {
 	case errors.Is(readErr, seal.ErrDamaged), errors.Is(readErr, io.ErrUnexpectedEOF), errors.Is(readErr, io.EOF):
 		return nil, s.malformed(readErr)
 	case errors.Is(readErr, seal.ErrNoIdentity):
-		return nil, fail.WithHint(readErr, "give an identity: a private key for the changes captured at %s",
+		return nil, fail.WithHint(readErr, "give an identity (private key) to decrypt the changes captured at %s",
 			h.Since.UTC().Format(time.RFC3339))
 	case readErr != nil:
 		return nil, readErr

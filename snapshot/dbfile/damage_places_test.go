@@ -72,7 +72,8 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 		{"keys out of order", func(m places) int { copy(m.leaf.key(1), m.leaf.key(0)); return m.leaf.id }, "key 1 is out of order"},
 		{"branch keys out of order", func(m places) int { copy(m.branch.key(1), m.branch.key(2)); return m.branch.id },
 			"key 2 is out of order"},
-		{"key below its parent's", func(m places) int { clear(m.leaf.key(0)[:8]); return m.leaf.id }, "first key is below its parent's"},
+		{"key below its parent's", func(m places) int { clear(m.leaf.key(0)[:8]); return m.leaf.id },
+			"first key sorts before its parent's key"},
 		{"key of a later page", func(m places) int { m.leaf.key(m.leaf.count() - 1)[0] = 1; return m.leaf.id }, "belongs on a later page"},
 
 		{"child twice", func(m places) int { copy(m.branch.child(0), m.branch.child(1)[:8]); return m.leaf.id }, "belongs on a later page"},

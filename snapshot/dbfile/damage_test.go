@@ -203,7 +203,7 @@ func TestEveryTruncationIsReported(t *testing.T) {
 		refused(t, judge(t, append(bytes.Clone(snap), make([]byte, extra)...)), "%d bytes too many", extra)
 	}
 	v := judge(t, dbtest.Seal(append(dbtest.Unseal(snap), make([]byte, size)...)))
-	isAt(t, v.form, -1, "bytes of pages, meta page says")
+	isAt(t, v.form, -1, "bytes, but the meta page says")
 }
 
 func TestStrippedTrailer(t *testing.T) {

@@ -170,7 +170,7 @@ func (f *File) searchSecondMeta() {
 		}
 	}
 	if f.metaErr[1] == nil {
-		f.metaErr[1] = corrupt(1, "meta page is not where its page size says")
+		f.metaErr[1] = corrupt(1, "meta page offset does not match its page size")
 	}
 }
 
@@ -215,11 +215,11 @@ func (f *File) checkExtent() error {
 	case m.pages < 3:
 		return corruptFile("meta page: impossible number of pages %d", m.pages)
 	case m.pages > have:
-		return corrupt(have, "file ends here, meta page says that it has %d pages: it was cut off", m.pages)
+		return corrupt(have, "file was cut off here, but the meta page says that it has %d pages", m.pages)
 	case m.root < 2 || m.root >= m.pages:
-		return corruptFile("meta page: root page %d of %d", m.root, m.pages)
+		return corruptFile("meta page: root page %d is out of range (%d pages)", m.root, m.pages)
 	case m.freelist != noFreelist && (m.freelist < 2 || m.freelist >= m.pages):
-		return corruptFile("meta page: freelist page %d of %d", m.freelist, m.pages)
+		return corruptFile("meta page: freelist page %d is out of range (%d pages)", m.freelist, m.pages)
 	}
 	return nil
 }
@@ -262,7 +262,7 @@ func (f *File) Digest(ctx context.Context) error {
 		_, _ = h.Write(chunk) // a hash never fails
 	}
 	if got := h.Sum(nil); [DigestSize]byte(got) != want {
-		return corruptFile("SHA-256 is %x, the digest trailer says %x", got, want)
+		return corruptFile("SHA-256 is %x, but the digest trailer says %x", got, want)
 	}
 	return nil
 }
@@ -286,7 +286,7 @@ func (f *File) CheckSnapshotForm() error {
 		return corrupt(1, "meta page differs from meta page 0")
 	}
 	if f.dbSize != f.Extent() {
-		return corruptFile("%d bytes of pages, meta page says %d", f.dbSize, f.Extent())
+		return corruptFile("the pages total %d bytes, but the meta page says %d", f.dbSize, f.Extent())
 	}
 	return nil
 }

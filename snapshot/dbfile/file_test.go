@@ -121,12 +121,14 @@ func TestOpenChecksExtent(t *testing.T) {
 		damage func(m image)
 		want   string
 	}{
-		{"more pages than bytes", func(m image) { put64(m.meta()[40:], m.pages()+1) }, "file ends here, meta page says that it has"},
-		{"pages without end", func(m image) { put64(m.meta()[40:], -1) }, "file ends here, meta page says that it has 18446744073709551615 pages"},
+		{"more pages than bytes", func(m image) { put64(m.meta()[40:], m.pages()+1) },
+			"file was cut off here, but the meta page says that it has"},
+		{"pages without end", func(m image) { put64(m.meta()[40:], -1) },
+			"file was cut off here, but the meta page says that it has 18446744073709551615 pages"},
 		{"no pages", func(m image) { put64(m.meta()[40:], 2) }, "impossible number of pages 2"},
-		{"root is a meta page", func(m image) { put64(m.meta()[16:], 1) }, "root page 1 of"},
+		{"root is a meta page", func(m image) { put64(m.meta()[16:], 1) }, "root page 1 is out of range"},
 		{"root behind the end", func(m image) { put64(m.meta()[16:], m.pages()) }, "root page"},
-		{"freelist is a meta page", func(m image) { put64(m.meta()[32:], 0) }, "freelist page 0 of"},
+		{"freelist is a meta page", func(m image) { put64(m.meta()[32:], 0) }, "freelist page 0 is out of range"},
 		{"freelist behind the end", func(m image) { put64(m.meta()[32:], -2) }, "freelist page 18446744073709551614"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

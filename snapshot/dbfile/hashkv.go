@@ -30,7 +30,7 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 	last = max(last, 1, c.CompactRevision)    // a cluster begins at 1; the newest record can be compacted away
 	compactRevision = max(compactRevision, 0) // a member returns -1 before its first compaction
 	if compactRevision < c.CompactRevision || revision < compactRevision || last < revision {
-		return 0, fmt.Errorf("%w: the snapshot holds revisions %d to %d, the hash is over %d to %d",
+		return 0, fmt.Errorf("%w: the snapshot holds revisions %d to %d, but the hash covers %d to %d",
 			ErrNotComparable, c.CompactRevision, last, compactRevision, revision)
 	}
 	h, err := f.newKVHash(ctx, c, revision, compactRevision)

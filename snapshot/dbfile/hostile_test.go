@@ -178,7 +178,7 @@ func TestPageRunIsBounded(t *testing.T) {
 		want     string
 	}{
 		{1000, "revision key of 1 bytes"}, // read, and then refused
-		{65536, "268439552 bytes in one page run are more than etcd can write"},
+		{65536, "268439552 bytes, more than etcd can write"},
 		{1 << 18, "262144 overflow pages extend past the end of the file"},
 	} {
 		put32(head[3*4096+12:], c.overflow)

@@ -36,7 +36,7 @@ func (c *Content) correctMembers(key, value []byte) error {
 	}
 	var raft confState
 	if err := json.Unmarshal(value, &raft); err != nil {
-		return corruptRecord("configuration of raft %q is not readable: %v", abbreviate(value), err)
+		return corruptRecord("raft configuration %q is not readable: %v", abbreviate(value), err)
 	}
 	listed, isCurrent := c.Members, raft.isCurrent(c)
 	c.Members = nil

@@ -175,7 +175,7 @@ func checkOrder(where pageID, i int, key, previous []byte, b bounds) error {
 		return corrupt(where, "key %d is out of order", i)
 	}
 	if i == 0 && b.min != nil && bytes.Compare(key, b.min) < 0 {
-		return corrupt(where, "first key is below its parent's")
+		return corrupt(where, "first key sorts before its parent's key")
 	}
 	if b.max != nil && bytes.Compare(key, b.max) >= 0 {
 		return corrupt(where, "key %d belongs on a later page", i)

@@ -75,7 +75,7 @@ func (w *window) load(f *File, id pageID, n int) error {
 func (f *File) readRun(s span, w *window) ([]byte, error) {
 	id, size := s.first, int(f.meta.pageSize)
 	if id < 2 || id >= f.meta.pages {
-		return nil, corruptFile("reference to page %d, the file has pages 2 to %d", id, f.meta.pages-1)
+		return nil, corruptFile("reference to page %d, but the file has pages 2 to %d", id, f.meta.pages-1)
 	}
 	if w.from(id, size) == nil {
 		if err := w.load(f, id, int(min(s.end, f.meta.pages)-id)*size); err != nil {
@@ -91,7 +91,7 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 	}
 	run := (int64(h.overflow) + 1) * int64(size)
 	if run > maxRun {
-		return nil, corrupt(id, "%d bytes in one page run are more than etcd can write", run)
+		return nil, corrupt(id, "a page with its overflow pages has %d bytes, more than etcd can write", run)
 	}
 	if int64(len(w.from(id, size))) < run {
 		if err := w.load(f, id, int(run)); err != nil {

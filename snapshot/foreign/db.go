@@ -52,8 +52,8 @@ func sizeOf(head []byte) (int64, error) {
 		return 0, fail.As(fail.ErrVerification, err)
 	}
 	if db.Extent() > maxDB {
-		return 0, fail.WithHint(fail.Verificationf("the db in it has %d GiB, and at most %d GiB are unpacked", db.Extent()>>30, maxDB>>30),
-			"unpack it with the tool that packed it, and give the db")
+		return 0, fail.WithHint(fail.Verificationf("the db is too large to unpack: %d GiB (limit: %d GiB)", db.Extent()>>30, maxDB>>30),
+			"unpack the file with the tool that packed it, then pass the extracted db")
 	}
 	return db.Extent(), nil
 }
@@ -84,8 +84,8 @@ func (a *archive) add(name string, r io.Reader) error {
 		}
 		return nil
 	case a.found != "":
-		return fail.WithHint(fail.Verificationf("several etcd dbs are in it: %s and %s", a.found, name),
-			"unpack it, and name the db to use")
+		return fail.WithHint(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name),
+			"unpack the archive, then pass the db that you want")
 	}
 	a.found = name
 	return a.db(in, head)
@@ -99,5 +99,5 @@ func (a *archive) end() error {
 	case a.files == 1:
 		return a.other
 	}
-	return fail.Verificationf("none of the %d files in it is an etcd db", a.files)
+	return fail.Verificationf("none of the %d files in the archive is an etcd db", a.files)
 }

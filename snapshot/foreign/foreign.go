@@ -121,11 +121,11 @@ func (u *unpacking) unpack(size int64) error {
 func (u *unpacking) explain(err error) error {
 	switch {
 	case errors.Is(u.err, seal.ErrNoIdentity):
-		return fail.WithHint(u.err, "give --identity FILE, with a private key that opens it")
+		return fail.WithHint(u.err, "pass --identity FILE with a private key that decrypts the file")
 	case u.err != nil:
 		return u.err
 	case errors.Is(err, zip.ErrAlgorithm), errors.Is(err, zstd.ErrWindowSizeExceeded):
-		return fail.WithHint(err, "unpack it with the tool that packed it, and give the db")
+		return fail.WithHint(err, "unpack the file with the tool that packed it, then pass the extracted db")
 	case errors.Is(err, fail.ErrVerification):
 		return err
 	}

@@ -189,16 +189,18 @@ func TestWhatCannotBeUnpacked(t *testing.T) {
 		"nothing in it":     {gzipped(nil), nil, fail.ErrVerification, "unpack gzip: the file is empty", ""},
 		"nothing in a zip":  {zipped(named{"etcd-snapshot-1", nil}), nil, fail.ErrVerification, "unpack zip: etcd-snapshot-1: the file is empty", ""},
 		"a page of a proxy": {gzipped([]byte("<html><title>504</title>")), nil, fail.ErrVerification, "unpack gzip: an HTML page, not an etcd db", ""},
-		"other files":       {tarred(named{"a", []byte("a")}, named{"b", []byte("b")}), nil, fail.ErrVerification, "none of the 2 files in it is an etcd db", ""},
+		"other files": {tarred(named{"a", []byte("a")}, named{"b", []byte("b")}), nil, fail.ErrVerification,
+			"none of the 2 files in the archive is an etcd db", ""},
 		"two dbs": {zipped(named{"1.db", db}, named{"2.db", db}), nil, fail.ErrVerification,
-			"several etcd dbs are in it: 1.db and 2.db", "name the db to use"},
+			"the archive contains several etcd dbs: 1.db and 2.db", "pass the db that you want"},
 		"a db without end": {zstded(append(bytes.Clone(db), make([]byte, 128<<20)...)), nil, fail.ErrVerification,
 			"exceeds the 1 MiB that its db declares", ""},
-		"a db too large":      {gzipped(saysPages(db, 1<<25)), nil, fail.ErrVerification, "the db in it has 128 GiB, and at most 64 GiB are unpacked", "unpack it with the tool"},
+		"a db too large": {gzipped(saysPages(db, 1<<25)), nil, fail.ErrVerification,
+			"the db is too large to unpack: 128 GiB (limit: 64 GiB)", "unpack the file with the tool"},
 		"packed many times":   {gzipped(gzipped(gzipped(gzipped(gzipped(db))))), nil, fail.ErrVerification, "application/x-gzip, not an etcd db", ""},
 		"no identity":         {k.encrypted(db), nil, seal.ErrNoIdentity, "unpack age: ", "--identity FILE"},
 		"another identity":    {k.encrypted(db), newKeys(t).ids, seal.ErrNoIdentity, "unpack age: ", "--identity FILE"},
-		"a zip with password": {locked, nil, zip.ErrAlgorithm, "s.db is encrypted: ", "unpack it with the tool that packed it"},
+		"a zip with password": {locked, nil, zip.ErrAlgorithm, "s.db is encrypted: ", "unpack the file with the tool that packed it"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := unpack(test.file, test.ids)

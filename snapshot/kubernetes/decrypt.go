@@ -56,14 +56,14 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 	}
 	provider, name := keyOf(value)
 	if provider == kmsProvider {
-		return nil, fail.WithHint(fail.Usagef("encrypted by the KMS plugin %q, which only kube-apiserver can ask", name),
+		return nil, fail.WithHint(fail.Usagef("encrypted by the KMS plugin %q, which only kube-apiserver can call", name),
 			"restore the snapshot into a new cluster whose kube-apiserver has the plugin, and read the objects there")
 	}
 	if d.file != "" {
 		return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s, which %s does not have", name, provider, d.file), "use the --encryption-config from the time of the snapshot")
 	}
 	return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s", name, provider),
-		"give --encryption-config with the file of kube-apiserver's --encryption-provider-config")
+		"set --encryption-config to the file that kube-apiserver uses as --encryption-provider-config")
 }
 
 // open decrypts an encrypted value. All results are nil if no key has its name.
@@ -99,7 +99,7 @@ func isStored(value []byte) bool {
 	return bytes.HasPrefix(value, protobufPrefix) || bytes.HasPrefix(value, cborPrefix) || bytes.HasPrefix(value, []byte("{"))
 }
 
-var errSealed = errors.New("the key does not fit")
+var errSealed = errors.New("the encryption key does not match")
 
 func aesCBC(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error) {
 	block, err := aes.NewCipher(secret)

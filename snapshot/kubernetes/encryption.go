@@ -121,7 +121,7 @@ func causeOf(err error, content []byte) string {
 		case !utf8.Valid(line):
 			return fmt.Sprintf("line %d is not UTF-8", number)
 		case bytes.ContainsRune(line, '\u00a0'):
-			return fmt.Sprintf("line %d has a no-break space, as in text from a web page", number)
+			return fmt.Sprintf("line %d has a no-break space, perhaps pasted from a web page", number)
 		case bytes.ContainsRune(indentation, '\t'):
 			return fmt.Sprintf("line %d is indented with a tab", number)
 		}

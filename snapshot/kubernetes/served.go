@@ -103,7 +103,8 @@ func (d *definition) version(stored string) (string, error) {
 		return stored, nil
 	}
 	if d.hasWebhook {
-		return stored, fail.WithHint(fmt.Errorf("stored in version %s, which is not served any more, and only a webhook of its operator can convert it to %s", stored, strings.Join(d.served, " or ")),
+		return stored, fail.WithHint(fmt.Errorf("stored in version %s, which is no longer served; only the CRD's conversion webhook "+
+			"can convert it to %s", stored, strings.Join(d.served, " or ")),
 			"print it with --raw, and convert it to a served version by hand")
 	}
 	return slices.MaxFunc(d.served, apiversion.CompareKubeAwareVersionStrings), nil

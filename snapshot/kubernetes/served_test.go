@@ -100,7 +100,8 @@ func TestServedCustomResources(t *testing.T) {
 		}
 		manifests, result := s.extract("orders.example.com", "", o)
 		if test.want == "" {
-			if len(manifests) > 0 || result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), "only a webhook of its operator can convert it to v1beta2 or v1") {
+			if len(manifests) > 0 || result.Unread != 1 ||
+				!strings.Contains(result.Errors[0].Error(), "only the CRD's conversion webhook can convert it to v1beta2 or v1") {
 				t.Errorf("%s: %+v, %q", test.before, result, manifests)
 			}
 			continue

@@ -73,7 +73,8 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		return nil, fmt.Errorf("read the times of leases: %w", unread)
 	}
 	if len(points) == 0 {
-		return nil, fail.WithHint(fail.Usagef("the snapshot has no leases of Kubernetes, which etcdha needs to find a time"), "give a revision instead of a time")
+		return nil, fail.WithHint(fail.Usagef("the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a "+
+			"revision"), "give a revision instead of a time")
 	}
 	return &Timeline{longestInOrder(trusted(points))}, nil
 }

@@ -35,7 +35,7 @@ var Kind = storage.Kind{
 			{Name: accountKey}, {Name: sasToken}, {Name: connectionString}, {Name: clientSecret}, {Name: clientCertificate, File: true},
 		},
 		Alternatives: true,
-		Rule:         "set only one of them, or omit all to use the environment variables",
+		Rule:         "set only one kind of credentials, or omit them all to use the environment variables",
 		Variables:    []string{"AZURE_STORAGE_*", "AZURE_CLIENT_*", "AZURE_TENANT_ID", "AZURE_AUTHORITY_HOST", "AZCOPY_*"},
 		Files:        []string{"AZURE_CLIENT_CERTIFICATE_PATH", "AZCOPY_SPA_CERT_PATH", "AZURE_FEDERATED_TOKEN_FILE"},
 		Usual:        "AZURE_STORAGE_CONNECTION_STRING, or AZURE_STORAGE_ACCOUNT and AZURE_STORAGE_KEY",
@@ -45,10 +45,10 @@ var Kind = storage.Kind{
 		Summary: "backups in Azure Blob Storage: --azblob-account, --azblob-auth and others",
 		Examples: `etcdha storage check azblob://container/prefix --azblob-account myaccount
 etcdha snapshot save --store 'azblob://container/prefix?account=myaccount&auth=managed'`,
-		Text: `Each flag is also a parameter of the URL, and a variable: --azblob-tier is tier=Cool, and
+		Text: `Each flag can also be set in the URL or environment: for --azblob-tier, use tier=Cool or
 ETCDHA_AZBLOB_TIER. Credentials are found in the variables of az, azcopy and Azure's SDKs, such as
 AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_CLIENT_SECRET.
-The managed identity of a host needs auth=managed, and the login of az needs auth=cli.`,
+Set auth=managed to use the host's managed identity, or auth=cli to use your az login.`,
 		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. etcdha cannot detect a policy on the " +
 			"whole container",
 	},

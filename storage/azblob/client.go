@@ -56,7 +56,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 		}
 		key, err := container.NewSharedKeyCredential(l.account, strings.Trim(l.credentials[byKey], `"' `))
 		if err != nil {
-			return nil, fail.WithHint(fail.Usagef("the account key is not base64"), "az storage account keys list prints it")
+			return nil, fail.WithHint(fail.Usagef("the account key is not base64"), "to print the key, run: az storage account keys list")
 		}
 		return container.NewClientWithSharedKeyCredential(at, key, o)
 	case bySAS:

@@ -34,7 +34,7 @@ func parseConnection(text string) (connection, error) {
 	c.account = cmp.Or(fields["accountname"], accountOf(c.endpoint))
 	if c.account == "" && c.endpoint == "" || c.account != "" && !accountName.MatchString(c.account) {
 		return connection{}, fail.WithHint(fail.Usagef("the connection string has no valid AccountName or BlobEndpoint"),
-			"az storage account show-connection-string prints it; a shell needs quotes around it, because of its semicolons")
+			"get the string from az storage account show-connection-string, and quote it in the shell, because it contains semicolons")
 	}
 	if c.endpoint == "" {
 		c.endpoint = cmp.Or(fields["defaultendpointsprotocol"], "https") + "://" + c.account + ".blob." + cmp.Or(fields["endpointsuffix"], publicSuffix)

@@ -63,14 +63,14 @@ func failed(ctx context.Context, err error) error {
 
 func explain(err error) (text, hint string) {
 	if e, ok := errors.AsType[expiredError](err); ok {
-		return e.Error(), "make a new one: az storage container generate-sas"
+		return e.Error(), "create a new SAS: az storage container generate-sas"
 	}
 	if e, ok := errors.AsType[*tokenError](err); ok {
 		return e.Error(), wrongIdentity
 	}
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok {
 		if e.ErrorCode == "" {
-			return fmt.Sprintf("HTTP status %d, without an error code of Azure", e.StatusCode), network.Foreign
+			return fmt.Sprintf("HTTP status %d, without an Azure error code", e.StatusCode), network.Foreign
 		}
 		return fmt.Sprintf("%.80s%s (HTTP status %d)", e.ErrorCode, message(e.RawResponse), e.StatusCode), hints[e.ErrorCode]
 	}
@@ -138,7 +138,7 @@ func (e *tokenError) Error() string {
 const (
 	wrongIdentity    = "check auth, tenant-id, client-id and the credentials; docs/storage.md lists the variables of each method"
 	wrongCredentials = "check the account, and its key or SAS; a SAS may have expired, or the clock of this host may be wrong"
-	archived         = "the blob is in the archive tier, perhaps by a lifecycle rule: rehydrate it first, which takes hours"
+	archived         = "the blob is in the archive tier, perhaps because of a lifecycle rule: rehydrate it first, which takes hours"
 )
 
 // hints maps error codes of Azure to what a user can do.
@@ -146,15 +146,16 @@ var hints = map[string]string{
 	"ContainerNotFound":         "etcdha does not create containers: create it, or check its name and account",
 	"AuthenticationFailed":      wrongCredentials,
 	"InvalidAuthenticationInfo": wrongCredentials + "; a token must come from the account's tenant",
-	"AuthorizationFailure":      "the network rules of the account may refuse this host; or else " + wrongCredentials,
-	"AuthorizationPermissionMismatch": "these credentials lack a right: an identity needs a data role such as Storage Blob Data " +
+	"AuthorizationFailure":      "the network rules of the account may block this host. If they do not, " + wrongCredentials,
+	"AuthorizationPermissionMismatch": "these credentials lack a permission: an identity needs a data role such as Storage Blob Data " +
 		"Contributor, even if it is Owner. A SAS needs the permissions rcwdl",
-	"KeyBasedAuthenticationNotPermitted": "the account allows no keys: use an identity, see auth in docs/storage.md",
-	"AccountIsDisabled":                  "the owner has disabled this account",
-	"AccountRequiresHttps":               "use an endpoint with https://",
-	"BlobArchived":                       archived,
-	"BlobBeingRehydrated":                archived,
-	"ServerBusy":                         "the server wants fewer requests: try again later, or set rate-limit",
+	"KeyBasedAuthenticationNotPermitted": "the account does not allow access with account keys: use an Azure identity (see auth in " +
+		"docs/storage.md)",
+	"AccountIsDisabled":    "the owner has disabled this account",
+	"AccountRequiresHttps": "use an endpoint with https://",
+	"BlobArchived":         archived,
+	"BlobBeingRehydrated":  archived,
+	"ServerBusy":           "the server is throttling requests: try again later, or set rate-limit",
 }
 
 var network = bucket.Advice{

@@ -154,7 +154,8 @@ func (l *login) choose(ownSecrets bool) error {
 		names = append(names, variableOf[m])
 	}
 	return fail.WithHint(fmt.Errorf("%w: no Azure credentials were found", storage.ErrUnavailable),
-		"set %s; or auth=managed for the identity of this host, or auth=cli after az login; a store of the daemon can have credentials of its own", strings.Join(names, " or "))
+		"set %s. Alternatively, set auth=managed to use this host's identity, or auth=cli after az login. For the daemon, you can "+
+			"configure credentials for each store", strings.Join(names, " or "))
 }
 
 // variableOf has the usual variable for the credentials of a method.

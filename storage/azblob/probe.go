@@ -57,7 +57,7 @@ func (s *store) probeCondition(ctx context.Context, key string) (string, error) 
 	if err := s.tryToReplace(ctx, key, (*upload).putWhole); err != nil {
 		return "", err
 	}
-	return "a blob is created only if its key is free", nil
+	return "a blob is created only if it does not exist yet", nil
 }
 
 func (s *store) probeBlocks(ctx context.Context, key string) (string, error) {
@@ -83,7 +83,7 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	}
 	switch err := send(u, ctx, content); {
 	case err == nil:
-		return errors.New("the server ignores the condition: backups could overwrite each other")
+		return errors.New("the server ignores the condition of a conditional write: backups could overwrite each other")
 	case !exists(err) && code(err) != codeImmutable && code(err) != codeLegalHold:
 		return failed(ctx, err)
 	}
@@ -110,7 +110,7 @@ func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	case s.tier != "":
 		return string(s.tier) + ", as requested", nil
 	case p.AccessTier == nil:
-		return "", errors.New("not requested, and the account has none")
+		return "", errors.New("not requested, and the account has no default tier")
 	default:
 		return fmt.Sprintf("%.20s, by the account's default", *p.AccessTier), nil
 	}
@@ -128,6 +128,6 @@ func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	case s.lockMode == "":
 		return lock + ", by the container's default", nil
 	default:
-		return lock + ": the objects of this check stay until then", nil
+		return lock + ": the test objects cannot be deleted until then", nil
 	}
 }

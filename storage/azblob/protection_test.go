@@ -137,7 +137,7 @@ func probes(t *testing.T, server *azblobtest.Server) {
 			}
 		}
 	}
-	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if its key is free",
+	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if it does not exist yet",
 		"never replaces a blob", "Hot, by the account's default",
 		"immutability, asked false: not requested", "clock, asked true: within")
 	found(server.URL(newPrefix(), "tier=Cool", "lock-mode=Locked", "lock-for=1d"), "Cool, as requested", "immutability, asked true: put own/immutability: requested lock-mode=Locked")
@@ -151,5 +151,6 @@ func probes(t *testing.T, server *azblobtest.Server) {
 	}, nil)
 	setenv(t, "AZURE_STORAGE_SAS_TOKEN="+azblobtest.SAS(t, "rcwdl", time.Now().Add(time.Hour))) // it does not sign headers
 	found(through.URL(newPrefix(), "lock-mode=Locked", "lock-for=1d"), "checksums, asked true: the server accepts bytes",
-		"conditional put, asked true: the server ignores", "blocks, asked true: the server ignores", "(locked): the objects of this check stay")
+		"conditional put, asked true: the server ignores", "blocks, asked true: the server ignores",
+		"(locked): the test objects cannot be deleted")
 }

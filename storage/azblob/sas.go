@@ -15,7 +15,7 @@ func parseSAS(text string) (string, error) {
 	query, err := url.ParseQuery(text[strings.Index(text, "?")+1:])
 	if err != nil || query.Get("sig") == "" {
 		return "", fail.WithHint(fail.Usagef("the SAS is malformed, or has no signature"),
-			"it looks like sv=...&sp=...&sig=...; a shell needs quotes around it, because of its ampersands")
+			"a SAS looks like sv=...&sp=...&sig=...; quote it in the shell, because it contains ampersands")
 	}
 	query.Set("sig", strings.ReplaceAll(query.Get("sig"), " ", "+")) // base64 that was not escaped
 	return query.Encode(), nil

@@ -18,7 +18,7 @@ import (
 const (
 	scheme   = "azblob"
 	kindName = "Azure"
-	form     = "a store on Azure is azblob://container/prefix?account=NAME"
+	form     = "an Azure store URL has the form azblob://container/prefix?account=NAME"
 	notInURL = "credentials come from the environment or an identity, never from a URL; a SAS goes into AZURE_STORAGE_SAS_TOKEN"
 )
 
@@ -63,7 +63,8 @@ func (s *settings) query() setting.Query {
 		{Name: "client-id", Usage: "`ID` of the application, or of a user-assigned managed identity", Want: "a GUID", Value: setting.Text(&s.clientID, identifier.MatchString)},
 		setting.CAFile(&s.caFile),
 		setting.Proxy(&s.proxy),
-		{Name: "lock-mode", Protects: true, Usage: "`MODE` of a blob's immutability policy: Locked or Unlocked", Want: "Locked, which nobody can shorten, or Unlocked",
+		{Name: "lock-mode", Protects: true, Usage: "`MODE` of a blob's immutability policy: Locked or Unlocked",
+			Want:  "Locked (the lock cannot be shortened) or Unlocked",
 			Value: oneOf(&s.lockMode, blob.ImmutabilityPolicySettingLocked, blob.ImmutabilityPolicySettingUnlocked)},
 		setting.LockFor(&s.lockFor),
 		{Name: "tier", Usage: "access `TIER`: Hot, Cool or Cold", Want: "Hot, Cool or Cold",
@@ -126,7 +127,7 @@ func (s *settings) checkTogether() error {
 	case s.lockMode == "" && s.lockFor != 0:
 		return fail.Usagef("Azure setting lock-for needs lock-mode")
 	case s.tier == blob.AccessTierArchive:
-		return fail.WithHint(fail.Usagef("Azure setting tier: blobs in the archive cannot be read at once"),
+		return fail.WithHint(fail.Usagef("Azure setting tier: archived blobs cannot be read immediately"),
 			"a backup is read back after it is stored, and must be readable in a disaster: use Cold")
 	case s.account != "" && of != "" && of != s.account:
 		return fail.Usagef("Azure settings account and endpoint name different accounts")

@@ -96,8 +96,8 @@ func TestUnusableVariables(t *testing.T) {
 		{"", "AZURE_STORAGE_ACCOUNT=hunter2!", "AZURE_STORAGE_ACCOUNT: want"},
 		{"endpoint=https://blobs.example", "AZURE_STORAGE_KEY=a2V5", "needs the name of its account"},
 		{ours, "AZURE_STORAGE_KEY=hunter2!", "not base64"},
-		{ours, "AZURE_STORAGE_SAS_TOKEN=sv=hunter2", "needs quotes"},
-		{ours, "AZURE_STORAGE_CONNECTION_STRING=DefaultEndpointsProtocol=hunter2", "needs quotes"},
+		{ours, "AZURE_STORAGE_SAS_TOKEN=sv=hunter2", "quote it in the shell"},
+		{ours, "AZURE_STORAGE_CONNECTION_STRING=DefaultEndpointsProtocol=hunter2", "quote it in the shell"},
 		{ours, "AZURE_STORAGE_CONNECTION_STRING=AccountName=theirs;AccountKey=hunter2", "is for theirs"},
 		{ours, "AZURE_STORAGE_SERVICE_ENDPOINT=https://theirs.blob.core.windows.net", "is for theirs"},
 		{ours, "AZURE_STORAGE_SERVICE_ENDPOINT=https://ours.blob.core.windows.net?sig=hunter2", "without credentials"},
@@ -120,5 +120,5 @@ func TestNoCredentials(t *testing.T) {
 	fails(t, err, storage.ErrUnavailable, "set AZURE_STORAGE_SAS_TOKEN; or")
 	setenv(t)
 	_, err = azblob.Open("azblob://backups?account=ours", nil)
-	fails(t, err, storage.ErrUnavailable, "auth=managed for the identity of this host")
+	fails(t, err, storage.ErrUnavailable, "auth=managed to use this host's identity")
 }

@@ -26,7 +26,7 @@ func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	case l.method == byCLI:
 		return azidentity.NewAzureCLICredential(&azidentity.AzureCLICredentialOptions{TenantID: l.tenantID})
 	case l.tenantID == "" || l.clientID == "":
-		return nil, fail.WithHint(fail.Usagef("the tenant or the application is not known"),
+		return nil, fail.WithHint(fail.Usagef("the tenant id or the client id is not set"),
 			"set tenant-id and client-id in the URL, or AZURE_TENANT_ID and AZURE_CLIENT_ID")
 	case l.method == bySecret:
 		return azidentity.NewClientSecretCredential(l.tenantID, l.clientID, l.credentials[bySecret],

@@ -23,7 +23,7 @@ const maxTries = 100
 var (
 	errLink     = errors.New("is a symbolic link")
 	errSpecial  = errors.New("is not a regular file")
-	errReplaced = errors.New("is replaced again and again")
+	errReplaced = errors.New("keeps being replaced")
 )
 
 // notObject returns the error for something that has an object's name and is not

@@ -161,7 +161,8 @@ func (s *Store) commit(w *writing) error {
 
 func uncommitted(err error) error {
 	if isUnsupported(err) {
-		return fail.WithHint(unavailable(err), "this file system supports neither hard links nor a rename that does not replace: use another one")
+		return fail.WithHint(unavailable(err),
+			"this file system supports neither hard links nor renaming without overwriting: use another file system")
 	}
 	return unavailable(err)
 }

@@ -58,8 +58,8 @@ func CheckPlace(rawURL, dir string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("%s:... is neither the URL of a store nor a directory that exists", place),
-		"a bucket is s3://bucket/prefix, with ?endpoint=URL if the server is not Amazon's; write ./DIRECTORY for a new directory with "+
-			"a colon in its name")
+		"for a bucket, use s3://bucket/prefix, and add ?endpoint=URL if the server is not Amazon's. For a new directory with a colon "+
+			"in its name, use ./DIRECTORY")
 }
 
 // Open opens the store at rawURL, a URL or a directory. With create, a missing

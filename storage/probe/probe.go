@@ -127,7 +127,7 @@ func (p *prober) roundTrip(ctx context.Context) (string, error) {
 		}
 	}
 	each := p.Now().Sub(start) / trips
-	return fmt.Sprintf("a small object is put and read back in %v", each.Round(time.Millisecond)), nil
+	return fmt.Sprintf("a small object is written and read back in %v", each.Round(time.Millisecond)), nil
 }
 
 // trip returns the key of the ith object of the round trip. The content is the same text.
@@ -199,7 +199,7 @@ func (p *prober) listing(ctx context.Context) (string, error) {
 			listed = listed || o.Key == key && o.Size == int64(len(content(i)))
 		}
 		if !listed {
-			return "", fmt.Errorf("%s is not listed after it was put", key)
+			return "", fmt.Errorf("%s is not listed after it was written", key)
 		}
 	}
 	return "an object is listed as soon as it exists", nil
@@ -237,7 +237,7 @@ func (p *prober) unlocked(ctx context.Context) error {
 	case err != nil:
 		return err
 	case lock != "":
-		return optional{fmt.Errorf("skipped, because %d MiB would stay: objects are locked (%s)", bulk>>20, lock)}
+		return optional{fmt.Errorf("skipped, because %d MiB of test data would remain: objects are locked (%s)", bulk>>20, lock)}
 	}
 	return nil
 }
@@ -283,7 +283,7 @@ func (p *prober) refused(ctx context.Context, key string, why error) error {
 		return why
 	}
 	p.stays = true
-	return optional{fmt.Errorf("these credentials cannot delete, which is correct for a writer: %w", why)}
+	return optional{fmt.Errorf("these credentials cannot delete, which is correct if they are only used to save backups: %w", why)}
 }
 
 func (p *prober) cleanUp(ctx context.Context) error {

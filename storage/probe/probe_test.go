@@ -153,7 +153,8 @@ func TestStoreThatLocksObjects(t *testing.T) {
 	if err != nil || found["removal"] != "ok" || found["object lock"] != "ok" {
 		t.Errorf("%v, error %v", found, err)
 	}
-	if want := "not asked for: skipped, because 32 MiB would stay: objects are locked (until 2030)"; found["throughput"] != want {
+	want := "not asked for: skipped, because 32 MiB of test data would remain: objects are locked (until 2030)"
+	if found["throughput"] != want {
 		t.Errorf("throughput: %q; want %q", found["throughput"], want)
 	}
 	for o, err := range s.List(t.Context(), "") {

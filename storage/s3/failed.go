@@ -91,11 +91,12 @@ func (a *answer) Error() string {
 // hints maps error codes of S3 servers to what a user can do.
 var hints = map[string]string{
 	"NoSuchBucket":       "etcdha does not create buckets: create it, or check its name, region and endpoint",
-	codeDenied:           "these credentials lack a right to this bucket or prefix",
-	"Forbidden":          "these credentials are wrong, or lack a right to this bucket or prefix",
-	"AllAccessDisabled":  "the owner has closed this bucket",
+	codeDenied:           "these credentials lack a permission for this bucket or prefix",
+	"Forbidden":          "these credentials are wrong, or lack a permission for this bucket or prefix",
+	"AllAccessDisabled":  "the owner has disabled access to this bucket",
 	"InvalidAccessKeyId": wrongCredentials,
-	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may change the request. It must keep the Host " +
+	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. The proxy must preserve the " +
+		"Host " +
 		"header (nginx: proxy_set_header Host $http_host)",
 	"InvalidToken":                 wrongCredentials,
 	"ExpiredToken":                 "these credentials have expired: get new ones",
@@ -103,15 +104,16 @@ var hints = map[string]string{
 	"PermanentRedirect":            wrongRegion,
 	"TemporaryRedirect":            wrongRegion,
 	"AuthorizationHeaderMalformed": wrongRegion,
-	"InvalidObjectState":           "the object is in an archive: restore it there first",
+	"InvalidObjectState":           "the object is archived: restore it from the archive storage class first",
 	"NotImplemented":               "this server does not support the request: run etcdha storage check",
-	"SlowDown":                     "the server wants fewer requests: try again later, or set rate-limit",
+	"SlowDown":                     "the server is throttling requests: try again later, or set rate-limit",
 }
 
 const (
 	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, their profile or role, or the keys that the configuration names"
-	noCredentials    = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, a profile, or a role of this host; a store of the daemon can have keys of its own"
-	wrongRegion      = "the bucket is in another region: set region, and endpoint if there is one"
+	noCredentials    = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. For the daemon, you can " +
+		"configure keys for each store"
+	wrongRegion = "the bucket is in another region: set region, and update endpoint if you use one"
 )
 
 var network = bucket.Advice{

@@ -51,7 +51,7 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 	case slices.Contains(refusals, code(err)):
 		return fmt.Sprintf("a corrupted upload is refused: %s", code(err)), nil
 	case isRefused(err):
-		return "", fmt.Errorf("the server does not support them: %w", &answer{err})
+		return "", fmt.Errorf("the server does not support checksums: %w", &answer{err})
 	}
 	return "", failed(ctx, err)
 }
@@ -69,16 +69,16 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 	_, err := s.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &s.Bucket, Key: &name, Body: strings.NewReader("came later"), IfNoneMatch: aws.String("*")})
 	switch {
 	case code(err) == codeExists:
-		return "an object is created only if its key is free", nil
+		return "an object is created only if it does not exist yet", nil
 	case err == nil:
-		return "", errors.New("the server ignores the condition: " + withoutCondition)
+		return "", errors.New("the server ignores the condition of a conditional write: " + withoutCondition)
 	case isRefused(err):
-		return "", errors.New("the server does not support it: " + withoutCondition)
+		return "", errors.New("the server does not support conditional writes: " + withoutCondition)
 	}
 	return "", failed(ctx, err)
 }
 
-const withoutCondition = "etcdha checks before and after each write instead; backups have unique names"
+const withoutCondition = "etcdha checks for an existing object before and after each write instead; backups have unique names"
 
 // unprotected returns the store without encryption and lock, which have their own
 // findings.
@@ -150,7 +150,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	case lock == "":
 		return "", errors.New("not requested, and the bucket has no default")
 	}
-	return lock + ": the objects of this check stay until then", nil
+	return lock + ": the test objects cannot be deleted until then", nil
 }
 
 // putAndHead puts a small object and returns its metadata. Put itself checks what

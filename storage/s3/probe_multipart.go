@@ -16,7 +16,7 @@ func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) 
 	if err := s.probeReplace(ctx, key); err != nil {
 		return "", err
 	}
-	detail := "an upload in parts never replaces an object"
+	detail := "a multipart upload never replaces an object"
 	if s.Checksum == ChecksumNone || s.server.known().checksum {
 		return detail, nil
 	}
@@ -37,7 +37,7 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	err := s.unprotected().completeInParts(ctx, key, other, other)
 	switch {
 	case err == nil:
-		return bucket.Optional{Err: errors.New("an upload in parts works, but replaces an existing object: " + withoutCondition)}
+		return bucket.Optional{Err: errors.New("a multipart upload works, but replaces an existing object: " + withoutCondition)}
 	case code(err) != codeExists:
 		return failed(ctx, err)
 	}
@@ -48,7 +48,7 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	defer r.Close()
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
-		err = errors.New("a refused upload in parts changed the existing object")
+		err = errors.New("a refused multipart upload changed the existing object")
 	}
 	return err
 }
@@ -60,7 +60,7 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 		return "each part has a checksum", s.Delete(ctx, key)
 	}
 	if err == nil {
-		err = errors.New("an upload in parts works, but the server accepts one that does not match its checksum")
+		err = errors.New("a multipart upload works, but the server accepts an upload that does not match its checksum")
 		if !s.named {
 			err = bucket.Optional{Err: err}
 		}

@@ -52,7 +52,7 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	for name, detail := range map[string]string{
 		"checksums": "a corrupted upload is refused",
 		"abort":     "nothing is left",
-		"multipart": "an upload in parts never replaces an object, and a corrupted upload is refused",
+		"multipart": "a multipart upload never replaces an object, and a corrupted upload is refused",
 		"clock":     "within",
 	} {
 		finds(t, found[name], true, "")
@@ -78,7 +78,7 @@ func TestProbeWithoutChecksums(t *testing.T) {
 	server := startServer(t)
 	found := probed(t, open(t, server.URL(bucket, newPrefix(), "checksum=none")))
 	finds(t, found["multipart"], true, "")
-	if is := found["multipart"].Detail; is != "an upload in parts never replaces an object" {
+	if is := found["multipart"].Detail; is != "a multipart upload never replaces an object" {
 		t.Errorf("multipart: %q", is)
 	}
 	finds(t, found["checksums"], false, "")
@@ -156,9 +156,10 @@ func TestProbeOfAServerThatRefusesNothing(t *testing.T) {
 		{"a small object with a wrong checksum", "checksums", "accepts bytes that do not match their checksum", true, func(r *http.Request) bool {
 			return create.match(r) && strings.HasSuffix(r.URL.Path, "/checksums")
 		}},
-		{"a large object with a wrong checksum", "multipart", "accepts one that does not match its checksum", true, func(r *http.Request) bool {
-			return complete.match(r) && strings.HasSuffix(r.URL.Path, "/multipart-checksum")
-		}},
+		{"a large object with a wrong checksum", "multipart", "accepts an upload that does not match its checksum", true,
+			func(r *http.Request) bool {
+				return complete.match(r) && strings.HasSuffix(r.URL.Path, "/multipart-checksum")
+			}},
 		{"a large object in the place of another", "multipart", "replaces an existing object", false, func(r *http.Request) bool {
 			return complete.match(r) && strings.HasSuffix(r.URL.Path, "/multipart")
 		}},
@@ -199,7 +200,7 @@ func TestProbeOfAServerThatRefusesTooLate(t *testing.T) {
 		return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/multipart")
 	}})
 	found := probed(t, open(t, proxy.URL(bucket, newPrefix(), "checksum=none")))
-	finds(t, found["multipart"], true, "refused upload in parts changed the existing object")
+	finds(t, found["multipart"], true, "refused multipart upload changed the existing object")
 }
 
 // Now returns the server's time, whatever the local clock says.

@@ -75,7 +75,8 @@ func TestAProxyThatChangesTheHost(t *testing.T) {
 	proxy := server.NewProxy(t)
 	proxy.Speak(s3test.Dialect{Hear: func(r *http.Request) (int, string) { r.Host = "s3.internal"; return 0, "" }})
 	err := listError(t, open(t, proxy.URL(bucket, newPrefix())))
-	if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") || !strings.Contains(fail.Hint(err), "keep the Host header") {
+	if !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "SignatureDoesNotMatch") ||
+		!strings.Contains(fail.Hint(err), "preserve the Host header") {
 		t.Errorf("list: %v (hint %q)", err, fail.Hint(err))
 	}
 }
@@ -104,7 +105,8 @@ func TestTrustedAuthorities(t *testing.T) {
 	if err := os.WriteFile(empty, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for file, complaint := range map[string]string{empty: "is empty, and should have a certificate", empty + ".missing": "no such file"} {
+	for file, complaint := range map[string]string{empty: "is empty, but should contain a certificate",
+		empty + ".missing": "no such file"} {
 		_, err := opener.Open(t.Context(), server.URL(bucket, "prefix", "ca-file="+file), false)
 		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(), complaint) {
 			t.Errorf("open with %s: %v; want %q", filepath.Base(file), err, complaint)

@@ -38,7 +38,7 @@ func checksum(s *Settings) setting.Value {
 
 // checkPlace checks bucket and prefix.
 func (s *Settings) checkPlace(u *url.URL) error {
-	const form = "a store on S3 is s3://bucket/prefix?setting=value"
+	const form = "an S3 store URL has the form s3://bucket/prefix?setting=value"
 	switch {
 	case u.User != nil:
 		return fail.WithHint(fail.Usagef("the S3 URL contains credentials"), notInURL)
@@ -65,7 +65,8 @@ func (s *Settings) checkTogether() error {
 	case s.LockMode != "" && s.Checksum == ChecksumNone:
 		return fail.Usagef("S3 settings lock-mode and checksum=none exclude each other: S3 locks only objects with a checksum")
 	case s.StorageClass == types.StorageClassGlacier, s.StorageClass == types.StorageClassDeepArchive:
-		return fail.WithHint(fail.Usagef("S3 setting storage-class: objects in an archive cannot be read at once"), "a backup is read back after it is stored, and must be readable in a disaster: use GLACIER_IR")
+		return fail.WithHint(fail.Usagef("S3 setting storage-class: archived objects cannot be read immediately"),
+			"a backup is read back after it is stored, and must be readable in a disaster: use GLACIER_IR")
 	}
 	return nil
 }

@@ -114,7 +114,7 @@ var invalid = []struct{ url, complaint string }{
 	{"s3://backups?sse=AES128", "setting sse: want AES256"},
 	{"s3://backups?sse-kms-key-id=hunter2", "sse-kms-key-id needs sse=aws:kms"},
 	{"s3://backups?sse=AES256&sse-kms-key-id=hunter2", "sse-kms-key-id needs sse=aws:kms"},
-	{"s3://backups?storage-class=GLACIER", "objects in an archive cannot be read at once"},
+	{"s3://backups?storage-class=GLACIER", "archived objects cannot be read immediately"},
 	{"s3://backups?storage-class=deep", "setting storage-class: want a class"},
 	{"s3://backups?checksum=md5", "setting checksum: want crc32 or none"},
 	{"s3://backups?endpoint=s3.example.com:9000", "setting endpoint: want a URL"},

@@ -103,7 +103,7 @@ func versionsFailed(ctx context.Context, err error) error {
 	switch {
 	case status(err) == http.StatusForbidden:
 		return fail.WithHint(fmt.Errorf("%w: %w", storage.ErrNoVersions, &answer{err}),
-			"to find deleted backups in a bucket with versions, grant s3:ListBucketVersions, s3:GetObjectVersion and s3:GetObjectRetention")
+			"to find deleted backups in a versioned bucket, grant s3:ListBucketVersions, s3:GetObjectVersion and s3:GetObjectRetention")
 	case isRefused(err), status(err) == http.StatusMethodNotAllowed:
 		return storage.ErrNoVersions
 	}

@@ -68,7 +68,7 @@ func (ids *Identities) Recipients() (all []string) {
 func parseIdentities(name string, content []byte, passphrase Passphrase) ([]age.Identity, error) {
 	ask := func() ([]byte, error) {
 		if passphrase == nil {
-			return nil, errors.New("it needs a passphrase, and there is no terminal to ask on")
+			return nil, errors.New("it needs a passphrase, but there is no terminal for the prompt")
 		}
 		return passphrase(fmt.Sprintf("Passphrase of identity file %s: ", name))
 	}
@@ -97,7 +97,7 @@ func parseNativeIdentities(content []byte) ([]age.Identity, error) {
 	if found := findInNote(content); len(found) > 0 {
 		return found, nil
 	}
-	return nil, fail.WithHint(err, "a key of age begins with AGE-SECRET-KEY-1, and has 74 characters on one line")
+	return nil, fail.WithHint(err, "an age private key begins with AGE-SECRET-KEY-1, and has 74 characters on one line")
 }
 
 func parseIdentityLines(content []byte) ([]age.Identity, error) {
@@ -142,7 +142,7 @@ func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (
 	}
 	missing, ok := errors.AsType[*ssh.PassphraseMissingError](err)
 	if !ok {
-		return nil, errors.New("malformed or unsupported private key: ed25519 and rsa keys of ssh are supported")
+		return nil, errors.New("malformed or unsupported private key: ssh keys must be ed25519 or rsa")
 	}
 	public := missing.PublicKey // OpenSSH's own format contains it
 	if public == nil {
@@ -302,7 +302,8 @@ func (ids *Identities) decryptAt(stored io.ReaderAt, size int64) (io.ReaderAt, i
 // explain returns the cause of an error of age.
 func (ids *Identities) explain(err error) error {
 	if noMatch, ok := errors.AsType[*age.NoIdentityMatchError](err); ok {
-		return fail.As(ErrNoIdentity, fmt.Errorf("stored object is encrypted, and the given identity does not match: tried %d, for %d recipients", len(ids.all), len(noMatch.StanzaTypes)))
+		return fail.As(ErrNoIdentity, fmt.Errorf("stored object is encrypted, and the given identity does not match (identities tried: "+
+			"%d, recipients: %d)", len(ids.all), len(noMatch.StanzaTypes)))
 	}
 	if own, ok := errors.AsType[*identityError](err); ok {
 		return own.err

@@ -219,7 +219,7 @@ func TestWrongPassphraseIsNotDamage(t *testing.T) {
 		}
 		ids := new(seal.Identities)
 		must(t, ids.AddFile(l.file, nil))
-		if _, err := with(t, stored, ids); err == nil || !strings.Contains(err.Error(), "no terminal to ask") {
+		if _, err := with(t, stored, ids); err == nil || !strings.Contains(err.Error(), "no terminal for the prompt") {
 			t.Errorf("%s, without a passphrase function: %v", kind, err)
 		}
 	}
@@ -264,7 +264,7 @@ func TestInvalidIdentities(t *testing.T) {
 		"an ssh key cut short":     {pairs["ssh-ed25519"].identity[:200], "private key"},
 		"some PEM":                 {"-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n", "private key"},
 		"armor cut short":          {encrypted(t, native.identity, "x", true)[:200], "armor"},
-		"far too long":             {strings.Repeat("#", 1<<20), "not a file of keys"},
+		"far too long":             {strings.Repeat("#", 1<<20), "too large for a key file"},
 		"old PEM without its .pub": {oldPEM(t, pairs["ssh-rsa"].key.(*rsa.PrivateKey)), "public key"},
 	} {
 		ids := new(seal.Identities)

@@ -21,7 +21,7 @@ var (
 	// ErrNoIdentity means that an object is encrypted, and that no given identity
 	// opens it. A damaged header can cause the same error; [Opened.Sum] shows
 	// the difference.
-	ErrNoIdentity = errors.New("no identity that opens it was given")
+	ErrNoIdentity = errors.New("no matching identity (private key) was given")
 )
 
 // maxWindow limits the memory for opening an object. Every zstd decoder should

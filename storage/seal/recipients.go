@@ -104,7 +104,7 @@ func parseRecipient(s string) (age.Recipient, string, error) {
 	case strings.HasPrefix(strings.ToUpper(s), "AGE-"), strings.HasPrefix(s, "-----BEGIN"):
 		return nil, "", errors.New("this is a secret identity, not a recipient")
 	case strings.ContainsAny(s, "\r\n"):
-		return nil, "", errors.New("a recipient has only one line")
+		return nil, "", errors.New("a recipient must be a single line")
 	case strings.HasPrefix(s, "age1pq1"):
 		recipient, err := age.ParseHybridRecipient(s)
 		if err != nil {
@@ -159,7 +159,7 @@ func readKeyFile(name string) ([]byte, error) {
 	defer f.Close()
 	content, err := io.ReadAll(io.LimitReader(f, maxKeyFile))
 	if err == nil && len(content) == maxKeyFile {
-		err = fmt.Errorf("%s is not a file of keys: it has %d KiB or more", name, maxKeyFile>>10)
+		err = fmt.Errorf("%s is too large for a key file: %d KiB or more", name, maxKeyFile>>10)
 	}
 	return textfile.Decode(content), err
 }

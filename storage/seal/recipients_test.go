@@ -121,7 +121,7 @@ func TestInvalidRecipientsFiles(t *testing.T) {
 		"":                         "no recipients",
 		"# later\n":                "no recipients",
 		native + "\n\nage1x\n":     "line 3: malformed",
-		strings.Repeat("#", 1<<20): "not a file of keys",
+		strings.Repeat("#", 1<<20): "too large for a key file",
 	} {
 		name := keyFile(t, content)
 		if err := new(seal.Recipients).AddFile(name); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), name) {

@@ -50,10 +50,10 @@ type Options struct {
 // Check returns an error for invalid options. Each one is wrong usage.
 func (o Options) Check() error {
 	if c := o.Format().Compression; !c.known() {
-		return fmt.Errorf("unknown compression %q: there are %s and %s", c, Zstd, None)
+		return fmt.Errorf("unknown compression %q: use %s or %s", c, Zstd, None)
 	}
 	if o.Level < 0 || o.Level > maxLevel {
-		return fmt.Errorf("compression level %d is not one of 1 to %d", o.Level, maxLevel)
+		return fmt.Errorf("compression level %d must be between 1 and %d", o.Level, maxLevel)
 	}
 	if o.Recipients != nil && o.Recipients.Len() == 0 {
 		return errors.New("encryption was asked for, but no recipient given")

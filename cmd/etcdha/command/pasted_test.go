@@ -28,11 +28,13 @@ func TestPastedText(t *testing.T) {
 		want           string
 	}{
 		{"a command line", "", usage, []string{"etcdha", "member", "status", "--password=hunter2\u00a0--hash"},
-			"word 4 of the command line contains a no-break space, as in text from a web page\nas before"},
+			"word 4 of the command line contains a no-break space, perhaps pasted from a web page\nas before"},
 		{"a dash", "", errors.New("failed"), []string{"etcdha", "\u2013-hash"},
-			"word 2 of the command line contains a long dash, as in text from a web page"},
-		{"a variable", "https://a:1,\u00a0https://b:1", usage, []string{"etcdha"}, "ETCDCTL_ENDPOINTS has a no-break space, as in text from a web page\nas before"},
-		{"a file", "", usage, []string{"etcdha", "--target=" + file}, file + " has a no-break space in line 3, as in text from a web page\nas before"},
+			"word 2 of the command line contains a long dash, perhaps pasted from a web page"},
+		{"a variable", "https://a:1,\u00a0https://b:1", usage, []string{"etcdha"},
+			"ETCDCTL_ENDPOINTS has a no-break space, perhaps pasted from a web page\nas before"},
+		{"a file", "", usage, []string{"etcdha", "--target=" + file},
+			file + " has a no-break space in line 3, perhaps pasted from a web page\nas before"},
 		{"a file of a command that fails for another reason", "", errors.New("failed"), []string{"etcdha", "--target", file}, ""},
 		{"a binary file with the bytes of a no-break space", "", usage, []string{"etcdha", archive}, "as before"},
 		{"nothing", "", usage, []string{"etcdha", "member", "status"}, "as before"},

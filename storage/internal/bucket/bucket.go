@@ -21,7 +21,8 @@ func CheckPrefix(kind, prefix string) error {
 	case len(prefix) > maxPrefix:
 		return fail.Usagef("the prefix in the %s URL has %d bytes, and at most %d are allowed", kind, len(prefix), maxPrefix)
 	case prefix != "" && storage.CheckKey(prefix) != nil:
-		return fail.WithHint(fail.Usagef("the prefix in the %s URL is invalid", kind), "its elements consist of A-Z a-z 0-9 . _ - and do not start with a dot")
+		return fail.WithHint(fail.Usagef("the prefix in the %s URL is invalid", kind),
+			"each part of the prefix may contain only A-Z a-z 0-9 . _ - and must not start with a dot")
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func (a Advice) Hint(err error) string {
 		return "the server's certificate is not trusted: " + a.Untrusted
 	}
 	if e, ok := errors.AsType[*net.DNSError](err); ok && e.IsNotFound {
-		return "DNS does not know the server: " + a.Unknown
+		return "cannot resolve the server's name in DNS: " + a.Unknown
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return "the server does not speak TLS: is the endpoint http:// ?"

@@ -17,7 +17,8 @@ const maxLock = 36500 * duration.Day
 
 // CAFile is the setting ca-file. The daemon and the chart know it by this name.
 func CAFile(field *string) Setting {
-	return Setting{Name: "ca-file", Usage: "PEM `FILE` of CAs to trust beside those of the system", Want: "a file name", Value: Text(field, IsLine)}
+	return Setting{Name: "ca-file", Usage: "PEM `FILE` of CAs to trust in addition to the system CAs", Want: "a file name",
+		Value: Text(field, IsLine)}
 }
 
 // Proxy is the setting proxy.
@@ -45,6 +46,6 @@ func Timeout(field *time.Duration) Setting {
 
 // RateLimit is the setting rate-limit, in bytes per second.
 func RateLimit(field *int64) Setting {
-	return Setting{Name: "rate-limit", Usage: "`BYTES` per second as the limit for uploads, such as 10MiB",
+	return Setting{Name: "rate-limit", Usage: "upload limit in `BYTES` per second, such as 10MiB",
 		Want: "a number of bytes such as 10MiB", Value: byteCount(field)}
 }
