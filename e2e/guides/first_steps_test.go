@@ -21,7 +21,8 @@ func TestFirstSteps(t *testing.T) {
 	s.prepare("export ETCDCTL_ENDPOINTS=unix://missing ETCDHA_STORE=missing TMPDIR=" + temporary)
 	s.toShown = []string{temporary, "/tmp"}
 	demo := s.starts("etcdha demo --keep")
-	s.prepare(strings.Join(regexp.MustCompile(`(?m)^ +export .*$`).FindAllString(demo.Log(), -1), "\n"))
+	s.prepare("export ETCDHA_ENDPOINTS=unix://missing ETCDHA_CACERT=missing ETCDHA_CLUSTER=production ETCDHA_SIGN_KEY=missing")
+	s.prepare(strings.Join(regexp.MustCompile(`(?m)^ +(unset|export) .*$`).FindAllString(demo.Log(), -1), "\n"))
 
 	s.repeats("etcdha status")
 	page := strings.TrimSpace(s.types("echo"))

@@ -33,7 +33,6 @@ type demoOptions struct {
 // Command returns etcdha demo.
 func Command() *cli.Command {
 	o := new(demoOptions)
-	run := cmdline.Action(runDemo, o)
 	return &cli.Command{
 		Name:      "demo",
 		Usage:     "run a demonstration on a throwaway cluster",
@@ -45,12 +44,7 @@ docs/first-steps.md is a tutorial for the cluster that --keep leaves running.`,
 			&cli.BoolFlag{Name: "keep", Destination: &o.keep, Usage: "leave the cluster running until interrupted, and print its variables"},
 			option.EtcdFlag(&o.etcd),
 		},
-		Action: func(c *cli.Context) error {
-			if c.Args().Present() {
-				return cmdline.Group(c)
-			}
-			return run(c)
-		},
+		Action: cmdline.Action(runDemo, o),
 	}
 }
 

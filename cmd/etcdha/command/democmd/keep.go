@@ -27,15 +27,15 @@ const followPause = time.Second
 // config is for the daemon and the commands of docs/first-steps.md. Its schedules are short enough to watch.
 const config = `server: {listen: "127.0.0.1:%d"}
 stores:
-  local: {url: backups}
+  local: {url: %q}
 clusters:
 - name: demo
   endpoints: [%s]
-  tls: {caFile: ca.crt, certFile: client.crt, keyFile: client.key}
+  tls: {caFile: %q, certFile: %q, keyFile: %q}
   stores: [local]
   encryption:
     recipients: [%s]
-    identityFiles: [backup.key]
+    identityFiles: [%q]
   keep: {last: 10}
   jobs:
     snapshot: {schedule: "@every 1m"}
@@ -44,8 +44,10 @@ clusters:
     health: {schedule: "@every 10s"}
 `
 
-// variables include the endpoints and the store, because values that the shell has for a real cluster would override the configuration.
+// variables first clear all settings of the shell, which could lead the tutorial to a real cluster. DEMO is among them because zsh
+// refuses an unset without names.
 const variables = `
+  unset DEMO $(env | cut -d= -f1 | sed -nE '/^ETCD(HA|CTL)_/p')
   export DEMO=%s
   export ETCDHA_CONFIG="$DEMO/etcdha.yaml" ETCDHA_STORE="$DEMO/backups"
   export ETCDCTL_CERT="$DEMO/client.crt" ETCDCTL_KEY="$DEMO/client.key"
@@ -86,11 +88,17 @@ func (d *demo) writeConfig(pagePort int) error {
 	if err != nil {
 		return err
 	}
-	content := fmt.Appendf(nil, config, pagePort, strings.Join(d.connection().Endpoints, ", "), key.Recipient())
+	dir, err := filepath.Abs(d.live.Dir) // cronjob manifest would resolve relative paths inside the pod
+	if err != nil {
+		return err
+	}
+	path := func(name string) string { return filepath.Join(dir, name) }
+	content := fmt.Appendf(nil, config, pagePort, path("backups"), strings.Join(d.connection().Endpoints, ", "),
+		path("ca.crt"), path("client.crt"), path("client.key"), key.Recipient(), path("backup.key"))
 	return errors.Join(
-		os.Mkdir(filepath.Join(d.live.Dir, "backups"), 0o700),
-		os.WriteFile(filepath.Join(d.live.Dir, "backup.key"), []byte(key.String()+"\n"), 0o600),
-		os.WriteFile(filepath.Join(d.live.Dir, "etcdha.yaml"), content, 0o600),
+		os.Mkdir(path("backups"), 0o700),
+		os.WriteFile(path("backup.key"), []byte(key.String()+"\n"), 0o600),
+		os.WriteFile(path("etcdha.yaml"), content, 0o600),
 	)
 }
 
