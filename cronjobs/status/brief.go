@@ -1,35 +1,38 @@
 package status
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
-// clauseEnd separates what has happened from its figures and consequences.
-var clauseEnd = regexp.MustCompile(`[:;.] |, and `)
-
-// firstClause returns the beginning of a message, which names the thing and what has happened to it.
-func firstClause(message string) string { return clauseEnd.Split(message, 2)[0] }
-
-// briefFindings has a sentence for each code of a finding whose first clause is long, or does not name the problem.
+// briefFindings has a sentence for each code of a finding whose text is too long for a headline.
 var briefFindings = map[string]string{
 	"alarm-corrupt":          "a CORRUPT alarm blocks writes",
 	"alarm-nospace":          "a NOSPACE alarm blocks writes",
 	"client-url-loopback":    "MEMBER advertises a loopback address",
 	"client-url-unresolved":  "the client URL of MEMBER does not resolve",
 	"client-url-unspecified": "MEMBER advertises an invalid client URL",
+	"clock-skew":             "the clocks of the members differ",
 	"db-near-quota":          "the db of MEMBER is near its quota",
 	"endpoint-stale":         "the configuration has outdated endpoints",
+	"ghost":                  "the removed member MEMBER still runs",
 	"hash-differs":           "the members have different data",
 	"histories-differ":       "the members have different histories",
+	"leader-unreachable":     "the leader is unreachable from here",
+	"lists-differ":           "MEMBER has another member list",
+	"member-behind":          "MEMBER lags behind the leader",
+	"member-cut-off":         "MEMBER cannot reach the leader",
+	"member-down":            "etcd member MEMBER is down",
 	"member-error":           "MEMBER reports an error",
 	"member-moved":           "the address of MEMBER has changed",
 	"never-started":          "a new member has never started",
 	"other-cluster":          "an endpoint belongs to another cluster",
+	"quorum-at-limit":        "the next failure will stop the cluster",
+	"quorum-lost":            "quorum is lost",
 	"quorum-not-seen":        tooFewSeen,
 	"settings-differ":        "the members have different settings",
 	"two-clusters":           "the endpoints belong to different clusters",
+	"version-old":            "a member runs an old version of etcd",
 	"version-skew":           "the versions of the members are too far apart",
+	"wrong-member":           "the client URL of MEMBER leads to another member",
+	"zone-quorum":            "the failure of one zone would stop the cluster",
 }
 
 const tooFewSeen = "too few members look healthy from here"
@@ -41,8 +44,18 @@ func (f Finding) brief() string {
 	if strings.HasPrefix(f.Code, "bug-") {
 		return "this version of etcd has a known bug"
 	}
-	return firstClause(f.Text)
+	return f.Text
 }
 
-// setBrief replaces the first clause as the brief form of the last reason.
+// briefOf prefers the member that is down to its consequence for the quorum.
+func (j *judgement) briefOf(f Finding) string {
+	for _, cause := range j.Findings {
+		if f.Code == "quorum-at-limit" && cause.Code == "member-down" {
+			return cause.brief()
+		}
+	}
+	return f.brief()
+}
+
+// setBrief replaces the summary as the brief form of the last reason.
 func (j *judgement) setBrief(sentence string) { j.reasons[len(j.reasons)-1].Brief = sentence }

@@ -60,6 +60,7 @@ func (j *judgement) daemons() {
 		hint := "to set up or update the daemon of another node, run on " + host + ": etcdha init --hosts HOST\n" +
 			"if another node already has a daemon, " + daemonLog
 		j.add(Warning, hint, "only %s has a working daemon: backups will stop if that host fails", host)
+		j.setBrief("only " + host + " has a working daemon")
 	}
 }
 
@@ -83,4 +84,5 @@ func (j *judgement) sameKeys() {
 	}
 	slices.Sort(groups)
 	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys of %s", strings.Join(groups, " differ from the keys of "))
+	j.setBrief("the daemons encrypt to different keys")
 }

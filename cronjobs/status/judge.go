@@ -118,7 +118,7 @@ func (j *judgement) add(l Level, hint, format string, args ...any) {
 func (j *judgement) addCaused(l Level, hint, cause, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	j.reasons = append(j.reasons, Reason{
-		Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Brief: firstClause(summary), Kind: format,
+		Level: l, Text: summary + after(": ", cause), Hint: hint, Summary: summary, Brief: summary, Kind: format,
 	})
 }
 
@@ -138,9 +138,11 @@ func (j *judgement) emergency() {
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {
 		j.add(Danger, hint, "%s has had no leader for %s, and its data are not saved yet", e.Member, since)
+		j.setBrief(e.Member + " has no leader")
 		return
 	}
 	j.add(Danger, hint, "%s has had no leader for %s; its data were saved as %s", e.Member, since, e.Backup)
+	j.setBrief(e.Member + " has no leader")
 }
 
 // saved says whether the data of the member on this host are safe while quorum is lost.
@@ -151,6 +153,7 @@ func (j *judgement) saved() {
 		j.add(Danger, daemonLog, "no emergency backup from %s is saved yet", e.Member)
 	default:
 		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
+		j.setBrief("an emergency backup was saved")
 	}
 }
 
@@ -187,11 +190,11 @@ func (j *judgement) members() {
 		case f.Code == "db-near-quota" && j.full(f.Member): // sizes adds a reason with level Danger
 		case f.Severity == "critical":
 			j.add(Danger, f.Remedy, "%s", f.Text)
-			j.setBrief(f.brief())
+			j.setBrief(j.briefOf(f))
 			j.setKind(f.Code)
 		case f.Severity == "warning":
 			j.add(Warning, f.Remedy, "%s", f.Text)
-			j.setBrief(f.brief())
+			j.setBrief(j.briefOf(f))
 		}
 	}
 	for _, m := range j.Members {
@@ -206,6 +209,7 @@ func (j *judgement) quorum() {
 	switch {
 	case !j.Quorum && !j.found("quorum-lost"):
 		j.add(Danger, j.Remedies.Quorum(), "quorum is lost: the cluster accepts no writes")
+		j.setBrief(briefFindings["quorum-lost"])
 	case j.torn(): // the cause
 	case j.Quorum && j.Margin < 0 && !j.found("quorum-"):
 		j.add(Warning, installer.AskElsewhere, "the cluster has quorum, but too few members appear healthy")
@@ -228,6 +232,7 @@ func (j *judgement) sizes() {
 		switch level := m.Fullness(); {
 		case level == Danger:
 			j.add(level, hint, "the db of %s uses %.0f %% of its quota: at 100 %% the cluster accepts no writes", m.label(), 100*m.share())
+			j.setBrief("the db of " + m.label() + " is almost full")
 		case level == Warning && !j.found("db-near-quota"):
 			j.add(level, hint, "the db of %s uses %.0f %% of its quota", m.label(), 100*m.share())
 		}
@@ -268,6 +273,7 @@ func (j *judgement) jobs() {
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)
+			j.setBrief(string(job.Name) + " is overdue")
 		}
 	}
 }

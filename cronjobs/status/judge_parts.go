@@ -48,6 +48,7 @@ func (j *judgement) age() {
 	switch {
 	case latest == nil && len(j.damaged()) > 0:
 		j.add(Danger, now, "no backup can be restored: all of them were found damaged")
+		j.setBrief("no backup can be restored")
 	case latest == nil && slices.ContainsFunc(j.Stores, func(s Store) bool { return s.Read.IsZero() }):
 		j.add(j.unread(), checkStore, "no backup was found in any readable store")
 	case latest == nil && j.overdue():
@@ -57,10 +58,13 @@ func (j *judgement) age() {
 	case j.Lost != nil: // lost reports it
 	case j.Unsaved() && j.Latest(Failed).Rung == Failed:
 		j.add(Danger, now, "the newest backup is damaged, and all intact backups belong to an earlier cluster")
+		j.setBrief("the newest backup is damaged")
 	case j.Unsaved():
 		j.add(Danger, now, "this cluster has no backup yet: all backups belong to an earlier cluster with the same name")
+		j.setBrief("this cluster has no backup yet")
 	case j.overdue():
 		j.add(Danger, now, "the backup is overdue: the newest one is %s old", Age(j.now.Sub(latest.Started)))
+		j.setBrief("the backup is overdue")
 	}
 }
 

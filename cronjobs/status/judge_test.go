@@ -264,3 +264,15 @@ func TestAges(t *testing.T) {
 		t.Errorf("%q, %q", past, future)
 	}
 }
+
+func TestBriefDoesNotDependOnTheText(t *testing.T) {
+	const reworded = "reworded: in two. Or three, and more"
+	for code, want := range map[string]string{"member-cut-off": "m1 cannot reach the leader", "unknown": reworded} {
+		c := status.Cluster{}
+		c.Observed, c.Quorum, c.Margin = statustest.Now, true, 1
+		c.Findings = []status.Finding{{Severity: "critical", Code: code, Member: "m1", Text: reworded}}
+		if got := status.Judge(c, statustest.Now).Reasons[0].Brief; got != want {
+			t.Errorf("%s: got %q, want %q", code, got, want)
+		}
+	}
+}

@@ -92,11 +92,13 @@ func (s *Store) SuspiciousHint(b *Backup) string {
 func (j *judgement) lost() {
 	if j.Lost != nil && j.InSight(j.now) && !j.torn() {
 		j.add(Danger, j.Remedies.Lost(), "%s", j.Lost)
+		j.setBrief("the cluster has lost its data")
 		return
 	}
 	for i := range j.Stores {
 		if b := j.Stores[i].Suspicious(); b != nil {
 			j.add(Warning, j.Stores[i].SuspiciousHint(b), "the newest backup in %s is suspicious and not used: %s %s", j.Stores[i].Name, b.ID, b.Suspicious)
+			j.setBrief("the newest backup is suspicious")
 		}
 	}
 }

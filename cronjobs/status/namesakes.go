@@ -30,6 +30,7 @@ func (j *judgement) namesakes() {
 	for i := range j.Stores {
 		if s := &j.Stores[i]; len(s.Namesakes) > 0 {
 			j.add(Warning, NamesakeHint, "%s", s.NamesakeText(s.Namesakes[0]))
+			j.setBrief("another cluster saves backups under this name")
 		}
 	}
 }

@@ -34,6 +34,7 @@ func (j *judgement) restore() {
 	switch {
 	case j.KeyErr != "":
 		j.add(Danger, KeyHint, "this host cannot verify or restore any backup: %s", j.KeyErr)
+		j.setBrief("this host cannot verify or restore any backup")
 	case r.Unknown:
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 	case r.Asks && j.hasNamesake(): // that has its own reason
@@ -68,6 +69,7 @@ func (j *judgement) recoveryKey() {
 		}
 	case !slices.Contains(j.Keys.Recipients, key):
 		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")
+		j.setBrief("the recovery key is not a recipient")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
 			"the recovery key cannot decrypt the newest backup, %s in the store %s", b.ID, j.Restore.Store)
