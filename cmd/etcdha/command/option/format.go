@@ -29,6 +29,8 @@ const (
 	SVG    Format = "svg"    // only of commands that draw
 )
 
+var writeOutAliases = []string{"w", "o", "output"}
+
 // Flag returns --write-out with the forms that most commands have.
 func (f *Format) Flag() cli.Flag {
 	return f.FlagOf("`FORM` of the output: simple, table, json, yaml", Simple, Table, JSON, YAML)
@@ -41,7 +43,7 @@ func (f *Format) FlagOf(usage string, forms ...Format) *cli.StringFlag {
 		names = append(names, string(form))
 	}
 	return &cli.StringFlag{
-		Name: "write-out", Aliases: []string{"w", "o", "output"}, Destination: (*string)(f), Value: names[0],
+		Name: "write-out", Aliases: writeOutAliases, Destination: (*string)(f), Value: names[0],
 		Action: checkForm(names), Usage: usage, EnvVars: cmdline.Env("write-out"),
 	}
 }
@@ -59,7 +61,7 @@ func checkForm(names []string) func(*cli.Context, string) error {
 
 // UnusedWriteOutFlag accepts --write-out without effect, as etcdctl does.
 func UnusedWriteOutFlag() cli.Flag {
-	return &cli.StringFlag{Name: "write-out", Aliases: []string{"w"}, Hidden: true}
+	return &cli.StringFlag{Name: "write-out", Aliases: writeOutAliases, Hidden: true}
 }
 
 // ForPeople reports whether the output is for people, not for programs.

@@ -11,7 +11,7 @@ import (
 
 // ResultFlag returns --write-out for a command that calls [Format.PrintResult]. The flag has no variable: scripts that set
 // ETCDCTL_WRITE_OUT for other commands rely on the text of these.
-func (f *Format) ResultFlag() cli.Flag {
+func (f *Format) ResultFlag() *cli.StringFlag {
 	flag := f.FlagOf("`FORM` of the output: simple, json, yaml", Simple, Table, JSON, YAML)
 	check := flag.Action
 	flag.Value, flag.EnvVars = "", nil

@@ -100,7 +100,7 @@ func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *prog
 		printHosts(c, v)
 		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
 	}
-	printEndpoint(c, endpoint)
+	o.result.reportEndpoint(c, endpoint)
 	if p.hadWork {
 		printRemains(c, v)
 	} else if len(v.Tasks())+len(v.LeftOut()) == 0 && v.Services().AreComplete() && endpoint.IsFine() {
@@ -110,12 +110,22 @@ func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *prog
 		if task.NeedsStore {
 			task.Command += o.store.Repeat(c)
 		}
-		console.PrintThen(c.Stdout, task.Why+":", option.AddTypedFlags(c, task.Command))
+		o.result.reportTask(c, task.Why, option.AddTypedFlags(c, task.Command))
 	}
 }
 
-func printEndpoint(c *cmdline.Call, e recovery.Endpoint) {
+// reportTask prints a command that the user has to run, and adds it to the result.
+func (r *result) reportTask(c *cmdline.Call, why, command string) {
+	r.Tasks = append(r.Tasks, taskResult{Text: why, Command: command})
+	for line := range strings.SplitSeq(why+":", "\n") {
+		console.Printf(c.Stdout, "\n%s", line)
+	}
+	console.PrintNext(c.Stdout, "%s", command)
+}
+
+func (r *result) reportEndpoint(c *cmdline.Call, e recovery.Endpoint) {
 	if e.State != recovery.NoEndpoint {
+		r.Endpoint = &endpointResult{Address: e.Address, Serves: e.IsFine(), Detail: e.String()}
 		console.Printf(c.Stdout, "%s\n", e.String())
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
-	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -32,7 +31,7 @@ func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p
 		line += " " + text.Quote(name)
 	}
 	if line != "" {
-		console.PrintThen(p.call.Stdout, "Kubernetes still has the Nodes of lost hosts. If they are gone for good:", "kubectl delete node"+line)
+		p.result.reportTask(p.call, "Kubernetes still has the Nodes of lost hosts. If they are gone for good", "kubectl delete node"+line)
 	}
 }
 
@@ -42,20 +41,20 @@ const startService = "systemctl enable --now etcdha"
 func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		console.PrintThen(c.Stdout, "The etcdha service is stopped on "+namesOf(s.Stopped)+". Run there:", startService)
+		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". Run there", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
 	case len(installed) > 0:
 		_, where := chooseHost(installed, isHere)
-		console.PrintThen(c.Stdout, "The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where+":",
+		o.result.reportTask(c, "The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where,
 			"etcdha init"+hostsFlag(s.Missing))
 	default:
 		i, where := chooseHost(s.Missing, isHere)
-		console.Printf(c.Stdout,
-			"\nThe etcdha service is missing on these hosts. Backups, capture and alerts have stopped, unless it runs elsewhere.")
+		why := "The etcdha service is missing on these hosts. Backups, capture and alerts have stopped, unless it runs elsewhere.\n" +
+			"Run " + where + ", with the recovery key and the credentials of the store"
 		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
-		console.PrintThen(c.Stdout, "Run "+where+", with the recovery key and the credentials of the store:", o.initLine(c, v.Backup)+start)
+		o.result.reportTask(c, why, o.initLine(c, v.Backup)+start)
 	}
 }
 

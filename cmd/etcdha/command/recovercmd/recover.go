@@ -255,7 +255,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
 	}
-	printEndpoint(c, hosts.Endpoint(ctx))
+	o.result.reportEndpoint(c, hosts.Endpoint(ctx))
 	if !o.hasStore() {
 		err := fail.Usagef("a backup store is needed to check recovery from the loss of all disks")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")

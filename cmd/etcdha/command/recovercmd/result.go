@@ -1,6 +1,7 @@
 package recovercmd
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -12,13 +13,29 @@ import (
 // result is the JSON output of recover.
 type result struct {
 	option.Outcome
-	Diagnosis string       `json:"diagnosis,omitempty"`
-	Plan      []stepResult `json:"plan"` // the last one that was shown
+	Diagnosis string       `json:"diagnosis,omitempty"` // before the first step
+	State     string       `json:"state,omitempty"`     // after the last step
+	Plan      []stepResult `json:"plan"`                // the last one that was shown
 	Steps     []doneStep   `json:"steps"`
 	Obstacles []string     `json:"obstacles,omitempty"` // that a dry run finds in a cluster that serves
 	LossAfter *moment      `json:"lossAfter,omitempty"`
 	OldData   []string     `json:"oldData,omitempty"` // as HOST:PATH
 	Undo      string       `json:"undo,omitempty"`    // the backup of the cluster that a rollback has replaced
+
+	Endpoint *endpointResult `json:"endpoint,omitempty"`
+	Tasks    []taskResult    `json:"tasks,omitempty"`
+}
+
+type endpointResult struct {
+	Address string `json:"address,omitempty"`
+	Serves  bool   `json:"serves"`
+	Detail  string `json:"detail"`
+}
+
+// taskResult is work that is left to the user.
+type taskResult struct {
+	Text    string `json:"text"`
+	Command string `json:"command"`
 }
 
 type stepResult struct {
@@ -52,7 +69,7 @@ func newStepResult(step *recovery.Step) stepResult {
 }
 
 func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
-	r.Diagnosis, r.Plan = v.Diagnosis(), r.Plan[:0]
+	r.Diagnosis, r.Plan = cmp.Or(r.Diagnosis, v.Diagnosis()), r.Plan[:0]
 	for _, step := range plan.Steps {
 		r.Plan = append(r.Plan, newStepResult(step))
 	}
@@ -63,7 +80,7 @@ func (r *result) setPlan(v *recovery.View, plan *recovery.Plan) {
 
 // setEnd records the state of the hosts after the last step.
 func (r *result) setEnd(v *recovery.View, hadWork bool) {
-	r.Diagnosis = v.Diagnosis()
+	r.State = v.Diagnosis()
 	if hadWork {
 		r.LossAfter, r.OldData = (*moment)(v.Loss()), v.OldData()
 	}

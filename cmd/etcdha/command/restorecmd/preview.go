@@ -86,7 +86,8 @@ func previewRestore(ctx context.Context, c *cmdline.Call, o *restoreOptions, src
 	if len(p.Back) == 0 && len(p.Gone) == 0 {
 		return fail.Usagef("--preview: no Kubernetes objects found below %s", prefix)
 	}
-	o.result = restoreResult{Snapshot: src.Name, Revision: back.Report.CurrentRevision(), Preview: newPreviewResult(p)}
+	o.result.setContent(src, back.Report)
+	o.result.Preview = newPreviewResult(p)
 	printPreview(c.Stdout, src, back.Report, p, name, o.without.found)
 	warnOfOwnEtcd(c, back.Report.StorageVersion)
 	return nil

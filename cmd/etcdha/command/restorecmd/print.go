@@ -45,7 +45,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	if src.Backup != nil && !src.Backup.Trusted() {
 		console.Printf(w, "  %s it %s\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), src.Backup.Suspicious)
 	}
-	if old := filepath.Join(dataDirOf(o), "member."+o.SetAside); option.IsDir(old) {
+	if old := oldDataOf(o); old != "" {
 		console.Printf(w, "  old data   %s\n", old)
 	}
 	if src.Replayed != nil {
@@ -68,6 +68,14 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 
 // dataDirOf returns the data directory of a new member.
 func dataDirOf(o restore.Options) string { return cmp.Or(o.DataDir, o.Name+".etcd") }
+
+// oldDataOf returns the directory that a restore has set aside, or "".
+func oldDataOf(o restore.Options) string {
+	if old := filepath.Join(dataDirOf(o), "member."+o.SetAside); option.IsDir(old) {
+		return old
+	}
+	return ""
+}
 
 // printIdentity warns if no other host can join the member, or if an earlier cluster may
 // have the same ids.

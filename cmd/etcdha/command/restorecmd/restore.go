@@ -169,7 +169,8 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 		err = withHostSetAside(err, dataDirOf(o.member))
 		return withoutKey(option.WithWAL(ctx, src, fmt.Errorf("restore %s: %w", src.Name, err)))
 	}
-	o.result = restoreResult{Snapshot: src.Name, Revision: result.Report.CurrentRevision(), Member: newRestoredMember(o.member, result)}
+	o.result.setContent(src, result.Report)
+	o.result.Member, o.result.OldData = newRestoredMember(o.member, result), oldDataOf(o.member)
 	if notRaised && !warned && result.Report.Values.HasKubernetes() {
 		c.Log.Warn(notRaisedText)
 	}
@@ -208,7 +209,7 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	if err := cmp.Or(ctx.Err(), o.server().Check(storage)); err != nil {
 		return err
 	}
-	o.result = restoreResult{Snapshot: src.Name, Revision: revision}
+	o.result.setSource(src, revision)
 	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDirOf(o.member))
 	printUnknownVersion(c.Stdout, o.server(), storage)
 	return nil

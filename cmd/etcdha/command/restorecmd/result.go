@@ -11,7 +11,9 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/restore/preview"
+	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
@@ -22,6 +24,33 @@ type restoreResult struct {
 	Revision int64           `json:"revision,omitempty"` // before a bump
 	Member   *restoredMember `json:"member,omitempty"`
 	Preview  *previewResult  `json:"preview,omitempty"`
+	OldData  string          `json:"oldData,omitempty"`
+
+	Emergency   bool     `json:"emergency,omitempty"`
+	Missing     string   `json:"missing,omitempty"` // the revisions that a partial backup lacks
+	Suspicious  string   `json:"suspicious,omitempty"`
+	Alarms      []string `json:"alarms,omitempty"`
+	DowngradeTo string   `json:"downgradeTo,omitempty"`
+}
+
+// setSource records what is known without reading the db.
+func (r *restoreResult) setSource(src *source.Source, revision int64) {
+	*r = restoreResult{Snapshot: src.Name, Revision: revision}
+	if b := src.Backup; b != nil {
+		r.Emergency, r.Missing = b.Kind == snapshot.KindEmergency, b.Missing
+		if !b.Trusted() {
+			r.Suspicious = b.Suspicious
+		}
+	}
+}
+
+// setContent records the source, and what the restored cluster inherits from its db.
+func (r *restoreResult) setContent(src *source.Source, db *dbfile.Report) {
+	r.setSource(src, db.CurrentRevision())
+	r.DowngradeTo = db.DowngradeTo
+	for _, a := range db.Alarms {
+		r.Alarms = append(r.Alarms, a.Type.String())
+	}
 }
 
 type restoredMember struct {

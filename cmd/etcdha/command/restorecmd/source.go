@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -68,11 +69,16 @@ func withHostSetAside(err error, dataDir string) error {
 	if !errors.Is(err, datadir.ErrHasMember) {
 		return err
 	}
-	if own := etcdflags.OfHost("/"); own.IsManaged() || !isSameDir(dataDir, own.DataDir()) {
+	own := etcdflags.OfHost("/")
+	if own.IsManaged() || !isSameDir(dataDir, own.DataDir()) {
 		return err
 	}
-	return fail.ReplaceHint(err, "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"+
-		"to restore anyway, first stop etcd and rename its data: etcdha host set-aside")
+	hint := "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"
+	if datadir.InUse(datadir.In(dataDir).DB) { // host set-aside does not check the quorum
+		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
+		hint += "to see whether stopping this member costs quorum: etcdha member what-if --lose " + name + "\n"
+	}
+	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and rename its data: etcdha host set-aside", hint)
 }
 
 // checkDirs refuses data directories from which this restore cannot be made.

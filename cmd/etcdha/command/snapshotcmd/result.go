@@ -5,8 +5,11 @@ import (
 	"context"
 	"slices"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -21,6 +24,20 @@ type saveResult struct {
 	Size       int64           `json:"size,omitempty"` // bytes before compression
 	Suspicious string          `json:"suspicious,omitempty"`
 	Checks     snapshot.Checks `json:"checks,omitempty"`
+}
+
+// formatFlag only warns of an unknown form, because released versions accept any form.
+func (o *saveOptions) formatFlag() cli.Flag {
+	flag := o.format.ResultFlag()
+	check := flag.Action
+	flag.Action = func(c *cli.Context, form string) error {
+		if check(c, form) != nil {
+			cmdline.NewLog(c).Warn("ignoring an unknown output form", "form", form,
+				"hint", "use -w json or -w yaml; to write a file: etcdha snapshot save "+text.Quote(form))
+		}
+		return nil
+	}
+	return flag
 }
 
 func saveWithResult(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
@@ -43,6 +60,7 @@ func (r *saveResult) add(saved *snapshot.Saved, file string) {
 		}
 		r.ID, r.Suspicious = stored.Backup.ID, cmp.Or(r.Suspicious, stored.Backup.Suspicious)
 		r.Stores = append(r.Stores, stored.Catalog.Store.String())
+		r.Checks = append(snapshot.Checks{stored.Check}, r.Checks...)
 	}
 }
 

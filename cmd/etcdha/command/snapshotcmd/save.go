@@ -86,7 +86,7 @@ snapshot goes to stdout after it is verified; if verification fails, nothing is 
 				Usage: "data `DIRECTORY` of the member on this host (default: the directory that the running etcd uses)"},
 			option.WithFilesFlag(&o.files),
 			option.SpoolFlag(&o.spoolDir),
-			o.format.ResultFlag(),
+			o.formatFlag(),
 		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the backup; may be repeated"), o.etcd.Flags()),
 		Action: cmdline.Action(saveWithResult, o),
 	}

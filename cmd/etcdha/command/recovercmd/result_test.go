@@ -1,0 +1,25 @@
+package recovercmd
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+func TestResultHasTheWorkThatIsLeft(t *testing.T) {
+	var r result
+	var screen strings.Builder
+	c := new(cmdline.Call)
+	c.Stdout = &screen
+	r.reportEndpoint(c, recovery.Endpoint{State: recovery.EndpointDown, Address: "api:6443", Reason: "refused"})
+	r.reportTask(c, "No service.\nRun here", "etcdha init")
+	printed, err := json.Marshal(r)
+	expect.NoError(t, err)
+	expect.Contains(t, screen.String(), "No service.\nRun here:\nnext  etcdha init\n")
+	expect.Contains(t, string(printed), `"endpoint":{"address":"api:6443","serves":false,`, "refused",
+		`"tasks":[{"text":"No service.\nRun here","command":"etcdha init"}]`)
+}
