@@ -42,6 +42,8 @@ func TestTerminalWrapsOnlyProse(t *testing.T) {
 	}
 	members := onTerminal(t, e2etest.With([]string{"member", "status"}, cluster.Flags()...)...)
 	expect.Contains(t, members, "TERM  APPLIED  LAG  ALARMS\n", " NAME --peer-urls=URL --wait 10m\n")
+	add := e2etest.With([]string{"member", "add", "m2", "--peer-urls=https://127.0.0.1:1", "--dry-run"}, cluster.Flags()...)
+	expect.Contains(t, onTerminal(t, add...), "\n     healthy before  1 of 1, can lose 0\n")
 }
 
 func TestTerminalWrapsHelpAndErrors(t *testing.T) {

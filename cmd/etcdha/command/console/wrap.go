@@ -8,7 +8,7 @@ import (
 )
 
 // minTextWidth is the number of columns that an indent leaves for the text.
-const minTextWidth = 30
+const minTextWidth = 20
 
 const colourPattern = `\x1b\[\d+m`
 

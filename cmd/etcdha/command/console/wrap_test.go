@@ -16,6 +16,7 @@ func TestWrappedLinesHang(t *testing.T) {
 		{"  \x1b[32mok  \x1b[0m  digest    the stream has the SHA-256 that", "                  the member sent"},
 		{"\x1b[33mwarning:\x1b[0m this store is nearly full, and has", "         12.5 MiB left"},
 		{"  2. 成员成员成员成员成员成员成员成员成员成员 is", "     down"},
+		{"  warn  backup-rehearsed  no backup was ever", "                          rehearsed"},
 		{"hint: if its host is gone:", "      etcdha member replace m2 NEW --peer-urls=URL,", "      or wait"},
 		{"On a control-plane node, etcdha connects as the", "apiserver does. Type yes: "},
 	} {

@@ -261,10 +261,10 @@ func (s *setup) hasRecoveryKey(f *config.File) bool {
 func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
 		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is called. To be alerted, "+
-			"give a job\nthe URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
+			"give a job the URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
 	}
 	if s.hasRecoveryKey(f) {
-		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here.\n"+
+		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here. "+
 			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
 	}
 }

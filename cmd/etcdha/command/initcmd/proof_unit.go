@@ -39,7 +39,7 @@ Type=oneshot
 Restart=no
 RemainAfterExit=no
 ExecStart=
-ExecStart=-%s init --step %s --config %s --log-level warn --log-format text
+ExecStart=-%s init --step %s --config %s --log-level warn --log-format json
 ExecStartPost=
 ExecStop=
 ExecStopPost=
@@ -114,7 +114,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	}
 	log, _ := textfile.Read(stderr) // both are missing if the unit has not started
 	result, _ := textfile.Read(stdout)
-	fmt.Fprint(console.Verbatim(s.Stderr), string(log))
+	relayLog(ctx, s.Call, string(log))
 	o := new(outcome)
 	if err == nil && json.Unmarshal(result, o) != nil {
 		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
@@ -18,9 +19,16 @@ import (
 func (ch *memberChange) printSteps(w io.Writer, o *membership.Observation, plan []membership.Planned) {
 	fmt.Fprintf(w, "%s\n\n", paintSummary(w, o))
 	lines := planLines(o, plan)
-	fmt.Fprintln(console.Verbatim(w), console.Paint(w, console.Faint, lines[0]))
+	isTooWide := console.IsTerminal(w) && slices.ContainsFunc(lines, func(line string) bool { return text.Width(line) > console.Width(w) })
+	if !isTooWide {
+		fmt.Fprintln(console.Verbatim(w), console.Paint(w, console.Faint, lines[0]))
+	}
 	for i, p := range plan {
-		fmt.Fprintln(console.Verbatim(w), lines[i+1])
+		if isTooWide {
+			printNarrowStep(w, o, i+1, p)
+		} else {
+			fmt.Fprintln(console.Verbatim(w), lines[i+1])
+		}
 		if err := p.Refused(); err != nil && i > 0 && ch.forceUnsafe == "" {
 			console.Printf(w, "     %s  %v\n", console.Paint(w, console.Red, "REFUSED"), err)
 		}
@@ -32,6 +40,14 @@ func (ch *memberChange) printWarnings(w io.Writer, warnings []string) {
 	for _, warning := range warnings {
 		console.Printf(w, "     %s  %s\n", console.Paint(w, console.Yellow, "warn"), option.AddTypedFlags(ch.Call, warning))
 	}
+}
+
+// printNarrowStep prints the cells of a step below each other.
+func printNarrowStep(w io.Writer, o *membership.Observation, number int, p membership.Planned) {
+	console.Printf(w, "  %d  %s\n", number, stepText(o, p.Step))
+	fmt.Fprintf(w, "     healthy before  %s\n", healthy(p.Before))
+	fmt.Fprintf(w, "     during          %s\n", canLose(p.During))
+	fmt.Fprintf(w, "     healthy after   %s\n", healthy(p.After))
 }
 
 // planLines returns a header and a line for each step, in columns.
