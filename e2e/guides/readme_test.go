@@ -5,11 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/manual"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
 func TestReadme_long(t *testing.T) {
@@ -42,10 +45,42 @@ func TestEveryLineOfTheReadmeIsRun(t *testing.T) {
 	}
 }
 
+// figuresIn returns the first group of each match in a file of the repository. It fails the test if nothing matches.
+func figuresIn(t *testing.T, file, pattern string) (figures []string) {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join("../..", file))
+	expect.NoError(t, err)
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(string(content), -1) {
+		figures = append(figures, match[1])
+	}
+	if len(figures) == 0 {
+		t.Fatalf("nothing in %s matches %s", file, pattern)
+	}
+	return figures
+}
+
 func TestTimesInTheReadmeWereMeasured(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
-	expect.NoError(t, err)
-	measured, err := os.ReadFile("../../docs/performance.md")
-	expect.NoError(t, err)
-	expect.Contains(t, string(measured), regexp.MustCompile(`[\d.]+ (s|GiB)\b`).FindAllString(string(readme), -1)...)
+	for _, pattern := range []string{`([\d.]+ s)\b`, `([\d.]+ GiB)`} {
+		measured := figuresIn(t, "docs/performance.md", pattern)
+		for _, figure := range figuresIn(t, "README.md", pattern) {
+			if !slices.Contains(measured, figure) {
+				t.Errorf("docs/performance.md lacks %s", figure)
+			}
+		}
+	}
+}
+
+func TestReadmeHasTheDefaultsOfInit(t *testing.T) {
+	for claim, setting := range map[string]string{
+		`about (\d+) seconds with a bucket`: `captureInterval: (\d+)s`,
+		`of the last (\d+) days`:            `moments: (\d+)d`,
+	} {
+		got, want := figuresIn(t, "README.md", claim), figuresIn(t, "cmd/etcdha/command/initcmd/config.yaml.tmpl", setting)
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: the README has %s, but init writes %s", claim, got, want)
+		}
+	}
+	if claim := figuresIn(t, "README.md", `(a second with a directory)`); changelog.DefaultInterval > time.Second {
+		t.Errorf("the README claims %q, but the interval is %s", claim, changelog.DefaultInterval)
+	}
 }
