@@ -68,8 +68,8 @@ func Read(path string, o Options) (*File, error) {
 	}
 	data, err := o.ReadConfig(path)
 	if err != nil {
-		return nil,
-			Errors{{File: path, What: "cannot read the file: " + reason(err), Fix: "check --config and the permissions of the file"}}
+		const fix = "check --config or ETCDHA_CONFIG, and the permissions of the file"
+		return nil, Errors{{File: path, What: "cannot read the file: " + reason(err), Fix: fix}}
 	}
 	return read(path, data, o)
 }

@@ -78,7 +78,7 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		}
 		// After an unknown flag, arg may be the value of that flag.
 		if len(a.rest) == 0 && sure && len(at.Subcommands) > 0 && at.ArgsUsage == "" {
-			return a, cmdline.UnknownCommand(app, strings.Join(append([]string{app.Name}, a.path...), " "), at.Subcommands, arg)
+			return a, a.unknownCommand(app, at, arg)
 		}
 		a.rest = append(a.rest, arg)
 	}
@@ -89,6 +89,23 @@ func takeApart(app *cli.App, args []string) (arguments, error) {
 		a.help = at
 	}
 	return a, nil
+}
+
+// unknownCommand explains a word that is not a subcommand. In "--once -o json", the cause is that --once has consumed -o.
+func (a arguments) unknownCommand(app *cli.App, at *cli.Command, word string) error {
+	path := strings.Join(append([]string{app.Name}, a.path...), " ")
+	flags := cmdline.FlagsBelow(at)
+	isFlag := func(value string) bool { return strings.HasPrefix(value, "-") && flags[strings.TrimLeft(value, "-")] }
+	for _, name := range slices.Sorted(maps.Keys(a.given)) {
+		if slices.ContainsFunc(a.given[name], isFlag) {
+			return missingValue(path, name)
+		}
+	}
+	return cmdline.UnknownCommand(app, path, at.Subcommands, word)
+}
+
+func missingValue(command, flag string) error {
+	return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(flag)), "%s --help", command)
 }
 
 // checkFlags refuses an unknown flag, and a flag without its value. The parser would take an argument as that value.
@@ -106,7 +123,7 @@ func (a arguments) checkFlags() error {
 		}
 	}
 	if own[a.lacksValue] {
-		return fail.WithHint(fail.Usagef("%s needs a value", cmdline.Dashed(a.lacksValue)), "%s --help", a.command.HelpName)
+		return missingValue(a.command.HelpName, a.lacksValue)
 	}
 	return nil
 }
@@ -130,6 +147,9 @@ func limitArgs(action cli.ActionFunc) cli.ActionFunc {
 		isPlace := strings.Contains(c.Args().First(), "/") || option.IsDir(c.Args().First())
 		if isPlace && cmdline.FlagsBelow(c.Command)["store"] {
 			hint = "to name a store, use --store URL"
+		}
+		if c.IsSet("schedule") {
+			hint = "put a schedule in quotes, such as --schedule '0 * * * *'"
 		}
 		return fail.WithHint(fail.Usagef("%s takes no argument", name), "%s", hint)
 	}

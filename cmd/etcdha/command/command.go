@@ -107,7 +107,9 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	return app.RunContext(ctx, append([]string{args[0]}, line.inOrder()...))
 }
 
-func newApp(version string) *cli.App {
+func newApp(version string) *cli.App { return newAppWith(version, commands()) }
+
+func newAppWith(version string, commands []*cli.Command) *cli.App {
 	if version == "" {
 		version = buildVersion()
 	}
@@ -129,7 +131,7 @@ etcdha audit`,
 		ErrWriter:                 os.Stderr,
 		ExitErrHandler:            func(*cli.Context, error) {}, // main decides
 		Action:                    cmdline.Group,
-		Commands:                  commands(),
+		Commands:                  commands,
 	}
 	option.AddSettings(app)
 	cmdline.Walk(app.Commands, func(c *cli.Command) {

@@ -45,6 +45,7 @@ func TestMistypedFlags(t *testing.T) {
 		"restore f.db --drill":                    "unknown flag --drill; etcdha restore --help",
 		"snapshot --store s":                      "etcdha snapshot needs a command",
 		"snapshot save f.db --store":              "--store needs a value",
+		"daemon --once -o json":                   "--once needs a value",
 		"restore salvage /var/lib/etcd -o new.db": "to write a file, use --out FILE",
 	} {
 		if got := refusal(t, line, runNothing(t, strings.Fields("etcdha "+line))); !strings.Contains(got, want) {
@@ -53,9 +54,20 @@ func TestMistypedFlags(t *testing.T) {
 	}
 }
 
+// withoutActions returns an app that cannot change this host if a check is missing. Only the excepted commands keep their actions.
+func withoutActions(except []string) *cli.App {
+	all := commands()
+	eachPath(all, nil, func(path []string, c *cli.Command) {
+		if !slices.Contains(except, strings.Join(path, " ")) {
+			c.Action = func(*cli.Context) error { return errors.New("the command would have run") }
+		}
+	})
+	return newAppWith("", all)
+}
+
 func TestEveryCommandRefusesAStrayArgument(t *testing.T) {
 	rounds.FullOnly(t)
-	// Each of these checks every argument of its list.
+	// Each of these checks every argument of its list itself, so it gets a dry run.
 	lists := []string{"restore", "snapshot restore", "restore salvage", "host stop", "host start", "host restart"}
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		line := strings.Join(path, " ")
@@ -70,7 +82,7 @@ func TestEveryCommandRefusesAStrayArgument(t *testing.T) {
 			want = `unknown command "stray"`
 		}
 		for _, stray := range []string{" stray", " -- stray"} {
-			app := newApp("")
+			app := withoutActions(lists)
 			app.Writer, app.ErrWriter = io.Discard, io.Discard
 			if got := refusal(t, line, runApp(t.Context(), app, strings.Fields("etcdha "+line+stray))); !strings.Contains(got, want) {
 				t.Errorf("%s%s: got %q, want %q", line, stray, got, want)
@@ -110,5 +122,12 @@ func TestHelpHidesOldSpellings(t *testing.T) {
 		if help := run(t, "help "+page); !strings.Contains(help, flags.shown) || strings.Contains(help, flags.old) {
 			t.Errorf("want %s without %s:\n%s", flags.shown, flags.old, help)
 		}
+	}
+}
+
+func TestUnquotedSchedule(t *testing.T) {
+	const line = "etcdha cronjob manifest --schedule 0 * * * *"
+	if got := refusal(t, line, runApp(t.Context(), withoutActions(nil), strings.Fields(line))); !strings.Contains(got, "in quotes") {
+		t.Errorf("got %q, want a hint about quotes", got)
 	}
 }
