@@ -105,7 +105,7 @@ func zone(name string, field **time.Location) key {
 		}
 		loc, err := time.LoadLocation(v.text)
 		switch {
-		case v.text == time.Local.String():
+		case v.text == "Local": // not time.Local.String, which is "UTC" in a container
 			r.wrong(v, "the Local time zone can differ from host to host", "use the name of the zone, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
