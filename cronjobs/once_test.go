@@ -321,8 +321,8 @@ func TestOnceBesideADaemon(t *testing.T) {
 		n := w.node("job", named("c", w.job(jobname.Prune, "0 * * * *")))
 		begin := time.Now()
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
-		if err == nil || err.Error() != "run prune of cluster c: a is active: the active daemon runs this job itself" ||
-			fail.Hint(err) != "beside it, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
+		isRefused := err != nil && err.Error() == "run prune of cluster c: a is active: the active daemon runs this job itself"
+		if !isRefused || fail.Hint(err) != "beside it, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
 			t.Errorf("Once: %v, hint %q, after %s", err, fail.Hint(err), time.Since(begin))
 		}
 		b.give("b/once")

@@ -173,7 +173,8 @@ func TestNobodyIsCorruptBeforeTheComparison(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := o.AlarmFinding(o.Alarms[0])
-	if o.State().Count().Able != 3 || o.Outlived(o.Alarms[0]) || !strings.Contains(f.Text, "must be compared to find the corrupt") || f.Remedy != "etcdha member status --hash" {
+	advisesHashes := strings.Contains(f.Text, "must be compared to find the corrupt") && f.Remedy == "etcdha member status --hash"
+	if o.State().Count().Able != 3 || o.Outlived(o.Alarms[0]) || !advisesHashes {
 		t.Errorf("%s; %s", o.State().Count(), inLine(f))
 	}
 }

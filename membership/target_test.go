@@ -40,20 +40,26 @@ members:
 
 func TestTargetsThatNoClusterCanBe(t *testing.T) {
 	const m1 = "- {name: m1, peerURLs: [https://h1:2380]}\n"
-	for text, want := range map[string]string{
-		"":                     "target: no voter",
-		"members:\n":           "target: no voter",
-		"members:\n" + m1 + m1: "target: two members are named m1",
-		"members:\n" + m1 + "- {name: m2, peerURLs: [https://h2:2380, https://h1:2380]}":                                                 "target: peer URL https://h1:2380 of member m2 is also used by m1",
-		"members:\n" + m1 + "- {name: m2, peerURLs: []}":                                                                                 "target: member m2 has no peer URLs",
-		"members:\n" + m1 + "- {peerURLs: [https://h2:2380]}":                                                                            `target: invalid member name "": the name must be usable in --initial-cluster (name=URL,name=URL)`,
-		"members:\n" + m1 + `- {name: "a\nb", peerURLs: [https://h2:2380]}`:                                                              `target: invalid member name "a\nb": the name must be usable in --initial-cluster (name=URL,name=URL)`,
-		"members:\n- {name: m1, peerURLs: [https://h1:2380], learner: true}":                                                             "target: no voter",
-		"members:\n" + m1 + "- {name: a, peerURLs: [https://a:1], learner: true}\n- {name: b, peerURLs: [https://b:1], learner: true}\n": "target: 2 learners, but etcd allows only one",
-		"members:\n- {name: m1, peerURL: https://h1:2380}":                                                                               `read target: error unmarshaling JSON: while decoding JSON: json: unknown field "peerURL"`,
-		"members:\n- {name: m1, name: m2, peerURLs: [https://h1:2380]}":                                                                  "read target: ",
-		"member: [": "read target: ",
+	for _, c := range []struct{ text, want string }{
+		{"", "target: no voter"},
+		{"members:\n", "target: no voter"},
+		{"members:\n" + m1 + m1, "target: two members are named m1"},
+		{"members:\n" + m1 + "- {name: m2, peerURLs: [https://h2:2380, https://h1:2380]}",
+			"target: peer URL https://h1:2380 of member m2 is also used by m1"},
+		{"members:\n" + m1 + "- {name: m2, peerURLs: []}", "target: member m2 has no peer URLs"},
+		{"members:\n" + m1 + "- {peerURLs: [https://h2:2380]}",
+			`target: invalid member name "": the name must be usable in --initial-cluster (name=URL,name=URL)`},
+		{"members:\n" + m1 + `- {name: "a\nb", peerURLs: [https://h2:2380]}`,
+			`target: invalid member name "a\nb": the name must be usable in --initial-cluster (name=URL,name=URL)`},
+		{"members:\n- {name: m1, peerURLs: [https://h1:2380], learner: true}", "target: no voter"},
+		{"members:\n" + m1 + "- {name: a, peerURLs: [https://a:1], learner: true}\n- {name: b, peerURLs: [https://b:1], learner: true}\n",
+			"target: 2 learners, but etcd allows only one"},
+		{"members:\n- {name: m1, peerURL: https://h1:2380}",
+			`read target: error unmarshaling JSON: while decoding JSON: json: unknown field "peerURL"`},
+		{"members:\n- {name: m1, name: m2, peerURLs: [https://h1:2380]}", "read target: "},
+		{"member: [", "read target: "},
 	} {
+		text, want := c.text, c.want
 		_, err := membership.ParseTarget([]byte(text))
 		if !errors.Is(err, fail.ErrUsage) || err.Error() != want && (want != "read target: " || !strings.HasPrefix(err.Error(), want)) {
 			t.Errorf("%s\nerror %v\nwant  %s", text, err, want)

@@ -259,7 +259,8 @@ func TestMissingDiskIsNamed(t *testing.T) {
 	link := filepath.Join(root, "disk")
 	must(os.Symlink(filepath.Join(root, "not-mounted", "etcd"), link))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(filepath.Join(link, "data"), oneMember))
-	if err == nil || !strings.Contains(err.Error(), "directory "+link+" does not exist and cannot be made") || !strings.Contains(fail.Hint(err), "create the directory") {
+	if err == nil || !strings.Contains(err.Error(),
+		"directory "+link+" does not exist and cannot be made") || !strings.Contains(fail.Hint(err), "create the directory") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -95,8 +95,9 @@ func TestStoreHangsDuringSave(t *testing.T) {
 	for i := range 3 { // the first worker makes the call that hangs; the others are as after a reload
 		slot := w.slot()
 		summary, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, nil))
-		if err == nil || kindOf(err) != status.KindStore || !strings.Contains(err.Error(), "store hung: ") || strings.Contains(err.Error(), "store sound") ||
-			!strings.Contains(err.Error(), "it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
+		namesOnlyHung := err != nil && strings.Contains(err.Error(), "store hung: ") && !strings.Contains(err.Error(), "store sound")
+		isExplained := namesOnlyHung && strings.Contains(err.Error(), "it has been hanging since ") && strings.Contains(fail.Hint(err), "mount")
+		if !isExplained || kindOf(err) != status.KindStore {
 			t.Errorf("slot %d: %v (hint %q)", i, err, fail.Hint(err))
 		}
 		if !strings.Contains(summary, "in sound,") {
@@ -146,7 +147,8 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 		cancel()
 	}()
 	summary, err := w.worker().Do(ctx, runOf(jobname.Snapshot, w.slot(), nil))
-	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "store hung: store unavailable: it has been hanging since ") || strings.Contains(err.Error(), "store sound") {
+	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(),
+		"store hung: store unavailable: it has been hanging since ") || strings.Contains(err.Error(), "store sound") {
 		t.Errorf("%v", err)
 	}
 	if !strings.Contains(summary, "in sound,") {

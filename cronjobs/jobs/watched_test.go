@@ -145,8 +145,9 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 			}
 			return string(data), err
 		})
-		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || err == nil ||
-			!strings.Contains(err.Error(), "store hung: store unavailable: it has been hanging since "+began.UTC().Format(time.RFC3339)) {
+		hanging := "store hung: store unavailable: it has been hanging since " + began.UTC().Format(time.RFC3339)
+		isReported := err != nil && strings.Contains(err.Error(), hanging)
+		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || !isReported {
 			t.Errorf("%d tries, %q: %v", tries, summary, err)
 		}
 		if took := time.Since(began); took != silentFor {
@@ -192,7 +193,8 @@ func TestStoreIsMountedAgain(t *testing.T) {
 				if n := tries.Load(); n < 5 || n > 14 {
 					t.Errorf("%d attempts in a week", n)
 				}
-				if err := look(); err == nil || !strings.Contains(err.Error(), "it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
+				if err := look(); err == nil || !strings.Contains(err.Error(),
+					"it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
 					t.Errorf("%v (hint %q)", err, fail.Hint(err))
 				}
 				anew.Store(true)

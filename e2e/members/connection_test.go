@@ -23,7 +23,8 @@ func TestAPIServerBehindProxy(t *testing.T) {
 		t.Fatal(err)
 	}
 	out := e2etest.MustEtcdha(t, "apiserver", "show", "--file", manifest)
-	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out, ": the endpoint is a proxy") {
+	if !strings.Contains(out, proxy+"  ok") || !strings.Contains(out, "members   unknown") || !strings.Contains(out,
+		": the endpoint is a proxy") {
 		t.Errorf("shown:\n%s", out)
 	}
 	_, stderr, code := e2etest.Etcdha(t, "apiserver", "rewire", "--from-members", "--file", manifest)

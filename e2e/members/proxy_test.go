@@ -21,8 +21,8 @@ func TestThroughProxy(t *testing.T) {
 				continue
 			}
 			stdout, stderr, code := e2etest.Etcdha(t, e2etest.With(strings.Fields(command), "--endpoints="+proxy)...)
-			if code != 1 || stdout != "" || !strings.Contains(stderr, proxy+": the endpoint is a proxy") || !strings.Contains(stderr,
-				"\nhint: pass the client URLs of the members") {
+			e2etest.ExpectAll(t, stderr, proxy+": the endpoint is a proxy", "\nhint: pass the client URLs of the members")
+			if code != 1 || stdout != "" {
 				t.Errorf("etcdha %s: exit %d\n%s%s", command, code, stdout, stderr)
 			}
 		}

@@ -47,8 +47,9 @@ func TestRestoreToAMinute(t *testing.T) {
 	c.Renew(t, start.Add(300*time.Second))
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", store)...)
 	stdout, stderr, code := e2etest.Etcdha(t, "snapshot", "log", "--since", start.Format(time.RFC3339), store, "--endpoints=http://127.0.0.1:1")
-	if !regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`).MatchString(stdout) || code != 0 || strings.Contains(stdout, "lost") ||
-		!strings.Contains(stderr, "the list has a gap: no backup contains the changes in this period") {
+	e2etest.ExpectAll(t, stderr, "the list has a gap: no backup contains the changes in this period")
+	inOrder := regexp.MustCompile(`(?s)created +namespaces/web.*deleted +namespaces/shop.*created +namespaces/later`)
+	if !inOrder.MatchString(stdout) || code != 0 || strings.Contains(stdout, "lost") {
 		t.Errorf("exit %d of the log over two backups:\n%s%s", code, stdout, stderr)
 	}
 
