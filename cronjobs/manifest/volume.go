@@ -24,7 +24,7 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 	switch len(directories) {
 	case 0:
 		return nil, fail.WithHint(fail.Usagef("a volume needs a store that is a directory"),
-			"add a store such as /var/backups/etcd: the pods mount the volume there")
+			"add a store such as /var/backups/etcd: the pods mount the volume there\nto use no configuration file, pass --schedule")
 	case 1:
 		return map[string]any{directories[0].Name: source}, nil
 	}

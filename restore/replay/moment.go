@@ -119,6 +119,9 @@ func (m *Moment) replay(ctx context.Context, d *db) (State, error) {
 			return each(s)
 		})
 	}, m.Revision)
+	if m.Progress != nil && done < total {
+		m.Progress(total, total) // the moment may come before the end of the counted segments
+	}
 	if err == nil && d.state.Revision < m.Revision {
 		err = hole(d.state.Revision+1, m.Revision)
 	}

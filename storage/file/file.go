@@ -73,7 +73,11 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 		return nil, unavailable(err)
 	}
 	if create {
-		if err := makeRoot(dir); err != nil {
+		err := makeRoot(dir)
+		if errors.Is(err, syscall.EACCES) {
+			return nil, fail.ReplaceHint(unavailable(err), "choose another directory, or create it as root: install -d -m 700 -o USER DIRECTORY")
+		}
+		if err != nil {
 			return nil, openError(err)
 		}
 	}

@@ -152,7 +152,12 @@ type input struct {
 
 func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	file, text, err := readWithoutSecrets(o.config)
-	return input{file: file, text: text}, err
+	in := input{file: file, text: text}
+	if err == nil && file.Path == option.DefaultConfig {
+		in.warnings = []string{"# These objects replace the service of " + file.Path + ". Once they work, run on each node:",
+			"#   systemctl disable --now etcdha"}
+	}
+	return in, err
 }
 
 // readFlags also chooses the default Secret of a bucket. That Secret is optional, because the nodes may have a role in a cloud.
