@@ -92,7 +92,7 @@ func TestOnceWithClockAhead(t *testing.T) {
 			}
 			said := ""
 			for line := range strings.Lines(w.log.String()) {
-				if strings.Contains(line, "waits") {
+				if strings.Contains(line, "delaying the job") {
 					said += strings.TrimSpace(line)
 				}
 			}

@@ -189,10 +189,14 @@ func TestStepsUnderACorruptAlarm(t *testing.T) {
 	}{
 		{"the wrong leader is replaced", "m1\nm2 leader differs\nm3 blamed", membership.Replace("m2", "m4", []string{url(4)}), "", "m1 m3 m4"},
 		{"whom the alarm names is not removed", "m1\nm2 leader differs\nm3 blamed", membership.Remove("m3"), "remove m3: ", "m1 m2 m3"},
-		{"two that differ: nobody is removed", "m1 leader\nm2 corrupt", membership.Remove("m2"), "remove m2: a CORRUPT alarm is on, and no majority", "m1 m2"},
-		{"also where another one is down", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m2"), "remove m2: a CORRUPT alarm is on", "m1 m2 m3"},
-		{"nor is who could decide", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m3"), "remove m3: a CORRUPT alarm is on", "m1 m2 m3"},
-		{"nor is anybody filled with what may be wrong", "m1 leader\nm2 corrupt", membership.Add("m4", []string{url(4)}, true), "add m4: a CORRUPT alarm is on", "m1 m2"},
+		{"two that differ: nobody is removed", "m1 leader\nm2 corrupt", membership.Remove("m2"),
+			"remove m2: cannot identify the correct data: a CORRUPT alarm is on, and no majority", "m1 m2"},
+		{"also where another one is down", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m2"),
+			"remove m2: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2 m3"},
+		{"nor is who could decide", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m3"),
+			"remove m3: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2 m3"},
+		{"nor is anybody filled with what may be wrong", "m1 leader\nm2 corrupt", membership.Add("m4", []string{url(4)}, true),
+			"add m4: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)

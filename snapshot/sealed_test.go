@@ -90,7 +90,7 @@ func TestUnsupportedSealingIsRefusedAtOnce(t *testing.T) {
 	for text, options := range map[string]seal.Options{
 		"no recipient":                {Recipients: new(seal.Recipients)},
 		"unknown compression":         {Compression: "gzip"},
-		"compression level 23 is not": {Level: 23},
+		"compression level 23 must be": {Level: 23},
 	} {
 		member := newSource(t, newKubernetes(t))
 		s := newSaving(t, member, "file and store")
