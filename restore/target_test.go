@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -105,22 +104,21 @@ func TestRunningEtcd(t *testing.T) {
 	}
 }
 
-// The command in the hint works unchanged.
+// The option in the hint works.
 func TestHintMakesRoomForRestore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	first := mustRestore(t, newSnapshot(t), options(dir, oneMember))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(dir, oneMember))
-	_, command, found := strings.Cut(fail.Hint(err), ": ")
-	if !found || !strings.HasPrefix(command, "mv ") {
+	if !strings.Contains(fail.Hint(err), "--set-aside") {
 		t.Fatalf("hint %q", fail.Hint(err))
 	}
-	words := strings.Fields(command)
-	must(exec.Command(words[0], words[1:]...).Run())
-	second := mustRestore(t, newSnapshot(t), options(dir, oneMember))
+	o := options(dir, oneMember)
+	o.SetAside = "old"
+	second := mustRestore(t, newSnapshot(t), o)
 	if first.MemberID != second.MemberID {
 		t.Errorf("members %x and %x", first.MemberID, second.MemberID)
 	}
-	moved := words[len(words)-1]
+	moved := filepath.Join(dir, "member.old")
 	if got := names(moved); !slices.Contains(got, "snap/db") {
 		t.Errorf("%s holds %q", moved, got)
 	}

@@ -88,8 +88,8 @@ func wantFetched(t testing.TB, c *snapshot.Catalog, b *snapshot.Backup, want []b
 // instead.
 func TestUnsupportedSealingIsRefusedAtOnce(t *testing.T) {
 	for text, options := range map[string]seal.Options{
-		"no recipient":                {Recipients: new(seal.Recipients)},
-		"unknown compression":         {Compression: "gzip"},
+		"no recipient":                 {Recipients: new(seal.Recipients)},
+		"unknown compression":          {Compression: "gzip"},
 		"compression level 23 must be": {Level: 23},
 	} {
 		member := newSource(t, newKubernetes(t))

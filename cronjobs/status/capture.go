@@ -148,7 +148,7 @@ func (j *judgement) captures() {
 			j.addCaused(Warning, hint, v.Err, "the capture in the store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 		}
 		if v.Damage != "" {
-			j.addCaused(Warning, "to check whether a moment can be restored: etcdha snapshot verify now (or --at TIME)", v.Damage,
+			j.addCaused(Warning, "to check whether a moment can be restored: etcdha snapshot verify --at TIME", v.Damage,
 				"changes in the store %s are damaged", v.Store)
 		}
 		if v.Log.Err != "" {

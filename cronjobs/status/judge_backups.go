@@ -144,7 +144,7 @@ func (j *judgement) disproved() bool {
 // due adds a warning if a job has proven no backup for two slots.
 func (j *judgement) due(job *Job) {
 	verified, rehearsed := j.proven()
-	done, last := "verified again", verified
+	done, last := "re-verified", verified
 	if job.Name == jobname.Rehearse {
 		done, last = "rehearsed", rehearsed
 	}
@@ -153,7 +153,7 @@ func (j *judgement) due(job *Job) {
 	case last.IsZero():
 		j.add(Warning, j.byHand(job.Name), "no backup was ever %s", done)
 	default:
-		j.add(Warning, j.byHand(job.Name), "no backup was %s for %s", done, Age(j.now.Sub(last)))
+		j.add(Warning, j.byHand(job.Name), "no backup has been %s in the last %s", done, Age(j.now.Sub(last)))
 	}
 }
 

@@ -32,7 +32,7 @@ func (l *Lost) String() string {
 //
 // Deprecated: use [Remedies.Lost], which names the command that brings the data back.
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
-	"each store\nif not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
+	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
 // FindLost compares the members with stores that were read before them, so that no backup is newer than what was seen of
 // the members. The stores must omit the backups that snapshot.Catalog.Whose gives to other clusters. It returns nil if a newer backup

@@ -237,7 +237,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	if _, err := os.Stat(fresh); err == nil {
 		t.Errorf("%s was made from an empty store", fresh)
 	}
-	c.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, fmt.Sprintf("only the standby, at revision %d", last))
+	c.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, fmt.Sprintf("restore the standby at revision %d", last))
 	c.ExpectFailure(2, []string{"restore", "follow", "--data-dir", site}, "is the standby of cluster log, not of default")
 	standbyHas(t, site, last)
 

@@ -81,13 +81,13 @@ func TestWhyAConnectionFails(t *testing.T) {
 		{"TLS to a server without it", https(plain), trusting, "the connection was closed during the TLS handshake",
 			"use http:// in the endpoint"},
 		{"TLS to something else", "https://" + answering(t, "SSH-2.0-OpenSSH_9.9\n"), trusting, "the server does not speak TLS", "use http:// in the endpoint"},
-		{"another address", certified("elsewhere", forElsewhere), trusting, "the server's certificate is not valid for this host",
+		{"another address", certified("elsewhere", forElsewhere), trusting, "the server's certificate is not for this host",
 			"a host name or address that the certificate names"},
-		{"an address, not a name", certified("name", forName), trusting, "the server's certificate is not valid for this host",
+		{"an address, not a name", certified("name", forName), trusting, "the server's certificate is not for this host",
 			"a host name or address that the certificate names"},
-		{"another name", localhost(certified("other-name", forName)), trusting, "the server's certificate is not valid for this host",
+		{"another name", localhost(certified("other-name", forName)), trusting, "the server's certificate is not for this host",
 			"a host name or address that the certificate names"},
-		{"a name, not an address", localhost(strict), good, "the server's certificate is not valid for this host",
+		{"a name, not an address", localhost(strict), good, "the server's certificate is not for this host",
 			"a host name or address that the certificate names"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

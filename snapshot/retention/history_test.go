@@ -155,7 +155,7 @@ func TestHistories(t *testing.T) {
 	// Each reason has to occur often enough.
 	for _, reason := range []string{
 		"last", "hourly", "daily", "weekly", "monthly", "yearly", "within", "held", "locked:", "dated", "not",
-		"newest of", "newest verified again", "newest rehearsed", "emergency:", "another", "outside",
+		"newest of", "newest verified again", "newest rehearsed", "emergency:", "a backup with the same id", "outside",
 		"emergency;", "failed its verification:", "failed its verification;", "failed its rehearsal:", "failed its rehearsal;",
 		"newest of its lineage that", "newest verified again that", "newest rehearsed that",
 	} {

@@ -34,10 +34,10 @@ func answer(status int, body string) http.HandlerFunc {
 // Nothing but Azure counts as a store, least of all as an empty one. No error has the SAS.
 func TestResponsesThatAreNotFromAzure(t *testing.T) {
 	for want, handler := range map[string]http.HandlerFunc{
-		"it is a web page":      answer(http.StatusOK, "<html>Please log in</html>"),
-		"without an error code": answer(http.StatusNotFound, "not found"),
-		"it is not a listing":   answer(http.StatusOK, `<EnumerationResults ContainerName="others"><Blobs/></EnumerationResults>`),
-		"did not set":           answer(http.StatusNotModified, ""),
+		"it is a web page":    answer(http.StatusOK, "<html>Please log in</html>"),
+		"an Azure error code": answer(http.StatusNotFound, "not found"),
+		"it is not a listing": answer(http.StatusOK, `<EnumerationResults ContainerName="others"><Blobs/></EnumerationResults>`),
+		"did not set":         answer(http.StatusNotModified, ""),
 		"it redirects to /login;": func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/login?"+r.URL.RawQuery, http.StatusFound)
 		},

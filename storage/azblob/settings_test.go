@@ -117,7 +117,7 @@ func TestUnusableVariables(t *testing.T) {
 // Neither a managed identity nor another method takes the place of missing credentials.
 func TestNoCredentials(t *testing.T) {
 	_, err := azblob.Open("azblob://backups?account=ours&auth=sas", nil)
-	fails(t, err, storage.ErrUnavailable, "set AZURE_STORAGE_SAS_TOKEN; or")
+	fails(t, err, storage.ErrUnavailable, "set AZURE_STORAGE_SAS_TOKEN. ")
 	setenv(t)
 	_, err = azblob.Open("azblob://backups?account=ours", nil)
 	fails(t, err, storage.ErrUnavailable, "auth=managed to use this host's identity")

@@ -57,7 +57,7 @@ var Situations = []Situation{
 		})
 		c.Jobs = slices.DeleteFunc(c.Jobs, func(j status.Job) bool { return j.Name == jobname.Verify || j.Name == jobname.Rehearse })
 	}},
-	{"rehearsal overdue", status.Warning, "no backup was rehearsed for 7 days", func(c *status.Cluster) {
+	{"rehearsal overdue", status.Warning, "rehearsed in the last 7 days", func(c *status.Cluster) {
 		eachBackup(c, func(b *status.Backup) {
 			if b.Rung == status.Rehearsed && Now.Sub(b.Started) < 7*day {
 				b.Rung, b.Rehearsed, b.Rehearsal = status.Verified, time.Time{}, nil
@@ -131,7 +131,7 @@ var Situations = []Situation{
 		c.Findings = []status.Finding{{Severity: "critical", Code: "other-cluster", Text: "https://10.0.0.13:2379 is of another cluster, 8d1e2f3a4b5c6d7e",
 			Remedy: "a member that began a cluster of its own has to be replaced"}}
 	}},
-	{"data lost", status.Danger, "the cluster has lost its data: m1 has revision 812, and backup", func(c *status.Cluster) {
+	{"data lost", status.Danger, "the cluster has lost its data: m1 has revision 812, but backup", func(c *status.Cluster) {
 		newest := c.Latest(status.Listed)
 		c.Members, c.Margin, c.Revision = Members(1), 0, 812
 		c.Lost = &status.Lost{Members: "m1", Revision: 812, Backup: newest.ID, Store: "s3", Had: newest.Revision}

@@ -61,7 +61,7 @@ func TestOnlyTheHostsOfTheDefaultFileGetItsSettings(t *testing.T) {
 			equal(t, name+": "+n.Name+" has read the stores once", len(s.ran(n, "+store")) == 1, isOwn)
 			equal(t, name+": "+n.Name+" has the login", len(s.ran(n, "+login")) > 0, isOwn)
 			if !isOwn {
-				expect.Contains(t, v.Hosts[i].BackupErr, "give --config config.yaml")
+				expect.Contains(t, v.Hosts[i].BackupErr, "pass --config config.yaml")
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 	write(t, "both", other.content+first.content)
 	before := filesHere(t)
 
-	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "not open", "both": "one key"} {
+	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "cannot decrypt", "both": "one key"} {
 		_, err = runInit(t, "--endpoints="+endpoint, "--store=backups", "--cluster=shop", "--recovery-key="+file)
 		expect.Contains(t, err, "this cluster has keys already", want)
 	}
