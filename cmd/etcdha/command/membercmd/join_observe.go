@@ -58,13 +58,14 @@ func (j *joiner) findData(ctx context.Context, seen *host.Seen) error {
 	return nil
 }
 
-// observe looks at the cluster to which the data belong. If that has no quorum, or one member, an etcd may have bootstrapped it on an empty disk:
-// then another cluster with a quorum counts.
+// observe looks at the cluster to which the data belong. If that has no quorum, or one member, an etcd may have bootstrapped it on an
+// empty disk: then another cluster with a quorum counts.
 func (j *joiner) observe(ctx context.Context) (*membership.Observation, error) {
 	owner, _ := j.service.Files().Owner() // zero without data
 	j.members.ID = owner.Cluster
 	o, err := j.members.Observe(ctx)
-	if owner.Cluster == 0 || err == nil && o.HasQuorum && len(o.Listed()) > 1 {
+	isEstablished := err == nil && o.HasQuorum && len(o.Listed()) > 1
+	if owner.Cluster == 0 || isEstablished {
 		return o, err
 	}
 	j.members.ID = 0
