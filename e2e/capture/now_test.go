@@ -46,7 +46,7 @@ func TestAFork_long(t *testing.T) {
 	}
 	c.Kill()
 	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "verify", "--rev", fmt.Sprint(shared)),
-		"several lineages contain that moment", "first): --cluster default/"+fork)
+		"several lineages have that moment", "first): --cluster default/"+fork)
 
 	// The restore is undone. The old lineage is the newest one again, and a segment that is deleted comes back.
 	c.Process.Kill()

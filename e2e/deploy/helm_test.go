@@ -242,7 +242,8 @@ func TestNotes_long(t *testing.T) {
 			t.Errorf("%s: no commands", name)
 		}
 		for line := range strings.Lines(commands) {
-			if !strings.Contains(notes, "  "+line) {
+			namesDirectory := strings.HasPrefix(line, "# Create the Secrets from") // Helm gets only the text of the file
+			if !namesDirectory && !strings.Contains(notes, "  "+line) {
 				t.Errorf("%s: the notes do not have %q:\n%s", name, line, notes)
 			}
 		}
