@@ -99,7 +99,7 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 	return err
 }
 
-// findServers returns the apiservers of --apiserver, or those that the Kubernetes API knows.
+// findServers returns the apiservers of --apiserver, or else the apiservers that Kubernetes lists.
 func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) ([]loadbalancer.Server, error) {
 	var servers []loadbalancer.Server
 	for _, typed := range cmdline.SplitLists(o.servers.Value()...) {

@@ -15,7 +15,7 @@ type result struct {
 	option.Outcome
 	Diagnosis string       `json:"diagnosis,omitempty"` // before the first step
 	State     string       `json:"state,omitempty"`     // after the last step
-	Plan      []stepResult `json:"plan"`                // the last one that was shown
+	Plan      []stepResult `json:"plan"`                // the plan that was shown last
 	Steps     []doneStep   `json:"steps"`
 	Obstacles []string     `json:"obstacles,omitempty"` // that a dry run finds in a cluster that serves
 	LossAfter *moment      `json:"lossAfter,omitempty"`
