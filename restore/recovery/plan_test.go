@@ -167,7 +167,7 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{"empty", unread, 0, "read the changes after backup backup: 503: repeat the command;"},
 		{"empty", unread, 650, "503: repeat the command;"},
 		{"whole off, empty, empty", unread, 0, "The changes in the store may be newer, and could not be read: 503."},
-		{"empty", suspicious, 0, "backup later has no keys: choose a moment from --rev 500 (the backup) to --rev 700"},
+		{"empty", suspicious, 0, "backup later has no keys: choose a moment from --rev 500 .the backup. to --rev 700"},
 		{"empty", suspicious, 650, "etcdha restore check backup --rev 650"},
 		{"whole off, empty, empty", whole, 550, "--rev has no effect.*etcdha restore salvaged.db "},
 		{"whole off, empty, empty", whole, 0, "The store has newer data than m1"},
