@@ -70,7 +70,7 @@ func TestPreview(t *testing.T) {
 			"shop 1", "Nodes that do not exist any more come back: retired",
 			"customresourcedefinitions.apiextensions.k8s.io/rings.example.com", "blocks reading and changing rings.example.com",
 			"validatingwebhookconfigurations.admissionregistration.k8s.io/policy", "Service shop/hook", "blocks changes of pods",
-			"before: by shop/data after the restore, and by shop/other now",
+			"before: claimed by shop/data after the restore, and by shop/other now",
 		},
 	} {
 		for _, want := range wants {
