@@ -28,7 +28,8 @@ func (e Encryption) KeyFiles() []string {
 	return slices.Concat(e.RecipientsFiles, e.IdentityFiles, e.VerifyKeyFiles, []string{e.SignKeyFile})
 }
 
-func (e Encryption) encrypts() bool { return len(e.Recipients)+len(e.RecipientsFiles) > 0 }
+// Encrypts reports whether new backups are encrypted.
+func (e Encryption) Encrypts() bool { return len(e.Recipients)+len(e.RecipientsFiles) > 0 }
 
 func (e *Encryption) shape() *shape {
 	return &shape{"encryption", []key{

@@ -130,7 +130,7 @@ func (r *reader) checkCluster(c *Cluster) {
 	case c.Password != "" && !user.given():
 		r.wrong(r.at(&c.Password), "the password has no user", "set user beside it")
 	}
-	if len(c.WithFiles) > 0 && !c.Encryption.encrypts() {
+	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
 		r.wrong(r.at(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
 			"set encryption.recipients, or remove the key")
 	}

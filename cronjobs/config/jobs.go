@@ -137,7 +137,7 @@ func (r *reader) checkJobs(c *Cluster, own *mapping, jobs section) {
 					"add a retention policy, such as keep: {last: 3, daily: 14}, or set the schedule to off")
 			}
 		case jobname.Verify, jobname.Rehearse:
-			if c.Encryption.encrypts() && len(c.Encryption.IdentityFiles) == 0 {
+			if c.Encryption.Encrypts() && len(c.Encryption.IdentityFiles) == 0 {
 				r.fail(e.line, e.path+": the job cannot decrypt backups without a private key",
 					"set encryption.identityFiles, or set the schedule to off")
 			}

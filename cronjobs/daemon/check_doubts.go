@@ -23,7 +23,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	if !isHeard(f, c) {
 		t.warn("alerts", "%v: %s", errUnheard, fail.Hint(errUnheard))
 	}
-	encrypted := len(c.Encryption.Recipients)+len(c.Encryption.RecipientsFiles) > 0
+	encrypted := c.Encryption.Encrypts()
 	remote := slices.ContainsFunc(c.Stores, func(s config.Store) bool { return !s.IsDirectory() })
 	onlyForeign := c.Has(jobname.VerifyForeign) && !c.Has(jobname.Snapshot)
 	switch {

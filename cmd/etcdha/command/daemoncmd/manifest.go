@@ -162,7 +162,11 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 
 // readFlags also chooses the default Secret of a bucket. That Secret is optional, because the nodes may have a role in a cloud.
 func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
-	file, text, err := o.kubeadm.config(c, o.objects.Claim != "" || o.objects.NFS != "")
+	hasVolume := o.objects.Claim != "" || o.objects.NFS != ""
+	file, text, err := o.kubeadm.config(c, hasVolume)
+	if err == nil && !hasVolume {
+		err = o.kubeadm.checkEncryption(o.config)
+	}
 	if err != nil {
 		return input{}, err
 	}

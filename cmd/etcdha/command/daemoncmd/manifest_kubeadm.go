@@ -124,6 +124,19 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 	return nil
 }
 
+// checkEncryption refuses unencrypted backups in a store that this host's configuration encrypts. One such backup would expose
+// every Secret. The flags need no configuration, so a file that cannot be read is not an error.
+func (o *kubeadmOptions) checkEncryption(configPath string) error {
+	if o.seal.Encrypts() {
+		return nil
+	}
+	if file, _, err := readWithoutSecrets(configPath); err == nil && o.store.IsEncryptedBy(file) {
+		return fail.WithHint(fail.Usagef("the CronJob would save unencrypted backups, but %s encrypts this store", file.Path),
+			"add --encrypt-to RECIPIENT, or use that file instead of flags: etcdha cronjob manifest --image IMAGE")
+	}
+	return nil
+}
+
 func readRecipients(name string) ([]string, error) {
 	content, err := textfile.Read(name)
 	if err != nil {

@@ -56,7 +56,7 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0
 	f.LacksSignKey = len(b.VerifyKeys) > 0 && o.seal.SignKey == ""
 	if cluster := o.store.Settings.Cluster; cluster != nil {
-		f.ConfigEncrypts = len(cluster.Encryption.Recipients)+len(cluster.Encryption.RecipientsFiles) > 0
+		f.ConfigEncrypts = cluster.Encryption.Encrypts()
 		if f.WithFiles, err = absolute(cluster.WithFiles); err != nil {
 			return err
 		}
