@@ -51,8 +51,7 @@ INSTALL := systemctl=systemd curl fish ip=iproute2 man=man-db rpm ssh-keygen=ope
 # that may run on another host or in a container gets these flags. .ci/run sets them for everything.
 static := CGO_ENABLED=0 GOFLAGS='-trimpath -gcflags=all=-dwarf=false $(GOFLAGS)'
 
-# For compilers, checkers and unit tests, which end soon: with more memory, they need a tenth less time. No test of the
-# binary inherits this.
+# For compilers, checkers and unit tests, which end soon: with more memory, they need a tenth less time.
 hurry := GOGC=400
 
 Q   := $(if $(V),,@)
@@ -198,29 +197,25 @@ test-kubernetes: static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
 	$(Q)e2e/packages.sh $(LAB)
 	$(Q)$(static) $(compile) ./e2e/controlplane
 	$(say) test './e2e/controlplane'
-	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons TestCauses|TestAudit)
-
-NODE_QUEUES := TestRandomLives|TestUpgrade TestPowerCutsOfThreeNodes|TestCertificatesAndNewHosts \
-  TestRewiring|TestOneNode \
-  TestRandomDisasters|TestRecoverAnExternalEtcd|TestHostsJoinByOneLine|TestKubespray \
-  TestFromOneNodeToThreeAndBack|TestRunbookOfAnExternalEtcd|TestStackedToExternalAndBack|TestEtcd34
-
-# Needs root. Six stories at a time keep two cores busy; with eight, apiservers starve. Never from the cache: go does not see what
-# the nodes read.
-.PHONY: test-nodes
-test-nodes: story-programs
-	$(Q)$(static) $(compile) ./e2e/nodes
-	$(say) test './e2e/nodes'
-	$(Q)$(call queues,-timeout 50m -count=1 ./e2e/nodes,$(NODE_QUEUES))
+	$(Q)$(call queues,-timeout 60m ./e2e/controlplane,TestThreeDaemons|TestRestoredTwice TestCauses|TestAudit)
 
 # A pattern that selects stories, such as TestOneNode.
 STORY := .
 
+# $(call nodes,VERSIONS) runs the stories of real nodes. It needs root.
+define nodes
+	$(Q)$(static) $(hurry) go test -vet=off -ldflags=-s -c -o bin/nodes.test ./e2e/nodes
+	$(say) test './e2e/nodes on $(1)'
+	$(Q)$(static) e2e/batch.sh e2e/nodes/run.sh $@ '$(1)' '$(STORY)'
+endef
+
+.PHONY: test-nodes
+test-nodes: story-programs
+	$(call nodes,default)
+
 .PHONY: test-versions
 test-versions: story-programs ## run the stories of real nodes on each version of Kubernetes, or on VERSIONS='1.29 1.33'; as root
-	$(Q)$(static) $(hurry) go test -vet=off -ldflags=-s -c -o bin/nodes.test ./e2e/nodes
-	$(say) test './e2e/nodes on $(VERSIONS)'
-	$(Q)e2e/batch.sh e2e/nodes/versions.sh '$(VERSIONS)' '$(STORY)' $(subst |, ,$(NODE_QUEUES))
+	$(call nodes,$(VERSIONS))
 
 # TestUpgrade ends on 1.34.
 .PHONY: story-programs

@@ -47,6 +47,7 @@ func (i image) add(program string, aliases ...string) {
 
 // archive returns the image in the format of docker save.
 func (i image) archive() ([]byte, error) {
+	i.addLibraries() // ldd takes seconds, which a lab with cached images can save
 	layer, err := i.layer()
 	if err != nil {
 		return nil, err

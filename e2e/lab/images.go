@@ -86,11 +86,10 @@ func describeImage(name, bin string, v Version, applets []string) image {
 	case "busybox":
 		i.add(busybox, applets...)
 	}
-	i.addLibraries()
 	return i
 }
 
-// key changes when an image would. It is the same for all checkouts that link to the same programs.
+// key changes with an image's programs. It is the same for all checkouts that link to the same programs.
 func (s images) key() (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%v\n", FrugalGo)
