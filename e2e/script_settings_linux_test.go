@@ -73,6 +73,7 @@ func inNewShell(ts *testscript.TestScript, dir string, stopAt *regexp.Regexp, co
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "env", command...)
 	cmd.Dir, cmd.Env = dir, []string{"PATH=" + ts.Getenv("PATH"), "TMPDIR=" + ts.Getenv("TMPDIR"), "AWS_EC2_METADATA_DISABLED=true"}
+	cmd.Env = append(cmd.Env, "GOGC="+ts.Getenv("GOGC"))
 	pipe, err := cmd.StdoutPipe()
 	ts.Check(err)
 	cmd.Stderr = cmd.Stdout

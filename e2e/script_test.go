@@ -72,6 +72,7 @@ func setUpScript(env *testscript.Env) error {
 	env.Setenv("CHART", filepath.Join(e2etest.Bin, "../deploy/helm/etcdha"))
 	env.Setenv("TMPDIR", filepath.Join(env.WorkDir, ".tmp"))
 	env.Setenv("NO_COLOR", "1")
+	env.Setenv("GOGC", e2etest.GOGC)
 	return nil
 }
 

@@ -129,7 +129,7 @@ func (s *hostServer) Start(a StartArgs, pid *int) error {
 	defer stderr.Close()
 	cmd := exec.Command(a.Args[0], a.Args[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.Dir = stdout, stderr, "/etc/kubernetes"
-	cmd.Env = []string{"PATH=" + systemdDir + ":" + os.Getenv("PATH"), "HOME=/etc/kubernetes"}
+	cmd.Env = []string{"PATH=" + systemdDir + ":" + os.Getenv("PATH"), "HOME=/etc/kubernetes", "GOGC=400"}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

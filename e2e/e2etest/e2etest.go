@@ -23,6 +23,10 @@ var Bin = need.Bin()
 // EtcdVersions are the supported releases of etcd.
 var EtcdVersions = []string{"35", "36", "37"}
 
+// GOGC is the value of that variable for the programs that the tests start. With it, a short command ends before its first garbage
+// collection. make bench measures memory with Go's default.
+const GOGC = "400"
+
 // Main replaces the caller's variables of etcd and of the stores, and runs the tests of a package.
 // It skips them unless etcdha and etcd 3.7 are built.
 func Main(m *testing.M) {
@@ -34,6 +38,7 @@ func Main(m *testing.M) {
 			_ = os.Unsetenv(key) // the variables of the caller must not affect the tests
 		}
 	}
+	_ = os.Setenv("GOGC", GOGC)
 	s3test.Setenv()
 	azblobtest.Setenv()
 	m.Run()

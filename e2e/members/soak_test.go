@@ -27,6 +27,7 @@ var (
 // listed restores and holds what was acknowledged before it, and what was recorded as
 // done is there. The daemon takes no more memory, goroutines and files than at first.
 func TestSoak_long(t *testing.T) {
+	t.Setenv("GOGC", "100") // the default, for the comparison of memory
 	t.Logf("-soak=%s -soak-seed=%d", *soakFor, *soakSeed)
 	s := newSoak(t, rand.New(rand.NewPCG(*soakSeed, 6)))
 	s.daemon.start()

@@ -63,7 +63,7 @@ func (s *Server) write(t testing.TB, name, text string) string {
 
 // run starts a process of the server. The settings of the user do not reach it.
 func (s *Server) run(t testing.TB, cmd *exec.Cmd, env ...string) {
-	cmd.Env = append(env, "HOME="+s.ca.Dir, "TMPDIR="+s.ca.Dir, "PATH="+os.Getenv("PATH"))
+	cmd.Env = append(env, "HOME="+s.ca.Dir, "TMPDIR="+s.ca.Dir, "PATH="+os.Getenv("PATH"), "GOGC=400")
 	cmd.Stdout, cmd.Stderr = s.log, s.log
 	ended, err := tied.Start(cmd) // A test that exceeds its time limit stops nothing.
 	if err != nil {
