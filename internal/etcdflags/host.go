@@ -83,7 +83,7 @@ func All(root string) []*Setup {
 
 // otherUnits returns the units that run etcd under other names than the usual two.
 func otherUnits(host fs.FS) (found []*Setup) {
-	units := unitsLike(host, "*")
+	units := serviceUnits(host)
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := &Setup{Path: units[name], Name: name, host: host}
 		if name == mainName || name == Events || !strings.Contains(s.read(s.Path), "etcd") {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"io/fs"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,8 +13,9 @@ import (
 
 // findInstaller returns the installer of a host, or nil. One that has data of etcd, and then one with a unit, comes before the leftovers of another.
 func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
+	units := serviceUnits(host)
 	for _, row := range installer.Table {
-		switch i, hasUnit := installation(host, row); {
+		switch i, hasUnit := installation(host, row, units); {
 		case i == nil, hasOwnEtcd && i.RunsEtcd && !hasData(host, i):
 		case hasData(host, i) && hasUnit:
 			return i
@@ -25,11 +27,15 @@ func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
 }
 
 // installation returns a row with the paths of a host, or nil if the host has neither its mark nor its unit.
-func installation(host fs.FS, row installer.Row) (_ *installer.Installer, hasUnit bool) {
+func installation(host fs.FS, row installer.Row, units map[string]string) (_ *installer.Installer, hasUnit bool) {
 	usual := row("", "")
 	var unit Setup
 	var started service
-	units := unitsLike(host, usual.Units)
+	units = maps.Clone(units)
+	maps.DeleteFunc(units, func(name, _ string) bool {
+		matches, _ := path.Match(usual.Units, name)
+		return !matches
+	})
 	for _, name := range slices.Sorted(maps.Keys(units)) {
 		s := Setup{Path: units[name], Name: name, host: host}
 		u := s.readService()

@@ -117,14 +117,14 @@ func (s *Setup) startsServer() bool {
 	return path.Base(s.command[0]) == "etcd"
 }
 
-// unitsLike returns the units whose names match a pattern, by name. It omits aliases and templates.
-func unitsLike(host fs.FS, pattern string) map[string]string {
+// serviceUnits returns the paths of all service units, by name. It omits aliases and templates.
+func serviceUnits(host fs.FS) map[string]string {
 	paths := make(map[string]string)
 	for _, dir := range slices.Backward(unitDirs) {
 		files, _ := fs.ReadDir(host, dir[1:]) // most hosts lack some
 		for _, f := range files {
 			name, isService := strings.CutSuffix(f.Name(), ".service")
-			if matches, _ := path.Match(pattern, name); matches && isService && f.Type().IsRegular() && !strings.HasSuffix(name, "@") {
+			if isService && f.Type().IsRegular() && !strings.HasSuffix(name, "@") {
 				paths[name] = path.Join(dir, f.Name())
 			}
 		}
