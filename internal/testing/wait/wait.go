@@ -14,10 +14,12 @@ import (
 const Patience = 3 * time.Minute
 
 // The pause between two tries doubles from firstPause to longestPause. Many conditions hold at once, and many others
-// start processes.
+// start processes. After a slow try, the pause is twice as long as the try, up to longestRest: such tries would
+// otherwise take the CPU from the work that they wait for.
 const (
 	firstPause   = 5 * time.Millisecond
 	longestPause = 100 * time.Millisecond
+	longestRest  = time.Second
 )
 
 // Until calls try until it returns nil. After [Patience], it ends the test with the last error. The context of try
@@ -36,6 +38,7 @@ func For(ctx context.Context, limit time.Duration, try func(context.Context) err
 	defer cancel()
 	var last error
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		began := time.Now()
 		err := try(ctx)
 		if err == nil {
 			return nil
@@ -50,7 +53,7 @@ func For(ctx context.Context, limit time.Duration, try func(context.Context) err
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w; last seen: %w", context.Cause(ctx), last)
-		case <-time.After(pause):
+		case <-time.After(max(pause, min(2*time.Since(began), longestRest))):
 		}
 	}
 }
