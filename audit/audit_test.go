@@ -270,7 +270,8 @@ var troubles = []trouble{
 	{"a webhook for all objects does not answer, and nothing renews its lease", func(_ *testing.T, o *observation) {
 		o.webhooks = []webhook{
 			{name: "sound.example.com", config: "mutatingwebhookconfiguration/sound", reviews: "pods"},
-			{name: "guard.example.com", config: "validatingwebhookconfiguration/guard", reviews: "all objects", all: true, trouble: "no Pod of the Service ops/guard is ready"},
+			{name: "guard.example.com", config: "validatingwebhookconfiguration/guard", reviews: "all objects", all: true,
+				trouble: "Service ops/guard has no ready Pods"},
 		}
 		for i := range o.nodes {
 			o.nodes[i].ready, o.nodes[i].reason = false, "Kubelet stopped posting node status."
@@ -323,7 +324,7 @@ var troubles = []trouble{
 		o.endpoint.resolved, o.endpoint.servers = []string{"2001:db8::1", "192.0.2.1"}, 1
 	}},
 	{"a managed control plane", func(_ *testing.T, o *observation) {
-		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "the client URLs of etcd: --endpoints"
+		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "etcd's client URLs: pass --endpoints"
 		o.nodes, o.components, o.clients = o.nodes[3:], nil, o.clients[3:]
 		for i := range o.servers {
 			o.servers[i].node = ""
@@ -350,7 +351,7 @@ var troubles = []trouble{
 	}},
 	{"the apiserver of this host shows a Kubernetes that was bootstrapped anew", func(_ *testing.T, o *observation) {
 		*o = observation{at: o.at, missing: o.missing, nodes: []node{}, servers: o.servers[:1], clients: o.clients[:1]}
-		o.missing[etcdMembers], o.missing[backups] = "the client URLs of etcd: --endpoints", "the store of the backups: --store"
+		o.missing[etcdMembers], o.missing[backups] = "etcd's client URLs: pass --endpoints", "the backup store: pass --store"
 	}},
 	{"all members of etcd are on one host", func(_ *testing.T, o *observation) {
 		for i := range o.etcd.Members {
@@ -569,7 +570,8 @@ var troubles = []trouble{
 		o.stores = append(o.stores, store{Store: status.Store{URL: "s3://other", Err: "connection refused"}})
 	}},
 	{"only the members of etcd are known", func(_ *testing.T, o *observation) {
-		*o = observation{at: o.at, etcd: o.etcd, etcdPorts: o.etcdPorts, missing: map[part]string{kubernetes: "the Kubernetes API: --kubeconfig", backups: "the store of the backups: --store"}}
+		*o = observation{at: o.at, etcd: o.etcd, etcdPorts: o.etcdPorts,
+			missing: map[part]string{kubernetes: "the Kubernetes API: --kubeconfig", backups: "the backup store: pass --store"}}
 	}},
 	{"the Kubernetes API refuses the kubeconfig, and the processes of one host are known", func(_ *testing.T, o *observation) {
 		*o = observation{at: o.at, etcd: o.etcd, etcdPorts: o.etcdPorts, components: o.components[:3],
@@ -578,7 +580,7 @@ var troubles = []trouble{
 	}},
 	{"nobody has tried a recovery for long", func(_ *testing.T, o *observation) { o.stores[0].tried.Finished = o.at.Add(-101 * day) }},
 	{"nothing is known of etcd", func(_ *testing.T, o *observation) {
-		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "the client URLs of etcd: --endpoints"
+		o.etcd, o.etcdPorts, o.missing[etcdMembers] = nil, nil, "etcd's client URLs: pass --endpoints"
 	}},
 }
 

@@ -18,20 +18,21 @@ var accessChecks = []Check{
 		Title: "every apiserver is ready",
 		Why:   "If an apiserver is not ready, requests to it fail, and the other apiservers have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
-		Title: "every admission webhook that can refuse changes is answering",
+		Title: "every admission webhook that can reject requests is responding",
 		Why: "No Pod can start while a required webhook is down. If the webhook matches all objects, it also keeps nodes and leaders " +
 			"from renewing their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
-		Title: "people and programs use an address that survives the loss of a node",
-		Why:   "A kubeconfig with the address of one apiserver stops working when that node fails, although the others still serve."},
+		Title: "kubeconfigs use an API address that keeps working if a node fails",
+		Why: "A kubeconfig with the address of one apiserver stops working when that node fails, even if the other apiservers are " +
+			"still running."},
 	{ID: "kubelet-endpoint", Topic: topicAccess, judge: judgeKubelets,
-		Title: "the kubelet of every node uses an address that survives the loss of another node",
+		Title: "every kubelet uses an API address that keeps working if another node fails",
 		Why:   "A node whose kubelet has lost its apiserver becomes NotReady, and after five minutes its Pods start elsewhere."},
 	{ID: "apiserver-certificates", Topic: topicAccess, judge: judgeServerCertificates,
-		Title: "no certificate of an apiserver expires within 30 days",
+		Title: "no apiserver certificate expires within 30 days",
 		Why:   "With an expired certificate, no client can connect."},
 	{ID: "client-certificates", Topic: topicAccess, judge: judgeCredentials,
-		Title: "no client certificate of a component expires within 30 days",
+		Title: "no component's client certificate expires within 30 days",
 		Why: "Components with expired certificates cannot connect to the apiserver or to etcd. kubeadm's certificates are valid for " +
 			"a year, and all expire on the same day."},
 }
@@ -41,14 +42,14 @@ var stopsServers = []string{"etcd-cluster", "nodes-ready", "ca-certificates", "e
 
 func judgeServersReady(o *observation, r *Result) {
 	if o.silent != nil {
-		r.down("check that kube-apiserver runs on the control-plane nodes, and that this host can reach it", "%v",
+		r.down("check that kube-apiserver is running on the control-plane nodes, and that this host can reach it", "%v",
 			o.silent).because(stopsServers...)
 		return
 	}
 	if o.lacks(r, kubernetes) {
 		return
 	}
-	const remedy = "see the log of kube-apiserver on that node"
+	const remedy = "check the kube-apiserver log on that node"
 	if len(o.controlPlane()) == 0 {
 		o.needsServers(r)
 	}
@@ -75,7 +76,7 @@ func judgeServersReady(o *observation, r *Result) {
 // needsServers reports that no apiserver is known.
 func (o *observation) needsServers(r *Result) {
 	if len(o.servers) == 0 {
-		r.needs("the addresses of the apiservers: default/kubernetes lists none")
+		r.needs("the apiserver addresses: the Service default/kubernetes lists none")
 	}
 }
 
@@ -124,14 +125,16 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 			continue
 		}
 		if o.mayBalance() && at == o.servers[0].place() {
-			r.needs("proof that %s is a load balancer: it is the only address in default/kubernetes, and no node lists it", at)
+			r.needs("proof that %s is a load balancer: it is the only address behind the Service default/kubernetes, and it matches no "+
+				"node", at)
 			continue
 		}
 		add := r.fail
 		if len(o.servers) == 1 { // no other address would help yet
 			add = r.warn
 		}
-		add(c.remedy(o), "%s uses https://%s, the apiserver of %s only", c.label(), c.server, at).on(at).because("endpoint-servers")
+		add(c.remedy(o), "%s uses https://%s, which reaches only the apiserver on %s", c.label(), c.server,
+			at).on(at).because("endpoint-servers")
 	}
 }
 
@@ -147,7 +150,7 @@ func (o *observation) needsKubelets(r *Result) {
 		}
 	}
 	if len(seen) < len(o.nodes) {
-		r.needs("the kubeconfig of kubelet on every node: run etcdha on each node. Checked so far on %d of %d%s", len(seen),
+		r.needs("every kubelet's kubeconfig: run etcdha on each node. Nodes checked so far: %d of %d%s", len(seen),
 			len(o.nodes), strings.TrimSuffix(": "+strings.Join(seen, ", "), ": "))
 	}
 }

@@ -64,7 +64,7 @@ func (o *observation) authorities() (all []credential) {
 	}
 	for _, s := range o.servers {
 		for _, cert := range s.issuers {
-			all = append(all, credential{"the answer of the apiserver at " + s.label(), cert})
+			all = append(all, credential{"the certificate chain sent by the apiserver at " + s.label(), cert})
 		}
 	}
 	for _, p := range o.etcdPorts {

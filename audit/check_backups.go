@@ -31,11 +31,11 @@ var backupChecks = []Check{
 		Title: "the newest rehearsed backup is at most 32 days old, or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
-		Title: "somebody has tried etcdha recover --dry-run in the last 100 days",
+		Title: "etcdha recover --dry-run has succeeded in the last 100 days",
 		Why:   "During an outage, a failing ssh login or a missing private key can cost hours."},
 	{ID: "backup-elsewhere", Topic: topicBackups, judge: judgeElsewhere,
 		Title: "there are backups outside of this host",
-		Why:   "A backup in a directory of a control-plane node is lost together with the node."},
+		Why:   "A backup stored on a control-plane node is lost together with the node."},
 	{ID: "backup-encrypted", Topic: topicBackups, judge: judgeEncrypted,
 		Title: "backups outside of this host are encrypted",
 		Why:   "A snapshot contains every Secret of the cluster."},
@@ -43,10 +43,10 @@ var backupChecks = []Check{
 		Title: "somebody has a private key that decrypts the newest backup",
 		Why:   "Backups are encrypted with public keys only. A lost private key goes unnoticed until a backup is needed."},
 	{ID: "backup-locked", Topic: topicBackups, judge: judgeLocked,
-		Title: "the newest backup is locked in a store",
+		Title: "the newest backup is locked against deletion",
 		Why:   "Without a lock, anyone with delete permission can remove all backups, by mistake or on purpose."},
 	{ID: "backup-writer", Topic: topicBackups, judge: judgeWriter,
-		Title: "the credentials that take backups cannot delete them",
+		Title: "the credentials used to write backups cannot delete them",
 		Why:   "An attacker who obtains these credentials would delete the backups first."},
 	{ID: "backup-keys", Topic: topicBackups, judge: judgeKeys,
 		Title: "a backup outside of this host includes the control plane's files (--with-files kubeadm)",
@@ -167,7 +167,7 @@ func judgeProven(how string, least status.Rung, job jobname.Name, limit time.Dur
 				r.fail(remedy, "%s", reason.Text)
 			}
 		case o.at.Sub(b.Started) > limit:
-			r.fail(remedy, "the newest backup that was %s is %s old", how, status.Age(o.at.Sub(b.Started)))
+			r.fail(remedy, "the newest %s backup is %s old", how, status.Age(o.at.Sub(b.Started)))
 		}
 	}
 }
@@ -187,7 +187,7 @@ func judgeTried(o *observation, r *Result) {
 	case last.IsZero():
 		r.warn(remedy, "nobody has tested whether the control plane can be recovered")
 	case o.at.Sub(last) > triedLimit:
-		r.warn(remedy, "a recovery was last tried %s ago", status.Age(o.at.Sub(last)))
+		r.warn(remedy, "recovery was last tested %s ago", status.Age(o.at.Sub(last)))
 	}
 }
 
@@ -199,9 +199,9 @@ func judgeElsewhere(o *observation, r *Result) {
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
-		r.warn(remedy, "all backups are in directories of this host: they are lost with it, unless their volume outlives the host")
+		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, unless their volume survives")
 	case b == nil:
-		r.fail(remedy, "all backups are in directories of this host: they are lost with it")
+		r.fail(remedy, "all backups are stored on this host: they will be lost with the host")
 	case !o.current(b):
 		r.fail(remedy, "the newest backup outside of this host is %s old, and newer backups exist only on this host",
 			status.Age(o.at.Sub(b.Started)))
@@ -249,11 +249,12 @@ func judgeLocked(o *observation, r *Result) {
 			r.needs("the lock status of the newest backup in %s (%v)", s.URL, s.lockErr)
 		case !s.directory:
 			kind, _, _ := kinds.Find(s.URL)
-			r.warn("in the URL of the store: "+kind.Help.Lock, "no lock was found on the newest backup in %s", s.URL)
+			r.warn("add to the store URL: "+kind.Help.Lock, "no deletion lock was found on the newest backup in %s", s.URL)
 		}
 	}
 	if r.Verdict == Passed {
-		r.warn("etcdha snapshot copy --all --to 's3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'", "all current backups are in directories, which have no locks")
+		r.warn("etcdha snapshot copy --all --to 's3://BUCKET/PREFIX?lock-mode=COMPLIANCE&lock-for=30d'",
+			"all current backups are in directories, where they cannot be locked against deletion")
 	}
 }
 
@@ -275,7 +276,7 @@ func judgeWriter(o *observation, r *Result) {
 		if s.directory {
 			r.warn(remedy, "root on this host can delete every backup in %s", s.URL)
 		} else {
-			r.warn(remedy, "the daemon %s takes the backups in %s and also deletes them", s.pruner, s.URL)
+			r.warn(remedy, "daemon %s both writes and prunes the backups in %s, so its credentials can delete them", s.pruner, s.URL)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
 	case o.inDatabase.idle > idleCompaction:
-		r.fail(remedy+", and see their logs for failed compactions",
+		r.fail(remedy+", and check their logs for failed compactions",
 			"etcd was not compacted in the %s before the newest backup, taken on %s",
 			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
 		return
@@ -29,7 +29,8 @@ func judgeCompaction(o *observation, r *Result) {
 	o.named(r, apiserverName)
 	o.etcdProcesses(r)
 	if r.Verdict == Passed {
-		r.fail(remedy, "neither an apiserver nor a member of etcd removes old revisions: --etcd-compaction-interval is 0, and --auto-compaction-retention is not set")
+		r.fail(remedy, "compaction is disabled, so etcd's database keeps growing: --etcd-compaction-interval is 0, and "+
+			"--auto-compaction-retention is not set")
 	}
 }
 

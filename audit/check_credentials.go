@@ -56,7 +56,7 @@ func judgeCredentials(o *observation, r *Result) {
 	judge := func(owner, host string, c credential) {
 		remedy := "kubeadm certs renew " + strings.TrimSuffix(path.Base(c.file), ".crt") + ", or renew it with your CA; then restart " + owner
 		if owner == kubeletName {
-			remedy = "journalctl -u kubelet: kubelet should have renewed this certificate"
+			remedy = "find out why kubelet has not renewed this certificate: journalctl -u kubelet"
 		}
 		judgeExpiry(o, r, host, c.cert, "the client certificate of "+owner+" on "+host+", "+c.file+",", remedy)
 		seen = append(seen, host)

@@ -49,7 +49,7 @@ func judgeDisks(o *observation, r *Result) {
 		}
 	}
 	if fastest == 0 {
-		r.needs("a test write, but etcd has no quorum or does not answer")
+		r.needs("a successful test write: etcd has no quorum or is not responding")
 		return
 	}
 	const remedy = "check what else writes to this disk, and move etcd to a fast, dedicated disk: " +
@@ -57,14 +57,14 @@ func judgeDisks(o *observation, r *Result) {
 	for _, d := range o.disks {
 		switch {
 		case d.sync >= slowWrite:
-			r.warn(remedy, "the disk of %s takes %s for each write", d.member, d.sync.Round(time.Millisecond))
+			r.warn(remedy, "member %s has a slow disk: each write takes %s", d.member, d.sync.Round(time.Millisecond))
 		case d.sync == 0 && d.answer >= slowWrite && fastest < slowWrite:
 			r.warn(remedy, "%s takes %s for each write (another member takes %s): its disk or its network is slow", d.member,
 				d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
 		}
 	}
 	if fastest >= slowWrite && len(r.Findings) == 0 {
-		r.warn("check the disks of the members, and the network between them", "etcd takes %s for each write",
+		r.warn("check the disks of the members, and the network between them", "etcd is slow: each write takes %s",
 			fastest.Round(time.Millisecond))
 	}
 }

@@ -17,7 +17,7 @@ var electionChecks = []Check{
 		Title: "kube-controller-manager and kube-scheduler elect a leader",
 		Why:   "Without an election, several instances work at the same time and undo each other's changes."},
 	{ID: "election-times", Topic: topicElection, judge: judgeElectionTimes,
-		Title: "another instance takes over within a minute",
+		Title: "a failed leader is replaced within a minute",
 		Why:   "Until a new leader takes over, no Pod is scheduled, and no Deployment, Node or Endpoint is updated."},
 	{ID: "election-margins", Topic: topicElection, judge: judgeElectionMargins,
 		Title: "a leader stops before its successor starts, and keeps its lease during an etcd election",
@@ -45,12 +45,13 @@ func judgeElectionEnabled(o *observation, r *Result) {
 			case ok && value != "true":
 				r.down("remove --leader-elect="+value, "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
 			case !ok && c.unread():
-				r.needs("the --config of %s on %s, which may disable the election: run etcdha there", name, c.node)
+				r.needs("the --config file for %s on %s, which may disable leader election: run etcdha there", name, c.node)
 			case !ok && set == "false":
-				r.down("remove leaderElection.leaderElect from its --config", "the --config of %s on %s has leaderElect: false", name, c.node).on(c.node)
+				r.down("remove leaderElection.leaderElect from its --config", "the --config file for %s on %s has leaderElect: false",
+					name, c.node).on(c.node)
 			case o.alone(&c):
 				r.down("remove --leader-elect-resource-namespace and --leader-elect-resource-name, or set the same values on all instances",
-					"two instances of %s lead at once: the instance on %s uses the lease %s, but the others use %s", name, c.node,
+					"two %s instances are both acting as leader: the instance on %s uses the lease %s, but the others use %s", name, c.node,
 					c.lock(), o.lock(name)).on(c.node)
 			}
 		}
@@ -93,7 +94,7 @@ func judgeStandby(o *observation, r *Result) {
 			continue
 		}
 		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // as in managed clusters
-			r.needs("the host of the leading %s: no node is named %s", l.component, l.holder)
+			r.needs("the host that runs the %s leader: no node is named %s", l.component, l.holder)
 			continue
 		}
 		var after Cost
@@ -113,8 +114,8 @@ func judgeStandby(o *observation, r *Result) {
 			if len(o.controlPlaneHosts()) == 1 {
 				cause = "nodes-count"
 			}
-			r.fail("check that the other control-plane nodes have its manifest or unit",
-				"%s runs on %s only: no other instance can take over", l.component, l.holder).because(cause)
+			r.fail("check that the other control-plane nodes have a manifest or systemd unit for this component",
+				"%s is running only on %s: no other instance can take over", l.component, l.holder).because(cause)
 		}
 	}
 }
@@ -156,10 +157,10 @@ func judgeElectionTimes(o *observation, r *Result) {
 	for _, name := range elected {
 		for _, c := range o.named(r, name) {
 			if c.unread() {
-				r.needs("the --config of %s on %s, which may set different timeouts: run etcdha there", name, c.node)
+				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 			} else if e := c.election(); e.takeover() > slowTakeover {
 				r.warn("remove the --leader-elect-... flags: the defaults are 15s, 10s and 2s",
-					"when the leader of %s on %s fails, another instance needs up to %s to take over",
+					"if the %s leader on %s fails, another instance needs up to %s to take over",
 					name, c.node, e.takeover()).on(c.node)
 			}
 		}
@@ -174,7 +175,7 @@ func judgeElectionMargins(o *observation, r *Result) {
 	for _, name := range elected {
 		for _, c := range o.named(r, name) {
 			if c.unread() {
-				r.needs("the --config of %s on %s, which may set different timeouts: run etcdha there", name, c.node)
+				r.needs("the --config file for %s on %s, which may set different timeouts: run etcdha there", name, c.node)
 				continue
 			}
 			e := c.election()
@@ -186,11 +187,12 @@ func judgeElectionMargins(o *observation, r *Result) {
 			}
 			switch {
 			case assumed:
-				r.needs("the election timeout of etcd on its hosts, to compare it with the renew deadlines")
+				r.needs("etcd's --election-timeout, to compare it with --leader-elect-renew-deadline")
 			case e.renew < pause:
 				r.warn(fmt.Sprintf("set --leader-elect-renew-deadline to more than %s. Set --leader-elect-lease-duration to more than "+
 					"the renew deadline plus the retry period", pause),
-					"%s on %s stops leading if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name, c.node,
+					"%s on %s gives up leadership if it cannot renew its lease for %s, but etcd can take %s to elect a leader", name,
+					c.node,
 					e.renew, pause).on(c.node)
 			}
 		}
@@ -202,14 +204,14 @@ var stopsLeaders = []string{"etcd-quorum", "etcd-alarms", "webhooks", "nodes-rea
 
 func judgeHolder(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
-		remedy := fmt.Sprintf("see the log of %s on each control-plane node", l.component)
+		remedy := fmt.Sprintf("check the %s log on each control-plane node", l.component)
 		switch age := o.at.Sub(l.renewed); {
 		case l.holder == "":
-			r.down(remedy, "nobody holds the lease of %s", l.component).because(stopsLeaders...)
+			r.down(remedy, "%s has no leader: no instance holds its lease", l.component).because(stopsLeaders...)
 		case age > o.longestTakeover(l):
 			r.down(remedy, "%s on %s has not renewed its lease for %s", l.component, l.holder, status.Age(age)).on(l.holder).because(stopsLeaders...)
 		case len(o.controlPlane()) > 0 && !slices.ContainsFunc(o.nodes, func(n node) bool { return n.name == l.holder }):
-			r.warn(remedy, "%s holds the lease of %s, but is not a known node", l.holder, l.component)
+			r.warn(remedy, "%s holds the %s lease, but is not a known node", l.holder, l.component)
 		}
 	}
 }
@@ -259,7 +261,8 @@ func judgeChanges(o *observation, r *Result) {
 	for l := range o.electedLeases(r) {
 		usual := newChanges*float64(len(o.controlPlaneHosts())) + manyChanges*o.at.Sub(l.created).Hours()/24
 		if float64(l.changes) > usual {
-			r.warn("look for restarts, and for slow disks of etcd (etcd_disk_wal_fsync_duration_seconds)", "the leader of %s has changed %d times in %s", l.component, l.changes, status.Age(o.at.Sub(l.created)))
+			r.warn("check for restarts and for slow etcd disks (etcd_disk_wal_fsync_duration_seconds)",
+				"the %s leader has changed %d times in %s", l.component, l.changes, status.Age(o.at.Sub(l.created)))
 		}
 	}
 }

@@ -13,7 +13,8 @@ func judgeEncryption(o *observation, r *Result) {
 		case value == "":
 			r.warn(remedy, "kube-apiserver on %s stores Secrets as plain text", c.node)
 		case c.encryption == identity:
-			r.warn(remedy, "%s on %s stores new Secrets as plain text: no rule encrypts them, or identity is its first provider", value, c.node)
+			r.warn(remedy, "%s on %s leaves new Secrets unencrypted: it has no rule for Secrets, or its first provider is identity",
+				value, c.node)
 		case !known:
 			r.needs("%s on %s: run etcdha there, as root", value, c.node)
 		}

@@ -12,17 +12,17 @@ import (
 // endpointChecks are about the address that all clients are told to use.
 var endpointChecks = []Check{
 	{ID: "endpoint-servers", Topic: topicAccess, judge: judgeEndpoint,
-		Title: "every apiserver answers behind the common address",
+		Title: "every apiserver is reachable through the shared API address",
 		Why:   "A load balancer with only one apiserver behind it provides no redundancy."},
 	{ID: "endpoint-health", Topic: topicAccess, judge: judgeEndpointHealth,
-		Title: "the common address leads only to apiservers that are ready",
+		Title: "the shared API address routes only to apiservers that are ready",
 		Why:   "If the load balancer does not notice a dead apiserver, some requests fail."},
 	{ID: "endpoint-redundant", Topic: topicAccess, judge: judgeRedundant,
-		Title: "the common address survives the loss of its host",
+		Title: "the shared API address keeps working if its host fails",
 		Why:   "If the only load balancer fails, no client can connect, even if all apiservers are running."},
 	{ID: "endpoint-certificate", Topic: topicAccess, judge: judgeEndpointCertificate,
-		Title: "the certificate of every apiserver is valid for the common address",
-		Why: "Clients reject a certificate that does not include the common address. The error appears only when the load balancer " +
+		Title: "every apiserver's certificate is valid for the shared API address",
+		Why: "Clients reject a certificate that does not include the shared API address. The error appears only when the load balancer " +
 			"selects that apiserver."},
 }
 
@@ -32,7 +32,7 @@ func (o *observation) hasEndpoint(r *Result) bool {
 		return false
 	}
 	if o.endpoint == nil {
-		r.needs("a common address for all apiservers: none was found in kubeadm's configuration or a kubeconfig")
+		r.needs("a shared address for all apiservers: none was found in kubeadm's configuration or a kubeconfig")
 		return false
 	}
 	return true
@@ -44,7 +44,8 @@ func judgeEndpoint(o *observation, r *Result) {
 	}
 	e := o.endpoint
 	if node := o.endpointNode(); node != "" {
-		r.fail(endpointRemedy, "%s, from %s, is the address of %s: it stops working if that node fails", e.address, e.source, node).on(node)
+		r.fail(endpointRemedy, "%s (from %s) points only to node %s: this address stops working if that node fails", e.address,
+			e.source, node).on(node)
 		return
 	}
 	reachable := 0 // a good load balancer leaves the others out
@@ -62,19 +63,21 @@ func judgeEndpoint(o *observation, r *Result) {
 	case e.servers == 0 && o.distant():
 		r.needs(direct)
 	case e.servers == 0:
-		r.down("check that the load balancer runs and reaches the apiservers", "no apiserver answers at %s, from %s: %v", e.address,
+		r.down("check that the load balancer is running and can reach the apiservers",
+			"no apiserver is responding at %s (from %s): %v", e.address,
 			e.source, e.err).on(e.address)
 	case reachable < 2 || e.servers >= reachable:
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""): // a host without an apiserver has a load balancer
-		r.needs("an answer from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
+		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
 			"IP, or if the load balancer has one server or terminates TLS", e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
 			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
-				"the apiserver at %s does not answer behind %s", s.label(), e.address).on(s.place())
+				"the apiserver at %s is not reachable through %s", s.label(), e.address).on(s.place())
 		}
 	default: // apiservers with the same certificate
-		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers answer behind %s", e.servers, reachable, e.address)
+		r.warn("add the other apiservers to the load balancer", "%d of %d apiservers are reachable through %s", e.servers, reachable,
+			e.address)
 	}
 }
 
@@ -132,7 +135,7 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	e := o.endpoint
 	switch {
 	case e.servers == 0: // reported by endpoint-servers
-		r.needs("an apiserver that answers at %s", e.address)
+		r.needs("a response from an apiserver at %s", e.address)
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
 	case !o.lostServer():
@@ -146,7 +149,7 @@ func (o *observation) lostServer() bool {
 		!o.serves("") && slices.ContainsFunc(o.controlPlane(), func(n node) bool { return !o.serves(n.name) })
 }
 
-const commonOnly = "a common address for all apiservers"
+const commonOnly = "a shared address for all apiservers"
 
 // judgeRedundant recognises a single host by its other addresses, and a virtual IP by the programs that move it.
 func judgeRedundant(o *observation, r *Result) {
@@ -159,14 +162,15 @@ func judgeRedundant(o *observation, r *Result) {
 	case o.endpointNode() != "": // reported by endpoint-servers
 		r.needs(commonOnly)
 	case host != "":
-		r.fail("run a second load balancer on another host, and move a virtual IP between them, as with keepalived: docs/loadbalancer.md",
-			"%s, from %s, is the address of %s: no client can connect if that host fails", e.address, e.source, host)
+		r.fail("run a second load balancer on another host, and share a virtual IP between them (for example, with keepalived): "+
+			"docs/loadbalancer.md",
+			"%s (from %s) points only to host %s: no client can connect if that host fails", e.address, e.source, host)
 	case len(addresses) > 1 || len(movers) > 1: // clients try all addresses
 	case net.ParseIP(addresses[0]) == nil:
 		r.needs("the address that %s resolves to on other hosts: on this host, the name is unknown or resolves to a local address",
 			addresses[0])
 	case len(movers) == 1:
-		r.needs("a second host that takes over %s: only %s is known to manage this address. Run etcdha on the other hosts",
+		r.needs("a second host that can take over %s: only %s is known to manage this address. Run etcdha on the other hosts",
 			addresses[0], movers[0])
 	default:
 		r.needs("your confirmation (--skip %s=HOW) that another host can take over the address %s", r.ID, e.address)
@@ -189,7 +193,7 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 	if o.endsTLS() { // clients see no other certificate
 		for _, cert := range o.endpoint.certs {
 			if cert.VerifyHostname(host) != nil {
-				r.fail("give the load balancer a certificate for "+host, "the certificate of the load balancer is not valid for %s", host)
+				r.fail("give the load balancer a certificate for "+host, "the load balancer's certificate is not valid for %s", host)
 			}
 		}
 		return

@@ -15,7 +15,7 @@ const topicEtcd = "etcd"
 
 var etcdChecks = []Check{
 	{ID: "etcd-cluster", Topic: topicEtcd, judge: judgeCluster,
-		Title: "every etcd is in the same cluster, with the same history",
+		Title: "all etcd servers belong to the same cluster and share its history",
 		Why: "An etcd that starts with its old flags on an empty disk bootstraps a cluster of its own. An apiserver that uses this " +
 			"etcd serves empty or outdated data."},
 	{ID: "etcd-quorum", Topic: topicEtcd, judge: judgeQuorum,
@@ -26,14 +26,14 @@ var etcdChecks = []Check{
 		Why:   "A fourth voter adds no fault tolerance: four voters survive only one failure, as three do."},
 	{ID: "etcd-members", Topic: topicEtcd, judge: judgeMembers,
 		Title: "all members are healthy and agree with each other",
-		Why:   "A member that is behind, cut off or forgotten cannot help to keep quorum when another member fails."},
+		Why:   "A member that is lagging, unreachable or no longer running cannot help maintain quorum when another member fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
-		Title: "an etcd that has lost its disk does not start by itself",
+		Title: "etcd does not start automatically after losing its data",
 		Why: "On an empty disk, etcd can bootstrap a new, empty cluster with the old ids, so Kubernetes looks empty. If " +
 			"--initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",
-		Why:   "While an alarm is on, etcd accepts no writes."},
+		Why:   "While an alarm is active, etcd accepts no writes."},
 	{ID: "etcd-space", Topic: topicEtcd, judge: judgeMembers,
 		Title: "the databases are far below their quota and not badly fragmented",
 		Why:   "A database that reaches its quota stops all writes."},
@@ -45,23 +45,24 @@ var etcdChecks = []Check{
 		Title: "old revisions are removed from the databases",
 		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
 	{ID: "etcd-versions", Topic: topicEtcd, judge: judgeVersions,
-		Title: "the members have the same version, without a known bug that blocks an upgrade",
+		Title: "all members run the same version, and it has no known upgrade bugs",
 		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
 	{ID: "etcd-settings", Topic: topicEtcd, judge: judgeEtcdSettings,
 		Title: "all members have the same settings",
 		Why: "All writes stop when one member reaches its quota. Elections, compaction and the request size limit depend on which " +
-			"member leads or answers."},
+			"member is the leader or handles the request."},
 	{ID: "etcd-tls", Topic: topicEtcd, judge: judgePorts,
-		Title: "clients and peers of etcd need a certificate",
-		Why:   "With access to an open port, any client can read every Secret and delete the cluster."},
+		Title: "etcd requires certificates from clients and peers",
+		Why:   "If no certificate is required, anyone who can reach etcd can read every Secret and delete the cluster."},
 	{ID: "etcd-listen", Topic: topicEtcd, judge: judgeListen,
 		Title: "etcd is reachable from other hosts, and only over TLS",
-		Why:   "A port is open even if etcd does not advertise it. Other hosts cannot reach a member that listens only on loopback."},
+		Why: "A port without TLS is exposed even if etcd does not advertise it. Other hosts cannot reach a member that listens only " +
+			"on loopback."},
 	{ID: "etcd-certificates", Topic: topicEtcd, judge: judgePortCertificates,
-		Title: "no certificate of etcd expires within 30 days",
+		Title: "no etcd certificate expires within 30 days",
 		Why:   "Members with expired certificates cannot connect to each other, and the apiservers cannot connect to etcd."},
 	{ID: "etcd-certificate-names", Topic: topicEtcd, judge: judgeCertificateNames,
-		Title: "the certificates of etcd are valid for the addresses that members and apiservers use",
+		Title: "etcd's certificates are valid for the addresses that members and apiservers use",
 		Why:   "Members and apiservers refuse a connection to a member whose certificate does not match its address."},
 	{ID: "etcd-servers", Topic: topicEtcd, judge: judgeServers,
 		Title: "each apiserver lists the right etcd members",
@@ -158,7 +159,8 @@ func judgeQuorum(o *observation, r *Result) {
 		f := failure{observation: o, lost: []string{p.name}}
 		f.findMembers()
 		if len(f.members) > 1 && f.etcdCost().Effect == Stops {
-			r.fail("give each member a host of its own: docs/membership.md", "%s has %d of %d members: etcd stops when this host fails", p.name, len(f.members), len(o.etcd.Members)).on(p.name)
+			r.fail("run each member on a separate host: docs/membership.md", "%s has %d of %d members: etcd will lose quorum if that "+
+				"host fails", p.name, len(f.members), len(o.etcd.Members)).on(p.name)
 		}
 	}
 }
@@ -260,11 +262,11 @@ func judgeServers(o *observation, r *Result) {
 		case err != nil:
 			r.down("on that host:\netcdha apiserver show", "kube-apiserver on %s has --etcd-servers=%s: %v", c.node, value, err).on(c.node).because("etcd-cluster")
 		case slices.ContainsFunc(strange, named):
-			r.needs("the member behind a name in --etcd-servers=%s: on %s, run etcdha apiserver show", value, c.node)
+			r.needs("to know which member each name in --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0 && o.ready(c.node): // through a load balancer, or another network
-			r.needs("the members behind --etcd-servers=%s: on %s, run etcdha apiserver show", value, c.node)
+			r.needs("to know which members --etcd-servers=%s points to: on %s, run etcdha apiserver show", value, c.node)
 		case known == 0:
-			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s uses no member of etcd: "+
+			r.down(rewire+" --endpoints="+strings.Join(choice.Servers, ","), "kube-apiserver on %s is not using any current etcd member: "+
 				"--etcd-servers=%s lists only removed or unknown members", c.node, value).on(c.node)
 		case apiserver.SameServers(current, choice.Servers):
 		case known == 1:

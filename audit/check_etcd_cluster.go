@@ -14,7 +14,8 @@ func judgeCluster(o *observation, r *Result) {
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
 		r.down("compare the apiservers: kubectl get nodes --server https://ADDRESS:6443\nstop the etcd behind the apiserver that lists "+
 			"no nodes: docs/disasters.md",
-			"Kubernetes has no nodes, although a kubelet runs here: an apiserver uses an etcd without your data")
+			"Kubernetes has no nodes, although a kubelet is running on this host: an apiserver is using an etcd that does not have "+
+				"your data")
 	}
 }
 

@@ -38,7 +38,7 @@ func judgeListen(o *observation, r *Result) {
 			if value, set := c.setting(l.flag); set || c.config != nil {
 				l.judge(o, r, c.node, etcdservers.Split(cmp.Or(value, l.unset)))
 			} else {
-				r.needs("the environment of etcd on %s, which may set --%s: run etcdha there, as root", c.node, l.flag)
+				r.needs("etcd's environment variables on %s, which may set --%s: run etcdha there, as root", c.node, l.flag)
 			}
 		}
 	}
@@ -54,7 +54,7 @@ func (l listener) judge(o *observation, r *Result, host string, urls []string) {
 	if len(urls) == 0 || len(exposed) > 0 || !o.spread() || o.reachable(host, l.peer) {
 		return
 	}
-	remedy := "add an https:// URL with the address of the host to --" + l.flag
+	remedy := "add an https:// URL with the host's address to --" + l.flag
 	if l.peer {
 		r.fail(remedy, "etcd on %s listens for peers at %s only: members on other hosts cannot connect", host, strings.Join(urls, ",")).on(host)
 	} else if !o.isManaged() { // k0s does so by design
@@ -75,11 +75,11 @@ func (o *observation) etcdProcesses(r *Result) []component {
 		}
 		found = append(found, c)
 		if file, ok := c.setting("config-file"); ok {
-			r.needs("the settings in %s of etcd on %s", file, c.node)
+			r.needs("the settings in etcd's configuration file %s on %s", file, c.node)
 		}
 	}
 	if members := len(o.etcd.Listed()); len(found) < members {
-		r.needs("the command line of etcd on every host: %d of %d are known", len(found), members)
+		r.needs("the etcd command line from every host (found %d of %d)", len(found), members)
 	}
 	return found
 }

@@ -37,7 +37,7 @@ func judgeCertificateNames(o *observation, r *Result) {
 			ports := o.portsOn(node)
 			i := slices.IndexFunc(ports, func(p port) bool { return !p.peer }) // a member has one certificate for all clients
 			if i < 0 {
-				r.needs("the member behind %s, which kube-apiserver on %s uses", host, c.node)
+				r.needs("to know which member has the address %s (used by kube-apiserver on %s)", host, c.node)
 				continue
 			}
 			ports[i].judgeName(r, host, ", which kube-apiserver on "+c.node+" uses")
@@ -57,7 +57,8 @@ func (p port) judgeName(r *Result, host, user string) {
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:
 		r.fail("issue a certificate that is also valid for "+host+", and restart etcd\n"+
-			"with kubeadm: add it to etcd.local."+names+" of its configuration, remove etcd/"+file+".crt and etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
+			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. Remove etcd/"+file+".crt and "+
+			"etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
 			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, user)
 	}
 }

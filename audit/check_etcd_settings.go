@@ -40,9 +40,10 @@ func judgeFounding(o *observation, r *Result) {
 		case !known || !current:
 			unseen = append(unseen, m.Label())
 		case bootstraps:
-			r.fail(remedy, "if %s loses its disk, its etcd bootstraps a new, empty cluster", host).on(host)
+			r.fail(remedy, "if %s loses its disk, etcd on that host will bootstrap a new, empty cluster", host).on(host)
 		default:
-			r.warn(remedy, "if %s loses its disk, its etcd can vote again without its raft log", host).on(host)
+			r.warn(remedy, "if %s loses its disk, etcd on that host can rejoin and vote without its raft log, which can lose writes",
+				host).on(host)
 		}
 	}
 	if len(unseen) > 0 {

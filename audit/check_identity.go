@@ -55,7 +55,7 @@ func judgeIdentity(o *observation, r *Result) {
 			r.needs("the newest backup in %s: %v", s.URL, s.sealed.err)
 		case s.lockedOut():
 			r.fail("find one of these private keys, or encrypt new backups to a key that you have:\netcdha snapshot save --encrypt-to age1...",
-				"the given private keys do not decrypt the newest backup in %s: it is encrypted to %s", s.URL, keys)
+				"the private keys you provided cannot decrypt the newest backup in %s: it is encrypted to %s", s.URL, keys)
 		default:
 			r.warn("etcdha snapshot verify latest --identity FILE", "nobody has decrypted a backup in %s yet: the newest one is encrypted to %s", s.URL, keys)
 		}

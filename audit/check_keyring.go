@@ -14,9 +14,9 @@ var keyChecks = []Check{
 		Why:   "If an apiserver is missing an encryption key, it cannot read the Secrets encrypted with that key."},
 	{ID: "service-account-keys", Topic: topicKeys, judge: judgeAccountKeys,
 		Title: "the apiservers accept the same service-account keys",
-		Why:   "An apiserver answers 401 Unauthorized if it lacks the key that signed a Pod's token."},
+		Why:   "An apiserver returns 401 Unauthorized if it lacks the key that signed a Pod's token."},
 	{ID: "ca-certificates", Topic: topicKeys, judge: judgeAuthorities,
-		Title: "no CA of the control plane expires within 180 days",
+		Title: "no control-plane CA expires within 180 days",
 		Why: "When a CA expires, all certificates that it has signed become invalid. kubeadm's CAs are valid for ten years, and " +
 			"nothing renews them."},
 }
@@ -88,10 +88,10 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	}
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
-		remedy := fmt.Sprintf("put the keys of all hosts into one file for --encryption-provider-config, with the keys of %s first. "+
+		remedy := fmt.Sprintf("merge the keys from all hosts into one --encryption-provider-config file, with the keys from %s first. "+
 			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
 		if failed := fails(own[0]); failed != "" {
-			r.down(remedy, "the apiserver of %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
+			r.down(remedy, "the apiserver on %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
 				failed, theirs).on(places(own)...)
 		} else {
 			r.warn(remedy, "the apiservers on %s and on %s have different encryption configurations: they may be unable to read each "+
@@ -106,7 +106,7 @@ func judgeAccountKeys(o *observation, r *Result) {
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
 		remedy := fmt.Sprintf("copy the files named by --service-account-key-file and --service-account-signing-key-file from %s to %s "+
-			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki), and restart kube-apiserver and kube-controller-manager there",
+			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
 			usual[0].place(), hosts)
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
 			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: unless the keys are being rotated, "+

@@ -34,7 +34,8 @@ func judgeKeys(o *observation, r *Result) {
 	}
 	judgeKeptFiles(o, r)
 	if stage := c.Encryption(); stage.Verdict == string(snapshot.NotComparable) {
-		r.needs("your confirmation (--skip %s=WHERE) that you have copies of all keys for a new host: %s", r.ID, stage.Detail)
+		r.needs("your confirmation (--skip %s=WHERE) that you have copies of all the keys that a replacement host needs: %s", r.ID,
+			stage.Detail)
 	}
 }
 
@@ -45,7 +46,8 @@ func judgeKeptFiles(o *observation, r *Result) {
 		return
 	}
 	if i := o.installer; o.isManaged() && len(i.Keep) > 0 {
-		r.needs("a backup outside of this host that includes %s (etcdha snapshot save --with-files %s --encrypt-to age1...); or --skip "+
+		r.needs("a backup outside of this host that includes %s (etcdha snapshot save --with-files %s --encrypt-to age1...). If you "+
+			"have copies elsewhere, pass --skip "+
 			"%s=WHERE", strings.Join(i.Keep, ", "), i.Word(), r.ID)
 		return
 	}
@@ -58,7 +60,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 	}
 	if len(files) == 0 {
 		o.named(r, apiserverName)
-		r.needs("a command line of %s that shows the paths of its keys", apiserverName)
+		r.needs("the %s command line, to locate its key files", apiserverName)
 		return
 	}
 	slices.Sort(files)
@@ -67,9 +69,9 @@ func judgeKeptFiles(o *observation, r *Result) {
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
-			"for the daemon, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
+			"in the daemon's configuration, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
 			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
-			"only %s is known to have the keys of the cluster: %s, and the private key of each CA", hosts[0], list)
+			"only %s is known to have the cluster's keys: %s, and the private key of each CA", hosts[0], list)
 		return
 	}
 	r.needs("a backup outside of this host with the private key of each CA and these files: %s (%s). If you have copies elsewhere, "+

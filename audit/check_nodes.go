@@ -20,7 +20,7 @@ var nodeChecks = []Check{
 		Title: "all control-plane nodes are ready",
 		Why:   "A node that is not ready counts as a failure. The next failure may stop the control plane."},
 	{ID: "nodes-zones", Topic: topicNodes, judge: judgeZones,
-		Title: "no zone has half of the control-plane nodes or more",
+		Title: "every zone has fewer than half of the control-plane nodes",
 		Why:   "Nodes in one zone share power, network or a building, and fail together."},
 	{ID: "nodes-workloads", Topic: topicNodes, judge: judgeWorkloads,
 		Title: "control-plane nodes run no other workloads",
@@ -44,7 +44,7 @@ func judgeNodeCount(o *observation, r *Result) {
 	case 0:
 		o.controlPlaneFor(r)
 	case 1:
-		r.fail(remedy, "%s is the only control-plane %s: nothing is left if it fails", hosts[0], kind).on(hosts...)
+		r.fail(remedy, "%s is the only control-plane %s: if it fails, the whole control plane stops", hosts[0], kind).on(hosts...)
 	case 2:
 		if o.etcd != nil && !o.stacked() {
 			r.warn(remedy, "there are two control-plane %ss: the control plane stops if one fails while the other is being upgraded", kind)
@@ -113,7 +113,7 @@ func judgeWorkloads(o *observation, r *Result) {
 		}
 		switch {
 		case len(n.workloads) > 0:
-			r.warn(remedy, "%s runs %s with user workloads, such as %s", n.name, english.Plural(len(n.workloads), "Pod", ""),
+			r.warn(remedy, "%s is running user workloads in %s, such as %s", n.name, english.Plural(len(n.workloads), "Pod", ""),
 				n.workloads[0])
 		case !n.tainted && len(o.nodes) > len(o.controlPlane()):
 			r.warn(remedy, "%s has no taint: any Pod may be scheduled there", n.name)
@@ -150,22 +150,23 @@ func judgeSkew(o *observation, r *Result) {
 	}
 	const remedy = "upgrade one minor version at a time: first all apiservers, then the other components, then the kubelets"
 	if newest.Minor-oldest.Minor > apiserverSkew {
-		r.fail(remedy, "the apiservers run versions from %s to %s", oldest, newest)
+		r.fail(remedy, "the apiserver versions are too far apart: %s to %s", oldest, newest)
 		return // whatever the others run, it is wrong for one of them
 	}
 	for _, n := range o.nodes {
 		switch v := parseVersion(n.kubelet); {
 		case v == nil:
 		case v.Minor > oldest.Minor:
-			r.fail(remedy, "the kubelet of %s runs %s, and an apiserver runs %s", n.name, v, oldest)
+			r.fail(remedy, "kubelet on %s is version %s, which is not supported with apiserver version %s", n.name, v, oldest)
 		case newest.Minor-v.Minor > kubeletSkew:
-			r.fail(remedy, "the kubelet of %s runs %s, and an apiserver runs %s", n.name, v, newest)
+			r.fail(remedy, "kubelet on %s is version %s, which is not supported with apiserver version %s", n.name, v, newest)
 		}
 	}
 	for _, name := range []string{controllerName, schedulerName} {
 		for _, c := range o.components {
 			if v := parseVersion(c.version); c.name == name && v != nil && (v.Minor > oldest.Minor || newest.Minor-v.Minor > apiserverSkew) {
-				r.fail(remedy, "%s on %s runs %s, and the apiservers run versions from %s to %s", c.name, c.node, v, oldest, newest)
+				r.fail(remedy, "%s on %s is version %s, which is not supported with apiserver versions %s to %s",
+					c.name, c.node, v, oldest, newest)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func judgeScheduled(o *observation, r *Result) {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
 	if len(r.Findings) == 0 && !o.lacks(r, backups) {
-		r.needs("the schedule of the backups: the store has no records of the daemon, and no CronJob, cron job or systemd timer was " +
+		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer was " +
 			"found. Run etcdha on the host that takes the backups")
 	}
 }
@@ -39,7 +39,8 @@ func (o *observation) recorded() []schedule {
 		found := schedule{name: "the daemon on " + s.saved.Instance}
 		if s.saved.Slot.Before(o.expectedBackup()) {
 			found.paused = "its last run was " + status.Age(o.at.Sub(s.saved.Slot)) + " ago"
-			found.resume = "check that the daemon runs, and check its schedule: etcdha daemon check --config /etc/etcdha/config.yaml"
+			found.resume = "make sure that the daemon is running, and check its schedule: etcdha daemon check --config " +
+				"/etc/etcdha/config.yaml"
 		}
 		all = append(all, found)
 	}

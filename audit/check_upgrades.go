@@ -15,11 +15,11 @@ const topicUpgrades = "upgrades"
 
 var upgradeChecks = []Check{
 	{ID: "upgrade-release", Topic: topicUpgrades, judge: judgeUpgradeRelease,
-		Title: "the members run patch releases from which etcd can be upgraded to its next version",
+		Title: "every member's patch release is recent enough for the next etcd upgrade",
 		Why: "After an upgrade from an early 3.5 to 3.6, removed members can reappear and voters can become learners again. Version " +
 			"3.7 may not work together with an early 3.6."},
 	{ID: "upgrade-members", Topic: topicUpgrades, judge: judgeUpgradeMembers,
-		Title: "the database has the same members as the cluster",
+		Title: "the member list in etcd's database matches the running cluster",
 		Why: "etcd 3.5 stores its members in two places, and the two lists can differ. Version 3.5 reads one list, and version 3.6 " +
 			"reads the other."},
 	{ID: "upgrade-flags", Topic: topicUpgrades, judge: judgeUpgradeFlags,
@@ -30,7 +30,7 @@ var upgradeChecks = []Check{
 		Why: "etcd 3.6 does not start if v2 keys exist. Kubernetes does not use them, but other programs may have left some behind " +
 			"years ago."},
 	{ID: "upgrade-downgrade", Topic: topicUpgrades, judge: judgeDowngrade,
-		Title: "no downgrade of etcd is under way",
+		Title: "no etcd downgrade is in progress",
 		Why: "Until a downgrade is finished or cancelled, the cluster behaves like the lower version. Restoring a backup taken " +
 			"during a downgrade resumes the downgrade."},
 }
@@ -60,7 +60,7 @@ func (o *observation) upgradable(r *Result, judge func(*membership.Member, upgra
 	}
 	for _, m := range o.etcd.Listed() {
 		if m.Status == nil || parseVersion(m.Status.Version) == nil {
-			r.needs("the version of %s, which does not answer", m.Label())
+			r.needs("the version of member %s, which is not responding", m.Label())
 			continue
 		}
 		v := parseVersion(m.Status.Version)
@@ -96,7 +96,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		return
 	}
 	if len(o.inDatabase.members) == 0 {
-		r.needs("a new backup: the newest one does not record the member list of its database")
+		r.needs("a new backup: the newest one does not record which members etcd's database lists")
 		return
 	}
 	remedy := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",
@@ -106,12 +106,14 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		i := slices.IndexFunc(o.etcd.Members, func(m membership.Member) bool { return !m.Ghost && m.ID.String() == stored.ID })
 		switch {
 		case i < 0:
-			r.fail(remedy, "%s (%s) was removed, but is still in the database of %s: after an upgrade to %s it will be a member "+
-				"again", stored.Name, stored.ID, backup, next.to)
+			r.fail(remedy,
+				"%s (%s) was removed, but the database backed up on %s still lists it: after an upgrade to %s it will be a member "+
+					"again", stored.Name, stored.ID, backup, next.to)
 		case stored.Learner && !o.etcd.Members[i].Learner:
 			name := o.etcd.Members[i].Label() // the database lacks that, too
-			r.fail(remedy, "%s is a voter, but the database of %s lists it as a learner: after an upgrade to %s it will be a learner "+
-				"again", name, backup, next.to)
+			r.fail(remedy,
+				"%s is a voter, but the database backed up on %s lists it as a learner: after an upgrade to %s it will be a learner "+
+					"again", name, backup, next.to)
 		}
 	}
 }
@@ -133,10 +135,10 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 }
 
 // deleteV2Keys needs the second step because a member would repeat the deletion after its upgrade.
-const deleteV2Keys = `while etcd runs with --enable-v2, and with etcdctl 3.5:
+const deleteV2Keys = `delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:
 ETCDCTL_API=2 etcdctl ls
 ETCDCTL_API=2 etcdctl rm --recursive KEY
-then restart one etcd after another with --snapshot-count=1 and without --enable-v2. A minute later, restart each without either flag
+then restart the members one at a time, with --snapshot-count=1 and without --enable-v2. A minute later, restart each without either flag
 `
 
 // judgeV2Keys needs the files of one member: all have the same keys.
@@ -150,9 +152,9 @@ func judgeV2Keys(o *observation, r *Result) {
 	switch {
 	case next == nil:
 	case o.v2Keys == nil:
-		r.needs("the data directory of a member: run etcdha on its host, as root")
+		r.needs("a member's data directory: run etcdha on its host, as root")
 	case *o.v2Keys:
-		r.fail(deleteV2Keys+next.guide(), "etcd has keys of its v2 API, which prevent etcd %s from starting", next.to)
+		r.fail(deleteV2Keys+next.guide(), "etcd still has v2 API keys, which will prevent etcd %s from starting", next.to)
 	}
 }
 
@@ -168,11 +170,11 @@ func judgeDowngrade(o *observation, r *Result) {
 		}
 		answers++
 		if s.DowngradeTo != "" {
-			r.warn("finish the downgrade, or run: etcdctl downgrade cancel", "a downgrade to etcd %s is under way", s.DowngradeTo)
+			r.warn("finish the downgrade, or run: etcdctl downgrade cancel", "a downgrade to etcd %s is in progress", s.DowngradeTo)
 			return
 		}
 	}
 	if answers == 0 {
-		r.needs("an answer from a member")
+		r.needs("a response from an etcd member")
 	}
 }

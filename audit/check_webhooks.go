@@ -36,7 +36,7 @@ func judgeWebhooks(o *observation, r *Result) {
 		remedy := fmt.Sprintf("start the webhook's Pods. If the webhook blocks its own Pods, delete its configuration, and reapply it "+
 			"once the Pods are running:\n"+
 			"kubectl get %s -o yaml > webhook.yaml && kubectl delete %s", w.config, w.config)
-		f := r.down(remedy, "changes of %s are refused, because the webhook %s does not answer: %s", w.reviews, w.name, w.trouble)
+		f := r.down(remedy, "changes to %s are being rejected because webhook %s is not responding: %s", w.reviews, w.name, w.trouble)
 		if !w.all {
 			f.on(w.config) // nodes and leases are still updated
 		}
@@ -64,7 +64,7 @@ func (o *observation) readWebhooks(ctx context.Context, api *kube) error {
 						return err
 					}
 					if !served {
-						seen.trouble = fmt.Sprintf("no Pod of the Service %s/%s is ready", s.Namespace, s.Name)
+						seen.trouble = fmt.Sprintf("Service %s/%s has no ready Pods", s.Namespace, s.Name)
 					}
 				}
 				o.webhooks = append(o.webhooks, seen)

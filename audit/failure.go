@@ -79,7 +79,7 @@ func (f *failure) restorable() string {
 	case left == nil:
 		return "without a backup elsewhere, everything is lost"
 	}
-	return "a restore loses the last " + status.Age(f.at.Sub(left.Started))
+	return "a restore would lose the changes from the last " + status.Age(f.at.Sub(left.Started))
 }
 
 // etcdTimeout is the default of etcd's --election-timeout.
@@ -198,7 +198,7 @@ func (f *failure) apiCost() Cost {
 	case c.Left == 0:
 		c.Effect = Stops
 	case host != "" && f.hits(host):
-		c.Effect, c.Note = Stops, f.endpoint.address+" is the address of this host only"
+		c.Effect, c.Note = Stops, f.endpoint.address+" points only to this host"
 	case f.endpoint == nil && f.strands():
 		c.Effect, c.Note = Stops, "every known kubeconfig points only to this host"
 	case pause > 0:

@@ -291,9 +291,9 @@ func (o *observation) named(r *Result, name string) []component {
 	switch hosts := max(len(o.controlPlane()), len(o.servers)); {
 	case o.lacks(r, kubernetes): // other hosts may run more of them
 	case len(found) == 0:
-		r.needs("the command line of %s: run etcdha on its host", name)
+		r.needs("the %s command line: run etcdha on its host", name)
 	case len(found) < hosts:
-		r.needs("the command line of %s on every host: %d of %d are known", name, len(found), hosts)
+		r.needs("the %s command line from every host (found %d of %d)", name, len(found), hosts)
 	}
 	return found
 }

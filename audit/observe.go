@@ -165,7 +165,7 @@ func (o *observation) summary() string {
 		parts = append(parts, "behind "+o.endpoint.address)
 	}
 	if len(parts) == 0 {
-		return "no part of the control plane could be observed"
+		return "cannot inspect any part of the control plane"
 	}
 	return strings.Join(parts, ", ")
 }

@@ -19,7 +19,7 @@ import (
 
 func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 	if options.Etcd == nil {
-		return errors.New("the client URLs of etcd: --endpoints")
+		return errors.New("etcd's client URLs: pass --endpoints")
 	}
 	if err := o.observeMembers(ctx, options); err != nil {
 		return fmt.Errorf("an answer of etcd: --endpoints (%w)", err)

@@ -124,7 +124,7 @@ func (o *observation) addComponent(own component) {
 func (o *observation) dropStrangers() {
 	if o.etcd != nil && !o.belongs() && !slices.ContainsFunc(o.etcd.Members, remote) {
 		o.etcd, o.etcdPorts = nil, nil
-		o.missing[etcdMembers] = "the client URLs of etcd: --endpoints (the etcd on this host does not belong to the cluster)"
+		o.missing[etcdMembers] = "etcd's client URLs: pass --endpoints (the etcd on this host does not belong to the cluster)"
 	}
 	member := o.etcd != nil && slices.ContainsFunc(o.etcd.Members, func(m membership.Member) bool { return o.placeOf(&m) == o.here.name })
 	if !member && !o.belongs() {

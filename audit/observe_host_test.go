@@ -135,7 +135,7 @@ func TestProcessesOfAnotherCluster(t *testing.T) {
 // A laptop may run an etcd at the default endpoint. No other host reaches it, so it is not that of the cluster.
 func TestEtcdOfAnotherCluster(t *testing.T) {
 	for _, c := range []struct{ here, url, needs string }{
-		{"laptop", "http://localhost:2379", "the client URLs of etcd: --endpoints (the etcd on this host does not belong to the cluster)"},
+		{"laptop", "http://localhost:2379", "etcd's client URLs: pass --endpoints (the etcd on this host does not belong to the cluster)"},
 		{"laptop", "https://192.0.2.1:2379", ""}, // through a tunnel
 		{"cp-1", "http://localhost:2379", ""},
 	} {

@@ -146,7 +146,7 @@ func (k *kube) fetch(ctx context.Context, name string, query url.Values) ([]byte
 	case r.code >= http.StatusInternalServerError: // it cannot read etcd
 		return nil, &silentError{k.server.String(), errors.New(r.text)}
 	case r.code == http.StatusUnauthorized && k.credential.cert != nil && etcdclient.OutOfDate(k.credential.cert) != "":
-		return nil, fmt.Errorf("log in with %s: its client certificate %s", k.file, etcdclient.OutOfDate(k.credential.cert))
+		return nil, fmt.Errorf("cannot authenticate with %s: its client certificate %s", k.file, etcdclient.OutOfDate(k.credential.cert))
 	case r.code != http.StatusOK:
 		return nil, fmt.Errorf("read %s with %s: %s", name, cmp.Or(k.file, "the ServiceAccount"), r.text)
 	}

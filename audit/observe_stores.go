@@ -29,7 +29,7 @@ type Store struct {
 // observeStores reads all stores at the same time, and abandons those that hang.
 func (o *observation) observeStores(ctx context.Context, options Options) error {
 	if len(options.Stores) == 0 {
-		return errors.New("the store of the backups: --store")
+		return errors.New("the backup store: pass --store")
 	}
 	all := make([]storeContents, len(options.Stores))
 	var reading fail.Group

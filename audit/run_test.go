@@ -195,9 +195,11 @@ func TestWebhooks(t *testing.T) {
 		got = append(got, f.Text)
 	}
 	want := []string{
-		"changes of all objects are refused, because the webhook guard.example.com does not answer: failed to call webhook: context deadline exceeded",
-		"changes of jobs, pods are refused, because the webhook pods.example.com does not answer: no Pod of the Service ops/pods is ready",
-		"changes of all objects of cert-manager.io are refused, because the webhook certs.example.com does not answer: no Pod of the Service ops/pods is ready",
+		"changes to all objects are being rejected because webhook guard.example.com is not responding: failed to call webhook: " +
+			"context deadline exceeded",
+		"changes to jobs, pods are being rejected because webhook pods.example.com is not responding: Service ops/pods has no ready Pods",
+		"changes to all objects of cert-manager.io are being rejected because webhook certs.example.com is not responding: Service " +
+			"ops/pods has no ready Pods",
 	}
 	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("results (-want +got):\n%s", diff)

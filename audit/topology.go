@@ -191,7 +191,7 @@ func (o *observation) serversOn(p place) []Process {
 	case o.missing[kubernetes] != "":
 		return []Process{{Part: PartAPI, State: Unknown}}
 	case o.serves(""):
-		return []Process{{Part: PartAPI, State: Unknown, Reason: "the address of its apiserver is not known"}}
+		return []Process{{Part: PartAPI, State: Unknown, Reason: "its apiserver's address is unknown"}}
 	}
 	return []Process{{Part: PartAPI, State: Down, Reason: "the Service default/kubernetes does not list it"}}
 }

@@ -88,18 +88,20 @@ var topologies = []trouble{
 	{"unknown", func(_ *testing.T, o *observation) {
 		o.etcd, o.leases, o.endpoint, o.stores = nil, nil, nil, nil
 		o.components = o.components[:3] // systemd runs the components
-		o.missing[etcdMembers], o.missing[backups] = "the client URLs of etcd: --endpoints", "the store of the backups: --store"
+		o.missing[etcdMembers], o.missing[backups] = "etcd's client URLs: pass --endpoints", "the backup store: pass --store"
 		for i := range o.servers {
 			o.servers[i].cert, o.servers[i].err = nil, errors.New("i/o timeout")
 		}
 	}},
 	{"only-etcd", func(t *testing.T, o *observation) {
-		*o = observation{at: o.at, missing: map[part]string{kubernetes: "the Kubernetes API: --kubeconfig", backups: "the store of the backups: --store"}}
+		*o = observation{at: o.at, missing: map[part]string{kubernetes: "the Kubernetes API: --kubeconfig",
+			backups: "the backup store: pass --store"}}
 		o.watch(t, "m1 leader\nm2 stopped\nm3")
 	}},
 	{"api-down", func(t *testing.T, o *observation) {
 		silent := &silentError{"https://api.example.com:6443", errors.New("connection refused")}
-		*o = observation{at: o.at, silent: silent, missing: map[part]string{kubernetes: "the Kubernetes API: " + silent.Error(), backups: "the store of the backups: --store"}}
+		*o = observation{at: o.at, silent: silent, missing: map[part]string{kubernetes: "the Kubernetes API: " + silent.Error(),
+			backups: "the backup store: pass --store"}}
 		o.watch(t, "m1 stopped\nm2 stopped\nm3")
 	}},
 	{"hostile", func(t *testing.T, o *observation) {

@@ -80,7 +80,7 @@ func escaped(s string) string {
 
 // front draws the common address, and returns where the hosts begin.
 func (p *picture) front(y int) int {
-	class, title, note := "unknown", "no common address is known", "clients may depend on one apiserver"
+	class, title, note := "unknown", "no shared API address found", "clients may depend on one apiserver"
 	if e := p.topology.Endpoint; e != nil {
 		class, title, note = string(e.State), e.Address, e.Note()
 		if e.Host != "" {
@@ -150,7 +150,7 @@ func (p *picture) legend(y int) int {
 		lines = append(lines, "etcd: "+p.topology.Quorum)
 	}
 	if len(p.topology.Losses) > 0 {
-		lines = append(lines, "26s: works again within 26 seconds.", "2/3: 2 of 3 are left. STOPS: until repaired.")
+		lines = append(lines, "26s: recovers within 26 seconds.", "2/3: 2 of 3 remain. STOPS: down until repaired.")
 	}
 	assumed := func(c audit.Cost) bool { return c.Assumed }
 	if slices.ContainsFunc(p.topology.Losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {

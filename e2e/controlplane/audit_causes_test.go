@@ -49,7 +49,8 @@ func TestCauses(t *testing.T) {
 	}
 	s.findsCauses(t,
 		breakage{
-			name: "as kubeadm starts etcd", cause: "etcd-disk-loss: if cp1 loses its disk, its etcd bootstraps a new, empty cluster (also cp2)", breaks: func() {},
+			name: "as kubeadm starts etcd", cause: "etcd-disk-loss: if cp1 loses its disk, etcd on that host will bootstrap a new, " +
+				"empty cluster (also cp2)", breaks: func() {},
 			mend: func(typed func(*host) *command) {
 				for _, h := range s.cps {
 					typed(h).waitDone()
@@ -58,13 +59,14 @@ func TestCauses(t *testing.T) {
 			},
 		},
 		breakage{
-			name: "a webhook for all objects has no Pods", cause: "webhooks: changes of all objects are refused, because the webhook guard.example.com does not answer: ",
+			name:   "a webhook for all objects has no Pods",
+			cause:  "webhooks: changes to all objects are being rejected because webhook guard.example.com is not responding: ",
 			breaks: func() { s.create("/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", guard) },
 			mend:   func(typed func(*host) *command) { typed(cp1).waitDone() },
 		},
 		breakage{
 			name: "two schedulers lead",
-			cause: "election-enabled: two instances of kube-scheduler lead at once: " +
+			cause: "election-enabled: two kube-scheduler instances are both acting as leader: " +
 				"the instance on cp2 uses the lease default/kube-scheduler",
 			breaks: schedules("--leader-elect-resource-namespace=default"), mend: restored,
 		},
@@ -77,14 +79,16 @@ func TestCauses(t *testing.T) {
 			mend: restored,
 		},
 		breakage{
-			name: "an apiserver is missing behind the load balancer", cause: "endpoint-servers: the apiserver at " + cp2.address + ":6443 (cp2) does not answer behind ",
+			name:  "an apiserver is missing behind the load balancer",
+			cause: "endpoint-servers: the apiserver at " + cp2.address + ":6443 (cp2) is not reachable through ",
 			breaks: func() {
 				balances(regexp.MustCompile(`(?m)^.* `+cp2.address+`:6443.*\n`).ReplaceAllString(balanced, ""))
 			},
 			mend: func(func(*host) *command) { balances(balanced) },
 		},
 		breakage{
-			name: "an apiserver knows a removed member", cause: "etcd-servers: kube-apiserver on cp2 uses no member of etcd: ",
+			name:  "an apiserver knows a removed member",
+			cause: "etcd-servers: kube-apiserver on cp2 is not using any current etcd member: ",
 			breaks: func() {
 				cp2.write(manifest, regexp.MustCompile(`--etcd-servers=\S+`).ReplaceAllString(apiserver, "--etcd-servers=https://"+cp2.address+"9:2379"))
 				s.mirror(cp2)

@@ -48,7 +48,8 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 
 	cp2.write(encryptionFile, encryptionWith(otherKey))
 	cp2.restartWith("", 2)
-	s.findsFirst(t, "encryption-keys", "the apiserver of cp2 cannot decrypt secrets: its encryption configuration differs from the one on cp1")
+	s.findsFirst(t, "encryption-keys",
+		"the apiserver on cp2 cannot decrypt secrets: its encryption configuration differs from the one on cp1")
 	for _, h := range s.cps { // the keys of both hosts, those of cp1 first
 		h.write(encryptionFile, encryptionWith(firstKey, otherKey))
 		h.restartWith("", 3)
@@ -78,7 +79,7 @@ func TestAuditOfKeysAndDisks(t *testing.T) {
 	sound("ca-certificates")
 
 	slow := e1.start("strace", "-f", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:delay_enter=400000", "-p", fmt.Sprint(e1.pid("etcd")))
-	s.findsFirst(t, "etcd-disks", "the disk of e1 takes 4")
+	s.findsFirst(t, "etcd-disks", "member e1 has a slow disk: each write takes 4")
 	slow.signal(unix.SIGTERM)
 	slow.wait()
 	sound("etcd-disks")

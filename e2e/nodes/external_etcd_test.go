@@ -72,7 +72,8 @@ func (m *move) toExternal() {
 	cp1.must(m.lines("1. Make certificates"))
 	m.external.must("test ! -e /etc/kubernetes/pki/etcd/ca.key")
 	manual.Shows(t, "docs/external-etcd.md", "etcdha member join", m.external.prints(m.lines("2. Add the new members"), 0))
-	if r := cp1.run(m.lines("4. Tell kubeadm")); r.code != 11 || !strings.Contains(r.stderr, "still uses the etcd on this host") {
+	if r := cp1.run(m.lines("4. Tell kubeadm")); r.code != 11 ||
+		!strings.Contains(r.stderr, "is still using etcd on this host") {
 		t.Errorf("kubeadm was told before the apiservers were changed: %+v", r)
 	}
 	m.on("3. Change the apiservers", m.planes...)

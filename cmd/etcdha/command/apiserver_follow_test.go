@@ -75,17 +75,18 @@ func TestAgentUsage(t *testing.T) {
 		text string
 	}{
 		"follow --period 0":                           {fail.ErrUsage, "--interval 0s: expected a duration such as 5m"},
-		"follow --file /etc/kubernetes/kubeadm.yaml":  {fail.ErrUsage, "does not say how its apiserver is started"},
+		"follow --file /etc/kubernetes/kubeadm.yaml":  {fail.ErrUsage, "does not contain the kube-apiserver command line"},
 		"follow --file /etc/kubernetes/none.yaml":     {fail.ErrUsage, "open /etc/kubernetes/none.yaml: "},
-		"follow --file /etc/kubernetes/apiserver.env": {fail.ErrUsage, "does not say how its apiserver is started"},
-		"rewire --file /etc/kubernetes/apiserver.env --restart-command true --etcd-servers https://10.0.0.2:2379": {fail.ErrUsage, "does not say how its apiserver is started"},
+		"follow --file /etc/kubernetes/apiserver.env": {fail.ErrUsage, "does not contain the kube-apiserver command line"},
+		"rewire --file /etc/kubernetes/apiserver.env --restart-command true --etcd-servers https://10.0.0.2:2379": {fail.ErrUsage,
+			"does not contain the kube-apiserver command line"},
 		"install --render systemd --timeout 0":                         {fail.ErrUsage, "--wait"},
 		"follow --file /etc/kubernetes/rendered-later.yaml":            {fail.ErrUnsafe, "template"},
 		"follow --listen 256.0.0.1:1":                                  {nil, "--listen"},
 		"install":                                                      {fail.ErrUsage, "--render is missing: static-pod or systemd"},
 		"install --render helm":                                        {fail.ErrUsage, `--render "helm"`},
 		"install --render static-pod":                                  {fail.ErrUsage, "container image"},
-		"install --render systemd --file /etc/kubernetes/kubeadm.yaml": {fail.ErrUsage, "does not say how its apiserver is started"},
+		"install --render systemd --file /etc/kubernetes/kubeadm.yaml": {fail.ErrUsage, "does not contain the kube-apiserver command line"},
 		"install --render static-pod --image e --listen unix:///run/e --file /etc/kubernetes/manifests/kube-apiserver.yaml": {fail.ErrUsage, "--listen"},
 	} {
 		_, _, err := agentCommand(t.Context(), strings.Fields(line)...)

@@ -133,7 +133,7 @@ func TestEtcdComesFromTheFile(t *testing.T) {
 	swap(t, &console.Ask, func(_ context.Context, q string) (string, error) { question = q; return "no", nil })
 	_, _, err = w.run("rewire", "--etcd-servers", two)
 	w.wantError(err, nil, "the answer was not yes")
-	if !strings.HasPrefix(question, "Change it, so that kubelet restarts the apiserver?") {
+	if !strings.HasPrefix(question, "Apply this change and let kubelet restart the apiserver?") {
 		t.Errorf("asked: %s", question)
 	}
 }
@@ -158,7 +158,8 @@ func TestReportFails(t *testing.T) {
 	w := newWired(t)
 	all := strings.Join(w.servers, ",")
 	stdout, stderr, err := w.run("rewire", "--etcd-servers", all)
-	if err != nil || !strings.Contains(stdout, "nothing to do") || !strings.Contains(stderr, "cannot report the new list to etcd") {
+	if err != nil || !strings.Contains(stdout, "nothing to do") ||
+		!strings.Contains(stderr, "cannot record the new server list in etcd") {
 		t.Errorf("%v\n%s%s", err, stdout, stderr)
 	}
 	if err := w.cluster.Registry.Withdraw(t.Context(), apiserver.Withdrawal{ID: w.members.Members[0].ID, Who: "test"}); err != nil {

@@ -12,12 +12,13 @@ func Audit() *status.Audit {
 		Summary: "3 control-plane nodes, stacked etcd with 3 voters, behind k8s-api.example.com:6443",
 		Results: []status.AuditResult{
 			{ID: "nodes-count", Title: "three or more control-plane nodes", Verdict: "ok"},
-			{ID: "nodes-zones", Title: "no zone has half of the control-plane nodes or more", Verdict: "skipped", Note: "one building"},
+			{ID: "nodes-zones", Title: "every zone has fewer than half of the control-plane nodes", Verdict: "skipped",
+				Note: "one building"},
 			{ID: "api-endpoint", Title: "clients use an address that survives the loss of a node", Verdict: "ok"},
-			{ID: "endpoint-health", Title: "the common address leads only to apiservers that are ready", Verdict: "not-checked",
+			{ID: "endpoint-health", Title: "the shared API address routes only to apiservers that are ready", Verdict: "not-checked",
 				Note: "an apiserver that is down: all are ready, so the load balancer had nothing to leave out"},
 			{ID: "etcd-quorum", Title: "etcd survives the failure of a member", Verdict: "ok"},
-			{ID: "backup-locked", Title: "the newest backup is locked in a store", Verdict: "ok"},
+			{ID: "backup-locked", Title: "the newest backup is locked against deletion", Verdict: "ok"},
 			{ID: "backup-rehearsed", Title: "a backup of the last 32 days was restored in a rehearsal", Verdict: "ok"},
 		},
 		Losses: []status.AuditLoss{
@@ -41,7 +42,8 @@ func loss(of string, costs ...string) status.AuditLoss {
 // auditFailed has findings of each severity.
 func auditFailed(c *status.Cluster) {
 	job := c.Job("audit")
-	const text, remedy = "kubelet on worker-2 uses https://10.0.0.11:6443, the apiserver of cp-1 only", "in /etc/kubernetes/kubelet.conf: server: https://k8s-api.example.com:6443"
+	const text, remedy = "kubelet on worker-2 uses https://10.0.0.11:6443, which reaches only the apiserver on cp-1",
+		"in /etc/kubernetes/kubelet.conf: server: https://k8s-api.example.com:6443"
 	failed(job, status.KindOther, text+" (and 1 other failed check)", remedy)
 	found := func(id string, f ...status.AuditFinding) {
 		for i := range job.Last.Audit.Results {
@@ -53,7 +55,7 @@ func auditFailed(c *status.Cluster) {
 	found("api-endpoint", status.AuditFinding{Verdict: "fail", Text: text, Remedy: remedy})
 	found("backup-rehearsed", status.AuditFinding{Verdict: "fail", Text: "no backup was ever rehearsed", Remedy: "etcdha restore rehearse latest"})
 	found("backup-locked", status.AuditFinding{Verdict: "warn", Text: "no lock is seen on the newest backup in s3://backups/etcd",
-		Remedy: "in the URL of the store: lock-mode=COMPLIANCE&lock-for=30d"})
+		Remedy: "add to the store URL: lock-mode=COMPLIANCE&lock-for=30d"})
 	zone := loss("zone a", "stops STOPS", "stops STOPS", "stops STOPS", "stops STOPS", "stays ok")
 	zone.Costs[1].Note = "1 of 3 voters is left, and it takes 2"
 	job.Last.Audit.Losses = append(job.Last.Audit.Losses, zone)

@@ -49,7 +49,7 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	names, err := etcdservers.Find(host.Root)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("find the apiserver's manifest or unit: %w", err)
+		return "", fmt.Errorf("cannot find the apiserver's manifest or systemd unit: %w", err)
 	case len(names) == 0:
 		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.Name)
 	case len(names) > 1:
@@ -66,7 +66,7 @@ func findStarted(c *cmdline.Call, file string) (name string, f *etcdservers.File
 	}
 	f, err = host.ReadServers(name)
 	if err == nil && len(f.Args) == 0 {
-		err = fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", name),
+		err = fail.WithHint(fail.Usagef("%s does not contain the kube-apiserver command line", name),
 			"pass the apiserver's manifest or unit with --file")
 	}
 	return name, f, err
@@ -107,8 +107,9 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 		},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"),
 			Usage: "shell `COMMAND` that restarts the apiserver (default: systemctl for a unit; kubelet restarts a static pod by itself)"},
-		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"), Usage: "`DIR` for copies of changed files"},
-		o.kubeconfig.Flag("used to update kubeadm's configuration in the cluster too"),
+		&cli.StringFlag{Name: "copies", Destination: &o.copies, Value: apiserver.DefaultCopies, Action: cmdline.NotEmpty("copies"),
+			Usage: "`DIR` in which to save a copy of each file before changing it"},
+		o.kubeconfig.Flag("used to update the kubeadm-config ConfigMap"),
 	}
 }
 
@@ -138,14 +139,14 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 	command := f.Restart
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
-		return nil, fail.WithHint(fail.Usagef("%s does not say how its apiserver is started", f.Path), "%s",
+		return nil, fail.WithHint(fail.Usagef("%s does not contain the kube-apiserver command line", f.Path), "%s",
 			o.orOffline("use --file to name the systemd unit that reads this file"))
 	case o.restartCommand != "":
 		command = o.restartCommand
 	case f.Form == etcdservers.StaticPod, f.Form == etcdservers.KubeadmConfig:
 		return nil, nil
 	case command == "":
-		return nil, fail.WithHint(fail.Usagef("%s does not say how to restart its apiserver", f.Path),
+		return nil, fail.WithHint(fail.Usagef("cannot determine from %s how to restart the apiserver", f.Path),
 			"%s", o.orOffline("use --file to name the systemd unit that reads this file, or pass --restart-command"))
 	}
 	return func(ctx context.Context) error {
@@ -159,7 +160,7 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 // orOffline adds --offline to a hint, if the command has it.
 func (o *siteOptions) orOffline(way string) string {
 	if o.canBeOffline {
-		return way + ", or --offline to change only the file"
+		return way + ". To change only the file, pass --offline"
 	}
 	return way
 }

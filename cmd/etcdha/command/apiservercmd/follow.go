@@ -173,7 +173,7 @@ prints to stdout and installs nothing.`,
 		// It has no connection flags, because the agent connects to etcd like the apiserver.
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", renderPod, renderUnit), Usage: "`static-pod` or systemd"},
-			&cli.StringFlag{Name: "image", Destination: &o.image, Usage: "container `IMAGE` of etcdha, for a static pod"},
+			&cli.StringFlag{Name: "image", Destination: &o.image, Usage: "etcdha container `IMAGE` for the static pod"},
 			fileFlag(&o.follow.site.file),
 		}, o.follow.agentFlags(), o.follow.site.restartFlags()),
 		Action: cmdline.Action(install, o),

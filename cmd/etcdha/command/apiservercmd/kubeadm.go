@@ -27,7 +27,8 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, form etcdservers.Form, 
 	}
 	if client == nil {
 		if form == etcdservers.StaticPod { // kubeadm has apiservers in no other form
-			tell("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list", "--kubeconfig FILE")
+			tell("no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will restore the old list of etcd servers",
+				"--kubeconfig FILE")
 		}
 		return nil
 	}
@@ -37,7 +38,7 @@ func (o *siteOptions) updateKubeadm(ctx context.Context, form etcdservers.Form, 
 		tell(err.Error(), fail.Hint(err))
 		return nil
 	case err == nil && changed:
-		tell("kubeadm's configuration in the cluster has the new list too", "")
+		tell("kubeadm's configuration in the cluster was also updated", "")
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 
 // AfterRestore says whether the kube-apiserver of this host uses the members, and what to run on the others.
 func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) string {
-	const others = "compare the etcd servers of each kube-apiserver with the members. On its host:\n    etcdha apiserver show"
+	const others = "check that each kube-apiserver uses the current etcd members. On each host, run:\n    etcdha apiserver show"
 	name, err := findFile(&cmdline.Call{Line: cmdline.Line{Name: "etcdha apiserver show"}, Console: c.Console}, "")
 	if err != nil {
 		return others
@@ -26,7 +26,8 @@ func AfterRestore(ctx context.Context, c *cmdline.Call, etcd option.Connection) 
 	case err != nil || shown.Members == nil || shown.Members.Trouble != "":
 		return others
 	case shown.Members.InStep:
-		return "the kube-apiserver of this host has the right etcd servers; " + others
+		return "kube-apiserver on this host has the right etcd servers; " + others
 	}
-	return "the kube-apiserver of this host has to use " + text.Line(strings.Join(shown.Members.Servers, ",")) + ":\n    etcdha apiserver rewire --from-members\n- " + others
+	return "kube-apiserver on this host must be switched to " + text.Line(strings.Join(shown.Members.Servers, ",")) +
+		":\n    etcdha apiserver rewire --from-members\n- " + others
 }

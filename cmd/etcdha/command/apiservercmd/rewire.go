@@ -29,16 +29,16 @@ func rewireCommand() *cli.Command {
 	o := &rewireOptions{site: siteOptions{canBeOffline: true}}
 	return &cli.Command{
 		Name:  "rewire",
-		Usage: "change the etcd servers of an apiserver, and wait until it is ready again",
+		Usage: "change an apiserver's etcd servers, and wait until it is ready again",
 		UsageText: `etcdha apiserver rewire --from-members --dry-run
 etcdha apiserver rewire --from-members`,
-		Description: `The list comes from the live members or from --etcd-servers. Each new server is tried
-with the apiserver's own certificates. One apiserver of a cluster restarts at a time, and
+		Description: `The list comes from the live members or from --etcd-servers. Each new server is tested
+with the apiserver's own certificates. Only one apiserver restarts at a time, and
 only while another one is ready. If it does not become ready, its old list is restored.
 With --offline, only the file is changed.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
-			&cli.BoolFlag{Name: "from-members", Destination: &o.fromMembers, Usage: "take the list from the live members"},
+			&cli.BoolFlag{Name: "from-members", Destination: &o.fromMembers, Usage: "build the server list from the current etcd members"},
 			&cli.StringSliceFlag{
 				Name:        "etcd-servers",
 				Destination: &o.servers,
@@ -53,7 +53,7 @@ With --offline, only the file is changed.`,
 				Destination: &o.offline,
 				Usage:       "only change the file; do not contact the cluster or restart the apiserver",
 			},
-			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the new servers, but change nothing"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and test the new servers, but change nothing"},
 			cmdline.YesFlag(&o.yes),
 			o.format.Flag(),
 		),
@@ -72,7 +72,7 @@ rewire: the servers must answer, and one apiserver restarts at a time. If the ap
 not become ready, the rollback is undone.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
-			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and try the servers, but change nothing"},
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and test the servers, but change nothing"},
 			cmdline.YesFlag(&o.yes),
 			o.format.Flag(),
 		),

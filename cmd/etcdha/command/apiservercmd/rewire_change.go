@@ -138,12 +138,12 @@ func (r *rewiring) propose(ctx context.Context, site *apiserver.Site) error {
 	if err := r.printChange(); err != nil {
 		return err
 	}
-	question := "Change it and restart the apiserver?"
+	question := "Apply this change and restart the apiserver?"
 	switch {
 	case r.File.Form == etcdservers.KubeadmConfig:
-		question = "Change it?"
+		question = "Apply this change?"
 	case site.Restart == nil:
-		question = "Change it, so that kubelet restarts the apiserver?"
+		question = "Apply this change and let kubelet restart the apiserver?"
 	}
 	return console.Approve(ctx, r.yes, question)
 }
@@ -176,7 +176,8 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	if err := r.Report(ctx, site, f); errors.Is(err, controlplane.ErrAwaited) && same {
 		return err
 	} else if err != nil {
-		console.Printf(r.Stderr, "cannot report the new list to etcd (member remove waits for this report): %v\n", err)
+		console.Printf(r.Stderr,
+			"cannot record the new server list in etcd, so etcdha member remove may keep waiting for this apiserver: %v\n", err)
 	}
 	err = r.updateConfig(ctx, f)
 	if isUnreachable(err) && !same {
@@ -189,7 +190,7 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 	case err != nil && same:
 		console.Printf(r.Stderr, "cannot check kubeadm's configuration in the cluster: %v\n", err)
 	case err != nil:
-		return fmt.Errorf("the apiserver has the new list, but kubeadm's configuration was not updated: %w", err)
+		return fmt.Errorf("the apiserver has the new etcd servers, but kubeadm's configuration was not updated: %w", err)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func apiserverShowCommand() *cli.Command {
 	o := new(showOptions)
 	return &cli.Command{
 		Name:        "show",
-		Usage:       "show the etcd servers of an apiserver, their health, and whether the list is up to date",
+		Usage:       "show an apiserver's etcd servers, their health, and whether the list is up to date",
 		UsageText:   "etcdha apiserver show",
 		Description: `The command connects to etcd with the apiserver's certificates. It changes nothing.`,
 		Flags:       append([]cli.Flag{fileFlag(&o.file), o.format.Flag()}, o.etcd.FlagsOfAPIServer()...),
@@ -106,7 +106,7 @@ func (o *showOptions) look(ctx context.Context, c *cmdline.Call, f *etcdservers.
 	dialer := apiserver.NewDialer(f, o.etcd.Client.CommandTimeout)
 	shown.Health = askServers(ctx, dialer, f.Servers)
 	if !slices.ContainsFunc(shown.Health, func(s shownServer) bool { return s.Healthy }) {
-		shown.Trouble = "none of the servers answers"
+		shown.Trouble = "none of the etcd servers is responding"
 		return shown, nil
 	}
 	etcd := openEtcd(config, f)

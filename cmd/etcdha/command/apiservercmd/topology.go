@@ -29,7 +29,7 @@ func kubeadmCommand() *cli.Command {
 	o := new(topologyOptions)
 	return &cli.Command{
 		Name:  "kubeadm",
-		Usage: "change kubeadm's configuration in the cluster between stacked and external etcd",
+		Usage: "switch the cluster's kubeadm configuration between stacked and external etcd",
 		UsageText: `etcdha apiserver kubeadm --topology external --dry-run
 etcdha apiserver kubeadm --topology stacked`,
 		Description: `kubeadm upgrade and kubeadm join write the manifests of all nodes from this configuration.
@@ -40,7 +40,7 @@ gets the settings that the members share. No manifest changes, and nothing resta
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the change"},
 			cmdline.YesFlag(&o.yes),
-			o.kubeconfig.Flag("to change kubeadm's configuration in the cluster"),
+			o.kubeconfig.Flag("used to update the kubeadm-config ConfigMap"),
 		}, o.etcd.FlagsOfAPIServer()...),
 		Action: cmdline.Action(changeTopology, o),
 	}
@@ -84,7 +84,7 @@ func toExternal(f *etcdservers.File) (configChange, error) {
 	}
 	for _, server := range f.Servers {
 		if apiserver.TopologyOf([]string{server}, own) == apiserver.Stacked {
-			return nil, fail.WithHint(fail.Unsafef("the apiserver still uses the etcd on this host, %s", server),
+			return nil, fail.WithHint(fail.Unsafef("the apiserver is still using etcd on this host (%s)", server),
 				"switch it to the external members first: etcdha apiserver rewire --etcd-servers LIST")
 		}
 	}
@@ -103,7 +103,7 @@ func (o *topologyOptions) toStacked(ctx context.Context, c *cmdline.Call, f *etc
 	defer etcd.Close()
 	flags, err := etcd.SharedFlags(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the settings of the members: %w", err)
+		return nil, fmt.Errorf("cannot read the members' settings: %w", err)
 	}
 	return func(configuration string) (string, error) { return host.StackedByKubeadm(configuration, flags) }, nil
 }
@@ -121,7 +121,7 @@ func (o *topologyOptions) apply(ctx context.Context, c *cmdline.Call, client *ap
 		if o.dryRun {
 			return before, nil
 		}
-		return after, console.Approve(ctx, o.yes, "Change it for all nodes?")
+		return after, console.Approve(ctx, o.yes, "Apply this change for all nodes?")
 	})
 	switch {
 	case errors.Is(err, apiserver.ErrNoKubeadm):

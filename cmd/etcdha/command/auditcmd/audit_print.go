@@ -111,7 +111,7 @@ func printReport(w io.Writer, report *audit.Report, all bool) {
 	}
 	printFailures(w, report.Losses)
 	if !anyMade(report) {
-		fmt.Fprintln(w, "\nRun etcdha as root on a host of the control plane, or say where to look: --kubeconfig, --endpoints, --store")
+		fmt.Fprintln(w, "\nRun etcdha as root on a control-plane host, or pass --kubeconfig, --endpoints or --store")
 	}
 }
 

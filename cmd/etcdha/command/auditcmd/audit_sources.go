@@ -49,7 +49,7 @@ func (o *auditSources) open(ctx context.Context, c *cmdline.Call) (options audit
 	for _, url := range o.store.URLs.Value() {
 		store, err := o.openStore(ctx, c, url)
 		if err != nil && o.store.IsImplied() {
-			c.Log.Warn("the backups are not checked", "error", err)
+			c.Log.Warn("skipping the backup checks", "error", err)
 			continue
 		}
 		if err != nil {

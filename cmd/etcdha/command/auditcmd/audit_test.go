@@ -42,8 +42,10 @@ func TestAuditForms(t *testing.T) {
 				{Verdict: audit.Warning, Text: `kubelet on w\|3 &lt; ~4~ uses https://10.0.0.12:6443`},
 			}},
 			{Check: check("endpoint-health", "API access", "the common address is healthy"), Verdict: audit.NotChecked, Note: "an apiserver that is down"},
-			{Check: check("backup-recent", "backups", "the newest backup is new"), Verdict: audit.NotChecked, Note: "the store of the backups: --store"},
-			{Check: check("backup-verified", "backups", "a backup was verified"), Verdict: audit.NotChecked, Note: "the store of the backups: --store"},
+			{Check: check("backup-recent", "backups", "the newest backup is new"), Verdict: audit.NotChecked,
+				Note: "the backup store: pass --store"},
+			{Check: check("backup-verified", "backups", "a backup was verified"), Verdict: audit.NotChecked,
+				Note: "the backup store: pass --store"},
 			{Check: check("etcd-voters", "etcd", "the number of voters is odd"), Verdict: audit.Warning, Findings: []audit.Finding{{Verdict: audit.Warning, Text: "4 voters can lose 1"}}},
 		},
 		Losses: []audit.Loss{{Of: "cp-1", Costs: []audit.Cost{

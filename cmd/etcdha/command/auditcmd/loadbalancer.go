@@ -37,7 +37,7 @@ func LoadBalancerCommand() *cli.Command {
 	o := new(loadbalancerOptions)
 	return &cli.Command{
 		Name:      "loadbalancer",
-		Usage:     "print the configuration of a load balancer for the apiservers, or check one",
+		Usage:     "print a configuration for an apiserver load balancer, or test one",
 		UsageText: "etcdha loadbalancer --render haproxy > new && mv new haproxy.cfg",
 		Description: `It finds the apiservers through the Kubernetes API. The command only prints to stdout and
 installs nothing. The comments in the file describe the remaining setup.`,
@@ -91,8 +91,8 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 		return err
 	}
 	if o.render == loadbalancer.HAProxy && front.Anonymous == loadbalancer.Unknown {
-		c.Log.Warn("no apiserver answered: if they refuse anonymous clients, haproxy will leave out all of them",
-			"hint", `follow the "TO DO" comment in the file, or run this command on a host that reaches the apiservers`)
+		c.Log.Warn("no apiserver answered: if the apiservers reject anonymous requests, haproxy will mark them all as down",
+			"hint", `follow the "TO DO" comment in the file, or run this command on a host that can reach the apiservers`)
 	}
 	warnOfCollision(c, front)
 	_, err = console.DataWriter(c.Stdout).Write(rendered)
@@ -124,7 +124,7 @@ func (o *loadbalancerOptions) findServers(ctx context.Context, c *cmdline.Call) 
 	for _, s := range found {
 		address, err := loadbalancer.ParseServer(s.Address)
 		if err != nil {
-			c.Log.Warn("the address of an apiserver is not known, so the file omits that apiserver", "node", s.Node,
+			c.Log.Warn("omitting an apiserver from the configuration because its address is unknown", "node", s.Node,
 				"hint", "name each apiserver: --apiserver IP:PORT")
 			continue
 		}

@@ -29,7 +29,7 @@ func loadbalancerCheckCommand() *cli.Command {
 		UsageText: "etcdha loadbalancer check 10.0.0.100:6443",
 		ArgsUsage: "ADDRESS",
 		Description: `ADDRESS is HOST[:PORT], or the server in a kubeconfig. The command makes several connections
-as a client without credentials. It tells apiservers apart by their certificates.`,
+without credentials. It tells apiservers apart by their certificates.`,
 		Flags:  []cli.Flag{form.FlagOf("`FORM` of the output: simple, json, yaml", option.Simple, option.Table, option.JSON, option.YAML)},
 		Action: cmdline.Action(checkLoadbalancer, form),
 	}

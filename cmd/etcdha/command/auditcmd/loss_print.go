@@ -31,7 +31,7 @@ func printLosses(w io.Writer, losses []audit.Loss, g console.Grid, domain string
 	}
 	fmt.Fprintln(w)
 	g.Print(w, widths)
-	legend := "26s: works again within 26 seconds. 2/3: 2 of 3 are left. STOPS: until repaired."
+	legend := "26s: recovers within 26 seconds. 2/3: 2 of 3 remain. STOPS: down until repaired."
 	assumed := func(c audit.Cost) bool { return c.Assumed }
 	if slices.ContainsFunc(losses, func(l audit.Loss) bool { return slices.ContainsFunc(l.Costs, assumed) }) {
 		legend += "\n~: assumes default settings, because the actual settings could not be read."

@@ -44,7 +44,7 @@ func drawTopology(w io.Writer, t *audit.Topology) {
 
 func endpointLine(w io.Writer, e *audit.Endpoint) string {
 	if e == nil {
-		return console.Paint(w, console.Yellow, "no common address of the apiservers is known")
+		return console.Paint(w, console.Yellow, "no shared API address was found")
 	}
 	line := text.Line(e.Address + ": " + e.Note())
 	switch {

@@ -56,7 +56,7 @@ func DryRunFlag() cli.Flag {
 
 // YesFlag returns --yes for a command that asks before it changes something.
 func YesFlag(yes *bool) *cli.BoolFlag {
-	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Destination: yes, Usage: "answer yes to questions on the terminal"}
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Destination: yes, Usage: "answer yes to confirmation prompts"}
 }
 
 // Would reports whether this is a dry run, and then says what the command would do next.

@@ -33,7 +33,7 @@ func LogFlags() []cli.Flag {
 func LogTopic() *cli.Command {
 	return &cli.Command{
 		Name:  categoryLog,
-		Usage: "what is printed and logged: --quiet, --log-format, --log-level",
+		Usage: "output and logging options: --quiet, --log-format, --log-level",
 		UsageText: `etcdha snapshot save --store /var/backups/etcd --quiet
 etcdha daemon --config etcdha.yaml --log-format json`,
 		Description: `With --quiet, a command that succeeds prints only warnings, and data such as JSON or
