@@ -231,7 +231,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	proxy.Plan()
 	c.UntilCaughtUp()
 	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("snapshot", "verify", "--at", away.Format(time.RFC3339Nano))...)
-	e2etest.ExpectAll(t, stderr, "nothing was captured at that time")
+	e2etest.ExpectAll(t, stderr, "nothing was captured at the requested time")
 
 	second := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 	wait.Until(t, "one of two captures yields", func(context.Context) error {

@@ -67,7 +67,7 @@ func TestPreview(t *testing.T) {
 	for part, wants := range map[string][]string{
 		back: {"Nothing was written", "customresourcedefinitions.apiextensions.k8s.io"},
 		gone: {
-			"shop 1", "Nodes that do not exist any more come back: retired",
+			"shop 1", "The restore will bring back Nodes that no longer exist: retired",
 			"customresourcedefinitions.apiextensions.k8s.io/rings.example.com", "blocks reading and changing rings.example.com",
 			"validatingwebhookconfigurations.admissionregistration.k8s.io/policy", "Service shop/hook", "blocks changes of pods",
 			"before: claimed by shop/data after the restore, and by shop/other now",

@@ -71,7 +71,7 @@ func hasChanged(r result) bool {
 
 // checkAgreement compares a dry run with the call after it, if both have found the hosts in the same state.
 func (d *disaster) checkAgreement(tried, done result) {
-	if hostTable.FindString(tried.stdout) != hostTable.FindString(done.stdout) || strings.Contains(done.stdout, "need another plan") {
+	if hostTable.FindString(tried.stdout) != hostTable.FindString(done.stdout) || strings.Contains(done.stdout, "a new plan is needed") {
 		d.logf("the hosts have changed since the dry run")
 		return
 	}

@@ -87,7 +87,7 @@ func TestKubespray(t *testing.T) {
 func (n *node) lacksFilesOfKubespray() {
 	const config = "etcdha restore kubeadm-config latest --store /share/store --identity /share/key.txt"
 	n.write("/etc/kubernetes/pki/ca.key", "copied to the default directory")
-	n.prints(config, 11, "kubeadm would make new ones in /etc/kubernetes/ssl")
+	n.prints(config, 11, "kubeadm would create new CAs in /etc/kubernetes/ssl")
 	n.must("rm -r /etc/kubernetes/pki " + kubespraySSL + "/node-node1.pem")
 	n.prints(config, 0, "certFile: "+kubespraySSL+"/member-node2.pem")
 }

@@ -112,7 +112,7 @@ func TestKilledRehearsal_long(t *testing.T) {
 				t.Fatal(err)
 			}
 			lines := bufio.NewScanner(stdout)
-			readUpTo(t, lines, "runs until Ctrl-C")
+			readUpTo(t, lines, "Press Ctrl-C to delete it")
 			if keys := e2etest.MustRun(t, "sh", "-c", printedCommand(lines)); !strings.Contains(keys, "/registry/") {
 				t.Errorf("the printed etcdctl line gives %q", keys)
 			}

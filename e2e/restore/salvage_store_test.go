@@ -40,7 +40,7 @@ func TestSalvageWithALostStore_long(t *testing.T) {
 		stdout, stderr, code := e2etest.Run(t, "unshare", "--mount", "--map-root-user", "sh", "-c", script, mount,
 			e2etest.Tool("etcdha"), "restore", "salvage", data, "--out", file, "--store", mount)
 		checkLostStore(t, file, stdout, stderr, code)
-		if !strings.Contains(stderr, "no backup to compare with") {
+		if !strings.Contains(stderr, "cannot read the backups, so the data directories will not be compared with them") {
 			t.Errorf("the comparison is not given up:\n%s", stderr)
 		}
 	})

@@ -68,7 +68,7 @@ func TestRestoreToOtherHosts(t *testing.T) {
 	restored := regexp.MustCompile(`compared with (\S+)`).FindStringSubmatch(stdout)[1]
 	_, stderr, code := e2etest.Etcdha(t, check...)
 	if code != 2 || !strings.Contains(stderr, "was taken from this cluster") || !strings.Contains(stderr,
-		"give the id of the backup that was restored") {
+		"specify the id of the backup that was restored") {
 		t.Errorf("exit %d for a backup of the new cluster:\n%s", code, stderr)
 	}
 	check[2] = restored

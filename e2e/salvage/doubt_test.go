@@ -27,7 +27,7 @@ func (c *crash) leavesOutADoubtfulValue(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "salvaged.db")
 	prints(t, 10, "restore salvage -w json "+dir, `"complete":false`, `"verdict":"partial"`, `"doubtful":\["`+key)
 	prints(t, 10, "restore "+dir+" --data-dir="+t.TempDir(), key, "etcdha restore salvage "+dir+" --accept-missing --out salvaged.db")
-	prints(t, 0, "snapshot inspect "+dir, "look damaged are left out", key)
+	prints(t, 0, "snapshot inspect "+dir, "omitting values that look damaged", key)
 
 	plan, err := salvage.OpenWith(t.Context(), salvage.Options{Dirs: []string{dir}})
 	check(t, err)

@@ -128,7 +128,7 @@ func (c *crash) takesWhatIsLeft(t *testing.T) {
 
 	line := "restore salvage --out=" + file + " " + dir
 	prints(t, 10, line+" "+file+".other", "Not used", "Revisions are missing", `missing: \d+ to \d+`, "hint: .*--accept-missing")
-	prints(t, 2, "restore salvage "+dir+" "+file+".other --out="+file+".other", "one of the sources")
+	prints(t, 2, "restore salvage "+dir+" "+file+".other --out="+file+".other", "one of the inputs")
 	prints(t, 10, "restore "+dir+" --data-dir="+file, "--accept-missing")
 	if _, err := os.Stat(file); err == nil {
 		t.Error("a partial result was written without a request")

@@ -67,7 +67,7 @@ func TestOutStartsANewMember(t *testing.T) {
 		if err := yaml.UnmarshalStrict(written, &pod); err != nil || len(pod.Spec.Containers) != 1 || !slices.Contains(pod.Spec.Containers[0].Command, "--initial-cluster-state=existing") {
 			t.Errorf("%v: no pod of m2:\n%s\n%s", err, written, told)
 		}
-		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml contains the configuration that starts m2") {
+		if strings.Contains(told, "apiVersion") || !strings.Contains(told, "etcd.yaml contains the configuration for starting member m2") {
 			t.Errorf("stdout has the manifest, or nothing says where it is:\n%s", told)
 		}
 		if err := os.Remove("etcd.yaml"); err != nil {

@@ -32,7 +32,7 @@ func explainPasted(err error, args []string) error {
 func pastedIn(args []string, files bool) string {
 	for i, arg := range args {
 		if what := textfile.Pasted(arg); what != "" {
-			return fmt.Sprintf("word %d of the command line contains %s", i+1, what)
+			return fmt.Sprintf("argument %d on the command line contains %s", i+1, what)
 		}
 	}
 	for _, variable := range os.Environ() {

@@ -28,9 +28,9 @@ func TestPastedText(t *testing.T) {
 		want           string
 	}{
 		{"a command line", "", usage, []string{"etcdha", "member", "status", "--password=hunter2\u00a0--hash"},
-			"word 4 of the command line contains a no-break space, perhaps pasted from a web page\nas before"},
+			"argument 4 on the command line contains a no-break space, perhaps pasted from a web page\nas before"},
 		{"a dash", "", errors.New("failed"), []string{"etcdha", "\u2013-hash"},
-			"word 2 of the command line contains a long dash, perhaps pasted from a web page"},
+			"argument 2 on the command line contains a long dash, perhaps pasted from a web page"},
 		{"a variable", "https://a:1,\u00a0https://b:1", usage, []string{"etcdha"},
 			"ETCDCTL_ENDPOINTS has a no-break space, perhaps pasted from a web page\nas before"},
 		{"a file", "", usage, []string{"etcdha", "--target=" + file},

@@ -12,11 +12,12 @@ import (
 
 // No flag takes a private key itself. Errors and logs would repeat it as the name of a file, so it is refused before any command runs.
 
-const privateKeyHint = "put the key into a file that only you can read, and give the name of that file"
+const privateKeyHint = "put the key in a file that only you can read, and pass the file name instead"
 
 func refuseKeyInArguments(args []string) error {
 	if slices.ContainsFunc(args, textfile.HasPrivateKey) {
-		return fail.WithHint(fail.Usagef("the command line contains a private key"), privateKeyHint+"; remove it from the history of the shell")
+		return fail.WithHint(fail.Usagef("the command line contains a private key"),
+			privateKeyHint+"; remove the key from your shell history")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func memberListCommand() *cli.Command {
 		Usage:     "list the members as etcdctl does, even when quorum is lost",
 		UsageText: "etcdha member list -w table",
 		Description: `The fields are: id, status, name, peer URLs, client URLs, whether it is a learner. Without
-quorum, the list comes from the members that answer, with a warning on stderr.`,
+quorum, the list comes from the members that respond, with a warning on stderr.`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.Flag(),
 			&cli.StringFlag{
@@ -42,7 +42,8 @@ quorum, the list comes from the members that answer, with a warning on stderr.`,
 				Destination: &o.consistency,
 				Value:       "l",
 				Action:      cmdline.OneOf("consistency", "l", "s"),
-				Usage:       "l (linearizable) or s (serializable: one member's view); if you specify l, the command fails without quorum",
+				Usage: "l (linearizable) or s (serializable: one member's view); if you specify l, the command fails if quorum " +
+					"is lost",
 			},
 		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(listMembers, o),
@@ -101,7 +102,7 @@ func (o *memberListOptions) printSurvivors(ctx context.Context, c *cmdline.Call,
 			for _, row := range memberRows(other.Members) {
 				console.Printf(console.Verbatim(c.Stderr), "  %s\n", strings.Join(row, ", "))
 			}
-			err = errors.New("the members have different member lists")
+			err = errors.New("the members report different member lists")
 		}
 	}
 	endpoint := ""

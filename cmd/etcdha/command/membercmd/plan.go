@@ -88,7 +88,7 @@ func stepText(o *membership.Observation, s membership.Step) string {
 	case quorum.MoveLeader:
 		return "move the leader to " + name
 	case quorum.Heal:
-		return fmt.Sprintf("wait until %s runs and has caught up", name)
+		return fmt.Sprintf("wait until %s is running and has caught up", name)
 	}
 	return fmt.Sprintf("%s %s", s.Kind, name)
 }

@@ -182,7 +182,7 @@ var severities = map[membership.Severity]struct{ text, colour string }{
 func printNothingToDo(w io.Writer, findings []membership.Finding) {
 	wrong := slices.DeleteFunc(findings, func(f membership.Finding) bool { return f.Severity == membership.Notice || f.ByChoice })
 	if len(wrong) == 0 {
-		fmt.Fprintln(w, "Nothing to do: the cluster is as it should be.")
+		fmt.Fprintln(w, "Nothing to do: the cluster is already in the desired state.")
 		return
 	}
 	fmt.Fprintln(w, "Nothing to do, but the cluster has problems:")

@@ -293,7 +293,8 @@ func (r *stepReporter) foresee(ctx context.Context, o *membership.Observation) e
 	r.apiservers.Lost(lost)
 	used, err := r.apiservers.Foresee(ctx, o.ClusterID, removed)
 	if used != nil {
-		console.Printf(r.Stderr, "it would wait until %s is not used by the kube-apiservers of %s\n", strings.Join(used.Members, ", "), strings.Join(used.Hosts, ", "))
+		console.Printf(r.Stderr, "the removal would wait until %s is no longer used by the kube-apiservers on %s\n",
+			strings.Join(used.Members, ", "), strings.Join(used.Hosts, ", "))
 		for _, line := range used.Type {
 			console.Printf(r.Stderr, "  %s\n", line)
 		}

@@ -39,12 +39,12 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 // printServiceLines takes the hosts that have a member after the steps.
 func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 	if added := hostsOfSteps(taken, quorum.AddLearner, quorum.Promote); len(added) > 0 {
-		console.Printf(w, "\nOnce the new member is a voter, install the service on its host. Run here:\n  etcdha init --hosts %s\n",
+		console.Printf(w, "\nOnce the new member is a voter, install the etcdha service on its host. Run here:\n  etcdha init --hosts %s\n",
 			text.Quote(strings.Join(added, ",")))
 	}
 	for _, name := range hostsOfSteps(taken, quorum.Remove) {
 		if !slices.Contains(members, name) {
-			console.Printf(w, "\nIf %s leaves for good, stop its service and delete its secrets. Run there:\n"+
+			console.Printf(w, "\nIf %s is leaving permanently, stop its etcdha service and delete its secrets. On that host, run:\n"+
 				"  systemctl disable --now etcdha; rm -rf /etc/etcdha\n"+
 				"If the host is lost, replace the credentials and the node key: docs/keys.md\n", name)
 		}

@@ -90,7 +90,7 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 	if err := host.WriteFile(r.start.out, strings.Join(texts, between)); err != nil {
 		return err
 	}
-	console.Printf(r.Stderr, "   %s contains the configuration that starts %s\n", r.start.out, name)
+	console.Printf(r.Stderr, "   %s contains the configuration for starting member %s\n", r.start.out, name)
 	return nil
 }
 
@@ -120,7 +120,7 @@ func (r *stepReporter) findImage(ctx context.Context, m *option.Cluster, o *memb
 	}
 	var err error
 	if r.image, err = registry.EtcdImage(ctx, membership.NewMember(o, 0, "").Version); err != nil {
-		console.Printf(r.Stderr, "   the image of the other members cannot be read: %v\n", err)
+		console.Printf(r.Stderr, "   cannot determine which etcd image the other members use: %v\n", err)
 	}
 }
 
@@ -148,7 +148,7 @@ func (r *stepReporter) keepFile(o *membership.Observation) {
 		console.Printf(r.Stderr, "%v\n", err)
 		return
 	}
-	console.Printf(r.Stderr, "%s is a member already: its configuration is printed to stdout\n", m.Label())
+	console.Printf(r.Stderr, "%s is already a member: printing its configuration to stdout\n", m.Label())
 	fmt.Fprint(console.Verbatim(r.Stdout), text)
 }
 
@@ -160,7 +160,7 @@ func (r *stepReporter) printOldHost(n membership.StartedMember) {
 		console.Printf(console.Verbatim(w), "   Use the same settings as the other members: %s\n", strings.Join(n.Flags, " "))
 	}
 	fmt.Fprint(w, `   If an old member ran on that host, remove its unit or manifest before you start the new member.
-   An etcd with old flags and an empty directory bootstraps a new cluster.
+   If etcd starts with the old flags and an empty data directory, it bootstraps a new cluster.
 `)
 	if r.dataDir == "" {
 		fmt.Fprintf(w, "   Then move its data aside: %s\n", n.AsideCommand())
@@ -185,8 +185,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 			continue
 		}
 		if dir, _ := etcdflags.Value(m.Status.Flags, "wal-dir"); dir != "" {
-			return fail.WithHint(fail.Usagef("the WAL of the old member is not in %s", ch.dataDir),
-				"%s keeps its WAL in %s; name the old member's WAL directory with --wal-dir=DIR", m.Label(), dir)
+			return fail.WithHint(fail.Usagef("the old member's WAL is not in %s", ch.dataDir),
+				"member %s keeps its WAL in %s; specify the old member's WAL directory with --wal-dir=DIR", m.Label(), dir)
 		}
 	}
 	return nil

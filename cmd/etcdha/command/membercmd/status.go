@@ -32,19 +32,20 @@ func memberStatusCommand() *cli.Command {
 	o := &memberStatusOptions{store: option.Store{Need: option.Optional}}
 	return &cli.Command{
 		Name:  "status",
-		Usage: "show which failures the cluster survives, and the problems of each member",
+		Usage: "show which failures the cluster can survive, and each member's problems",
 		UsageText: `etcdha member status
 etcdha member status --zone m1=a --zone m2=b --zone m3=c`,
 		Description: `The command queries every member, not only the endpoints. It also works without
-quorum, and then shows what is left to recover from. If a store is known, the data are
+quorum, and then shows which data can be recovered. If a store is configured, the data is
 compared with the newest backup in it. The exit code is 1 if quorum is lost, and
-otherwise 0, whatever the findings.`,
+0 otherwise, even if problems are found.`,
 		Flags: slices.Concat([]cli.Flag{
 			o.format.Flag(), o.cluster.ZoneFlag(),
 			&cli.BoolFlag{
 				Name:        "hash",
 				Destination: &o.hash,
-				Usage:       "compare the data, one member at a time; each member pauses writes for about half a second per GB",
+				Usage: "compare the members' data by hashing it, one member at a time; each member pauses writes for about half " +
+					"a second per GB",
 			},
 		}, o.cluster.Etcd.Flags(), o.store.Flags()),
 		Action: cmdline.Action(memberStatus, o),

@@ -28,7 +28,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 	store.Identities = cli.StringSlice{} // a manifest is not encrypted, and a passphrase would be asked for
 	stores, err := store.OpenAll(ctx, c, option.LiveTimeout)
 	if err != nil {
-		c.Log.Warn("the members are not compared with the store", "error", err)
+		c.Log.Warn("cannot compare the members with the backups in the store", "error", err)
 		return nil
 	}
 	found, _ := source.Read(ctx, stores, func(ctx context.Context, s source.Store) (clusterstatus.Store, error) {
@@ -42,7 +42,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 		}
 		newest, err := s.Catalog.Find(ctx, search)
 		if newest.Doubt != nil {
-			c.Log.Warn("the members are compared with an older backup", "error", newest.Doubt)
+			c.Log.Warn("comparing the members with an older backup instead of the newest", "error", newest.Doubt)
 		}
 		found := clusterstatus.Store{Name: s.Catalog.Store.String(), Read: cmdline.Now()}
 		if errors.Is(err, fail.ErrUsage) { // it has no trusted backup
@@ -57,7 +57,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 		return found, nil
 	})
 	for _, failed := range stores.Failed {
-		c.Log.Warn("the members are not compared with the store", "error", failed.Reason)
+		c.Log.Warn("cannot compare the members with the backups in the store", "error", failed.Reason)
 	}
 	return found
 }

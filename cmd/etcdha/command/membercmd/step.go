@@ -36,7 +36,7 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 	return slices.Concat(own, []cli.Flag{
 		&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
 		cmdline.YesFlag(&o.yes),
-		forceFlag(&o.forceUnsafe, "continue even if it is unsafe, and state the `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
+		forceFlag(&o.forceUnsafe, "continue even if the change is unsafe; requires a `REASON`"), o.cluster.ZoneFlag(), o.format.Flag(),
 	}, o.cluster.Etcd.Flags())
 }
 
@@ -45,7 +45,7 @@ func forceFlag(reason *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "force-unsafe", Destination: reason, Usage: usage, Action: func(_ *cli.Context, reason string) error {
 		if cmdline.IsBlank(reason) {
 			return fail.WithHint(fail.Usagef("--force-unsafe: its reason is empty"),
-				"omit the flag, and follow the hint that the command then prints")
+				"run the command without --force-unsafe, and follow the hint that it prints")
 		}
 		return nil
 	}}
@@ -72,9 +72,10 @@ const (
 func (o *removalOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers",
-			apiserversAuto, apiserversNone), Usage: "with `auto`, a member of a Kubernetes etcd is removed only after all " +
-			"kube-apiservers stop using it; none skips this check"},
-		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"), Usage: "do not wait for the kube-apiserver of this `HOST`, a name or an address; may be repeated"},
+			apiserversAuto, apiserversNone),
+			Usage: "`auto` waits until all kube-apiservers stop using a member before removing it; use none to skip this check"},
+		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"),
+			Usage: "do not wait for the kube-apiserver on this `HOST` (name or address); may be repeated"},
 	}
 }
 
@@ -190,7 +191,7 @@ func (r *stepReporter) prepare(ctx context.Context, m *option.Cluster, plan []me
 }
 
 // errDryRun ends a run where it would ask for approval.
-var errDryRun = errors.New("dry run: nothing is changed")
+var errDryRun = errors.New("dry run: nothing will be changed")
 
 // approvePlan asks on a terminal before a member is removed. In a script, it approves: a command line
 // of etcdctl must keep working there.

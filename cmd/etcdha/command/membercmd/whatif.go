@@ -28,15 +28,16 @@ func whatIfCommand() *cli.Command {
 	o := new(whatIfOptions)
 	return &cli.Command{
 		Name:  "what-if",
-		Usage: "show the quorum after members fail, are added or are removed; changes nothing",
+		Usage: "simulate how losing, adding or removing members would affect quorum",
 		UsageText: `etcdha member what-if --lose m1,m2
 etcdha member what-if --add m4,m5 --lose m1,m2`,
 		Description: `Removals and additions are simulated before failures. A new member counts as a healthy
 voter.`,
 		Flags: slices.Concat([]cli.Flag{
-			&cli.StringSliceFlag{Name: "lose", Destination: &o.lose, Usage: "`MEMBERS` that fail, names or ids, comma separated"},
+			&cli.StringSliceFlag{Name: "lose", Destination: &o.lose, Usage: "`MEMBERS` to treat as failed (names or ids, comma separated)"},
 			&cli.StringSliceFlag{Name: "add", Destination: &o.add, Usage: "`NAMES` of new members, comma separated"},
-			&cli.StringSliceFlag{Name: "remove", Destination: &o.remove, Usage: "`MEMBERS` that are removed, names or ids, comma separated"},
+			&cli.StringSliceFlag{Name: "remove", Destination: &o.remove,
+				Usage: "`MEMBERS` to treat as removed (names or ids, comma separated)"},
 			o.cluster.ZoneFlag(), o.format.Flag(),
 		}, o.cluster.Etcd.Flags()),
 		Action: cmdline.Action(whatIf, o),

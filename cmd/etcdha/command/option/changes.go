@@ -77,9 +77,10 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	if !fork.Trusted() {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
-	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or created again, and continued in another lineage",
+	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or re-created, and its newer data is in another lineage",
 		append(attributes, "hint",
-			"unless that lineage belongs to a copy of this cluster, add --cluster "+fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
+			"to use the newer lineage (unless it belongs to a copy of this cluster), add --cluster "+
+				fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
 // FromChoice returns the source that reads a choice.
@@ -94,11 +95,11 @@ func (o *Source) FromChoice(c *cmdline.Call, choice *source.Choice) *source.Sour
 
 func warnOfClock(c *cmdline.Call, m *replay.Moment) {
 	if !m.Uncaptured.IsZero() {
-		c.Log.Warn("nothing was captured at that time, and the cluster may have had newer writes: choose a later revision with --rev",
+		c.Log.Warn("nothing was captured at the requested time, so some writes may be missing: choose a later revision with --rev",
 			"revision", m.Revision, "until", InUTC(m.Uncaptured))
 	}
 	if len(m.Others) > 0 {
-		c.Log.Warn("that time is ambiguous, because the clock of the capture was set back: use --rev to choose another revision",
+		c.Log.Warn("the requested time is ambiguous, because the capture host's clock was set back: use --rev to choose another revision",
 			"revision", m.Revision, "others", m.Others)
 	}
 }

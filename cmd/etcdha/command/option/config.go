@@ -83,7 +83,7 @@ func HasOwnConfig(path string) (bool, error) {
 func withOtherMembers(ctx context.Context, log *slog.Logger, cluster *config.Cluster, etcd etcdclient.Config) []string {
 	all := endpoints.NewFinder(cluster, log).Complete(ctx, etcd)
 	if others := all[:len(all)-len(etcd.Endpoints)]; len(others) > 0 {
-		log.Warn("no configured endpoint answers: using other members", "endpoints", strings.Join(others, ","))
+		log.Warn("no configured endpoint is responding: using other members", "endpoints", strings.Join(others, ","))
 	}
 	return all
 }

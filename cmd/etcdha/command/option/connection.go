@@ -63,7 +63,8 @@ var ConnectionTable = []ConnectionFlag{
 		usage: "`URL`s of members, comma separated (default: the endpoints that this host uses, or 127.0.0.1:2379)"},
 	{Name: "discovery-srv", alias: "d", field: func(o *Connection) any { return &o.domain }, address: true, nonEmpty: true, usage: "`DOMAIN` whose SRV records name the members, instead of --endpoints"},
 	{Name: "discovery-srv-name", field: func(o *Connection) any { return &o.service }, address: true, usage: "`NAME` of the service in the SRV records"},
-	{Name: "insecure-discovery", value: true, field: func(o *Connection) any { return &o.insecureDiscovery }, address: true, usage: "also use the http:// servers of the SRV records"},
+	{Name: "insecure-discovery", value: true, field: func(o *Connection) any { return &o.insecureDiscovery }, address: true,
+		usage: "also use the http:// servers listed in the SRV records"},
 
 	{Name: "cacert", field: func(o *Connection) any { return &o.Client.CACert }, identity: true, usage: "CA `FILE` of the servers' certificates"},
 	{Name: "cert", field: func(o *Connection) any { return &o.Client.Cert }, identity: true, usage: "client certificate `FILE`"},
@@ -78,7 +79,8 @@ var ConnectionTable = []ConnectionFlag{
 
 	{Name: "dial-timeout", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.DialTimeout }, anyCluster: true, usage: "`TIME` limit for logging in"},
 	{Name: "command-timeout", value: 5 * time.Second, field: func(o *Connection) any { return &o.Client.CommandTimeout }, anyCluster: true, usage: "`TIME` limit for one short request"},
-	{Name: "keepalive-time", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTime }, anyCluster: true, usage: "`TIME` between two pings of a connection"},
+	{Name: "keepalive-time", value: 2 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTime },
+		anyCluster: true, usage: "`TIME` between keepalive pings"},
 	{Name: "keepalive-timeout", value: 6 * time.Second, field: func(o *Connection) any { return &o.Client.KeepAliveTimeout }, anyCluster: true, usage: "`TIME` after which an unanswered ping closes the connection"},
 }
 
@@ -118,7 +120,7 @@ func (f ConnectionFlag) flag(o *Connection) cli.Flag {
 		}
 		return flag
 	default:
-		panic(fmt.Sprintf("--%s: no flag has the type %T", f.Name, field))
+		panic(fmt.Sprintf("--%s: unsupported flag type %T", f.Name, field))
 	}
 }
 
@@ -197,7 +199,7 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 			c.Log.Info("using kubeadm's certificate", "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		} else if found, source := host.OwnConnection(); found.Cert != "" {
-			c.Log.Info("using the certificate of this host", "from", source, "cert", found.Cert)
+			c.Log.Info("using this host's client certificate", "from", source, "cert", found.Cert)
 			config.CACert, config.Cert, config.Key = found.CACert, found.Cert, found.Key
 		}
 	}
@@ -221,7 +223,8 @@ func (o *Connection) Endpoints() []string { return cmdline.SplitLists(o.endpoint
 func (o *Connection) findEndpoints(ctx context.Context, c *cmdline.Call, config *etcdclient.Config) (err error) {
 	config.Endpoints = o.Endpoints()
 	if slices.ContainsFunc(config.Endpoints, func(url string) bool { return strings.Contains(url, "@") }) { // never shown
-		return fail.WithHint(fail.Usagef("--endpoints: a URL must not hold a password"), "give --user, and --password-file or ETCDHA_PASSWORD")
+		return fail.WithHint(fail.Usagef("--endpoints: a URL must not contain a password"),
+			"give --user, and --password-file or ETCDHA_PASSWORD")
 	}
 	if o.domain == "" || c.IsTyped("endpoints") && !c.IsTyped("discovery-srv") {
 		return nil

@@ -72,7 +72,9 @@ type Encryption string
 
 // Flag returns --encryption-config.
 func (o *Encryption) Flag() cli.Flag {
-	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: cmdline.NotEmpty("encryption-config"), Usage: "`FILE` of kube-apiserver's --encryption-provider-config, for values that are encrypted at rest", EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
+	return &cli.StringFlag{Name: "encryption-config", Destination: (*string)(o), Action: cmdline.NotEmpty("encryption-config"),
+		Usage:   "`FILE` passed to kube-apiserver as --encryption-provider-config; needed for values that are encrypted at rest",
+		EnvVars: []string{"ETCDHA_ENCRYPTION_CONFIG"}}
 }
 
 // Read reads the keys. Without the flag, the result has none.
@@ -97,7 +99,7 @@ func SplitArguments(args []string) (from, what string, err error) {
 	case 2:
 		return args[0], args[1], nil
 	}
-	return "", "", fail.Usagef("%d arguments: expected at most FILE|ID and TYPE[/NAME]", len(args))
+	return "", "", fail.Usagef("got %d arguments: expected at most FILE|ID and TYPE[/NAME]", len(args))
 }
 
 func isSource(arg string) bool {
@@ -151,7 +153,7 @@ func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Sourc
 	h, err := src.Catalog.OpenHistory(ctx, src.Backup, o.spoolDir)
 	if errors.Is(err, snapshot.ErrWhole) {
 		if err != snapshot.ErrWhole { //nolint:errorlint // a wrapped one has a cause
-			c.Log.Info("a part of the backup cannot be read", "error", err)
+			c.Log.Info("part of the backup cannot be read", "error", err)
 		}
 		return o.verify(ctx, c, src)
 	}
@@ -179,7 +181,8 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
 		if in.DB != nil && !in.DB.HasDigest() {
 			err = fail.WithHint(err,
-				"a db that was copied while etcd ran is inconsistent: take a snapshot, or stop etcd and copy the whole data directory")
+				"a db that was copied while etcd was running is inconsistent: take a snapshot, or stop etcd and copy the whole data "+
+					"directory")
 		}
 		return nil, errors.Join(err, in.Close())
 	}
@@ -193,7 +196,7 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 func (o *DB) Find(ctx context.Context, c *cmdline.Call, from string, state *State) (*source.Source, error) {
 	if from == "" && len(o.Source.Store.URLs.Value()) == 0 {
 		return nil, fail.WithHint(fail.Usagef("no snapshot given"),
-			"name a FILE, give --store or set ETCDHA_STORE, or take a snapshot of the running cluster with --now")
+			"specify a snapshot FILE, a store (--store or ETCDHA_STORE), or --now to read the running cluster")
 	}
 	if (from == "" || from == source.Now) && state.isGiven(c) {
 		return state.Moment.find(ctx, c, &o.Source)

@@ -38,7 +38,7 @@ func (o *Keep) Flags() []cli.Flag {
 			Name:        "time-zone",
 			Destination: &o.Zone,
 			Value:       "UTC",
-			Usage:       "time `ZONE` in which hours, days and weeks begin, such as Europe/Berlin",
+			Usage:       "time `ZONE` used to group backups by hour, day and week, such as Europe/Berlin",
 		},
 		number("keep-last", "keep the newest `N` backups", &o.Policy.Last),
 		number("keep-hourly", "keep one backup per hour for the last `N` hours that have backups", &o.Policy.Hourly),

@@ -124,7 +124,7 @@ func (m *Cluster) ObserveLeader(ctx context.Context) (*membership.Observation, *
 	leader := seen.Member(seen.Leader)
 	switch {
 	case !seen.HasQuorum:
-		return nil, nil, fail.WithHint(errors.New("quorum is lost, and nothing can be changed without it"), "etcdha member status")
+		return nil, nil, fail.WithHint(errors.New("quorum is lost, so the cluster cannot be changed"), "etcdha member status")
 	case leader == nil || leader.Status == nil:
 		return nil, nil, fail.WithHint(errors.New("the leader cannot be reached from this host"),
 			"run this command on the leader's host; to find the leader, run: etcdha member status")
@@ -149,7 +149,7 @@ func ParseZones(pairs []string) (map[string]string, error) {
 			return nil, fail.WithHint(fail.Usagef("--zone %q: NAME=ZONE is needed", pair), "for example --zone m1=a --zone m2=b")
 		}
 		if other, twice := zones[name]; twice && other != zone {
-			return nil, fail.Usagef("--zone: %s is both in %s and in %s", name, other, zone)
+			return nil, fail.Usagef("--zone: member %s is assigned to two zones, %s and %s", name, other, zone)
 		}
 		zones[name] = zone
 	}
@@ -171,11 +171,11 @@ func CheckZones(o *membership.Observation, zones map[string]string, new []string
 }
 
 // orderOfRecovery is the order in which nothing is lost that could be kept.
-const orderOfRecovery = `If no member runs, ` + installer.Recover + `
-By hand, the order is (docs/restore.md):
-1. start every etcd whose data directory is there; with a majority of them, nothing is lost
-2. then replace a member that does not start: etcdha member replace --help
-3. only if a majority will never start: etcdha restore salvage DIR... with all data directories that are left
+const orderOfRecovery = `If no member is running, ` + installer.Recover + `
+To recover manually, follow this order (docs/restore.md):
+1. start every etcd whose data directory still exists; if a majority starts, nothing is lost
+2. then replace each member that does not start: etcdha member replace --help
+3. only if a majority will never start: etcdha restore salvage DIR... with all remaining data directories
 4. only if no data directory is left: etcdha restore now --kubernetes`
 
 // WithRecoveryOrder adds the order to the hint of an error, if nothing runs at any endpoint. A member that refuses a password or a

@@ -122,13 +122,13 @@ func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*sour
 		return nil, err
 	}
 	if lineage := src.Backup.Cluster.Lineage; len(src.Choice.Lineages) > 1 {
-		c.Log.Warn("several lineages contain that moment", "using", lineage, "hint",
+		c.Log.Warn("several lineages contain the requested moment", "using", lineage, "hint",
 			"choose a lineage (newest first): "+src.Choice.LineageFlags())
 	} else if len(src.Choice.Lineages) == 1 {
-		c.Log.Info("using the lineage that contains that moment", "lineage", lineage)
+		c.Log.Info("using the lineage that contains the requested moment", "lineage", lineage)
 	}
 	if src.Choice.Moment == nil {
-		c.Log.Info("using the first backup after that moment", "id", src.Name)
+		c.Log.Info("using the first backup after the requested moment", "id", src.Name)
 	}
 	return src, nil
 }
@@ -154,7 +154,7 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	revision, ok := timeline.Revision(o.time)
 	if !ok {
 		_, first := timeline.Time(0)
-		return 0, fail.WithHint(fail.Usagef("the history of the snapshot begins at %s, after --at %s", InUTC(first), o.at),
+		return 0, fail.WithHint(fail.Usagef("the snapshot's history begins at %s, which is later than --at %s", InUTC(first), o.at),
 			"use --at %s for the earliest moment, or replace --at with @%s to select the previous backup", InUTC(first), InUTC(o.time))
 	}
 	o.chosen = revision

@@ -58,7 +58,7 @@ func (o *Store) OpenSalvage(ctx context.Context, c *cmdline.Call, args []string,
 		}
 	}
 	if err := s.openStores(ctx, o); err != nil {
-		c.Log.Warn("no backup to compare with", "error", err)
+		c.Log.Warn("cannot read the backups, so the data directories will not be compared with them", "error", err)
 	}
 	c.Log.Info("checking the raft logs and the dbs")
 	if s.Plan, err = salvage.OpenWith(ctx, options); err != nil {
@@ -129,7 +129,8 @@ func (s *Salvage) snapshots(ctx context.Context, cluster uint64) iter.Seq[salvag
 			opened, err := s.open(ctx, b)
 			opened.Name = "backup " + b.Name
 			if err != nil {
-				s.call.Log.Warn("a backup cannot be used", "error", err, "hint", cmp.Or(fail.Hint(err), "if it is encrypted: --identity FILE"))
+				s.call.Log.Warn("skipping a backup that cannot be used", "error", err,
+					"hint", cmp.Or(fail.Hint(err), "if it is encrypted: --identity FILE"))
 			} else if !yield(opened) {
 				return
 			}
@@ -190,7 +191,7 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 	}
 	hint := "etcdha restore salvage --accept-missing " + text.Quote(dir)
 	if len(s.Doubtful) > 0 {
-		c.Log.Warn("values that look damaged are left out", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
+		c.Log.Warn("omitting values that look damaged", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
 	}
 	if s.OtherKeys == salvage.Partial {
 		c.Log.Warn("revisions are missing: objects have no history and may be outdated or missing, and deleted objects may reappear",

@@ -54,7 +54,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		}
 		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
 		if s.Seal.Recipients == nil && o.mayLackKeys {
-			c.Log.Warn("this backup is NOT encrypted: the keys of the configuration do not apply to it", "store", catalog.Store.String(),
+			c.Log.Warn("this backup is NOT encrypted: the encryption keys in the configuration file do not apply to it",
+				"store", catalog.Store.String(),
 				"hint", "give --encrypt-to, or --config FILE")
 		} else if s.Seal.Recipients == nil {
 			WarnUnencrypted(c.Log, url, catalog.Store)
@@ -76,7 +77,8 @@ func openWithin(ctx context.Context, c *cmdline.Call, o *Store, url string) (sto
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		err = fail.WithHint(fmt.Errorf("open store %s: %w: %w", url, storage.ErrUnavailable, err), "if it is on a network file system, check its server")
+		err = fail.WithHint(fmt.Errorf("open store %s: %w: %w", url, storage.ErrUnavailable, err),
+			"if the store is on a network file system, check the file server")
 	}
 	return store, err
 }
@@ -84,6 +86,7 @@ func openWithin(ctx context.Context, c *cmdline.Call, o *Store, url string) (sto
 // WarnUnencrypted warns of unencrypted backups in a bucket.
 func WarnUnencrypted(log *slog.Logger, url string, store storage.Store) {
 	if !kinds.IsDirectory(url) {
-		log.Warn("stored unencrypted: everybody who can read the bucket can read every Secret of the cluster; encrypt with --encrypt-to", "store", store.String())
+		log.Warn("the backup is stored unencrypted: anyone who can read the bucket can read every Secret in the cluster; encrypt with "+
+			"--encrypt-to", "store", store.String())
 	}
 }

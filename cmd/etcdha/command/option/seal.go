@@ -28,7 +28,8 @@ type Seal struct {
 func (o *Seal) Flags() []cli.Flag {
 	return append(o.KeyFlags(),
 		&cli.StringFlag{Name: "compress", Destination: &o.compression, Value: string(seal.Zstd), Usage: "zstd or none", EnvVars: []string{"ETCDHA_COMPRESS"}},
-		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1, Usage: "zstd's `LEVEL`, 1 to 22; higher levels are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
+		&cli.IntFlag{Name: "compress-level", Destination: &o.level, Value: 1, Usage: "zstd compression `LEVEL`, 1 to 22; higher levels " +
+			"are slower and save little space", EnvVars: []string{"ETCDHA_COMPRESS_LEVEL"}},
 	)
 }
 

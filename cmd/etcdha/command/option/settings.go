@@ -189,7 +189,7 @@ func checkKnown(flag string, values ...string) error {
 	if !isUnknown(values...) {
 		return nil
 	}
-	err := fail.Usagef("--%s: the configuration reads this value from a variable or a file that is missing here", flag)
+	err := fail.Usagef("--%s: the configuration reads this value from an environment variable or file that is missing on this host", flag)
 	return fail.WithHint(err, "pass the flag yourself, or run etcdha daemon check to see what is missing")
 }
 

@@ -106,7 +106,7 @@ func (r *request) choose(s *Settings, f *config.File) error {
 		return r.undecided(f)
 	}
 	if r.lacksStore() && s.Cluster == nil {
-		err := fail.Usagef("no store given, and the endpoints are not known to belong to the cluster in %s", f.Path)
+		err := fail.Usagef("no store given, and etcdha cannot confirm that the endpoints belong to the cluster configured in %s", f.Path)
 		return fail.WithHint(err, "give --store, or omit --endpoints and ETCDCTL_ENDPOINTS")
 	}
 	return nil

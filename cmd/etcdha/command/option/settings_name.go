@@ -28,7 +28,7 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 		return
 	}
 	if o.Deletes || meansUnnamed(c.Args, unnamed, o.index(ctx, c, given, o.Cluster)) {
-		o.dropName(c, "using the backups named "+DefaultName+" in this store")
+		o.dropName(c, "using this store's backups under the cluster name "+DefaultName)
 		return
 	}
 	c.Log.Warn("the store also has backups of this cluster under the name "+DefaultName, "hint", "to use those: --cluster "+DefaultName)
@@ -87,7 +87,8 @@ func (s *Salvage) keepApart(o *Store) {
 		return
 	}
 	if id := s.Members[0].Cluster; id != 0 && fmt.Sprintf("%x", id) != clusterID(s.Newest.Cluster.Lineage) {
-		o.dropName(s.call, "the data and the newest backup belong to different clusters: using the backups named "+DefaultName)
+		o.dropName(s.call, "the data directory and the newest backup belong to different clusters: using the backups under the cluster "+
+			"name "+DefaultName)
 		s.Newest = nil
 	}
 }

@@ -98,7 +98,7 @@ func (o *Store) complete(given []string) error {
 			continue
 		}
 		if last := meant[len(meant)-1]; !last.IsDirectory() && !SamePlace(meant[0].URL, last.URL) {
-			err := fail.Usagef("--store is ambiguous: it matches the stores %s and %s of %s", meant[0].Name, last.Name, o.Settings.File)
+			err := fail.Usagef("--store is ambiguous: it matches the stores %s and %s in %s", meant[0].Name, last.Name, o.Settings.File)
 			return fail.WithHint(err, "omit --store to use all stores, or add the endpoint to the store URL")
 		}
 		o.completed[url] = inherit(o.WithParams(url), meant[0].URL)
@@ -203,7 +203,7 @@ func lacksSecret(store *config.Store) bool {
 // WarnOfMissingSecret explains why a store will probably say that it has no credentials.
 func (o *Store) WarnOfMissingSecret(c *cmdline.Call, rawURL string) {
 	if store := o.credentialsFor(rawURL); store != nil && lacksSecret(store) && !shellHasCredentials(rawURL) {
-		c.Log.Warn("the credentials of store "+store.Name+" are in a file or a variable that cannot be read here",
+		c.Log.Warn("the credentials of store "+store.Name+" are in a file or environment variable that cannot be read on this host",
 			"hint", "to see what is missing, run: etcdha daemon check --config "+text.Quote(o.Settings.File)+"")
 	}
 }

@@ -132,7 +132,7 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 	return func(ctx context.Context) *pb.StatusResponse {
 		cluster, err := o.Connector(c)(ctx)
 		if err != nil {
-			c.Log.Info("the live cluster does not answer", "error", err)
+			c.Log.Info("the live cluster is not responding", "error", err)
 			return nil
 		}
 		defer cluster.Close()
@@ -183,7 +183,8 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
-		c.Log.Info("if you have restored this file before, multiply the bump by 2 for the second restore, by 3 for the third, and so on",
+		c.Log.Info("if you have restored this file before, multiply --bump-revision by 2 for the second restore, by 3 for the third, "+
+			"and so on",
 			"bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
@@ -192,7 +193,7 @@ func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (u
 		return 0, err
 	}
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.Log.Info("use a higher bump if you have restored this backup before and the restored cluster was never backed up",
+	c.Log.Info("use a higher revision bump if you have restored this backup before and the restored cluster was never backed up",
 		"bump-revision", bump,
 		"hint", fmt.Sprintf("use --bump-revision %d, and add %d for each further restore", bump+restore.KubernetesBump,
 			restore.KubernetesBump))

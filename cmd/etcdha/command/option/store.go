@@ -137,7 +137,7 @@ func (o *Store) KeepOne(c *cmdline.Call) (string, error) {
 		return "", fail.Usagef("--store is given %d times, but %s accepts only one store", len(all), c.Name)
 	}
 	if len(all) > 1 {
-		c.Log.Warn("using only the first store of the cluster", "hint", "for the next one: --store "+text.Quote(all[1]))
+		c.Log.Warn("using only the cluster's first store", "hint", "for the next one: --store "+text.Quote(all[1]))
 		o.URLs = *cli.NewStringSlice(all[0])
 	}
 	return all[0], nil
@@ -176,7 +176,7 @@ func (o *Store) findCluster(ctx context.Context, c *cmdline.Call, catalog *snaps
 func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	cluster, lineage, _ := strings.Cut(o.Cluster, "/")
 	if storage.CheckElement(cluster) != nil || lineage != "" && storage.CheckElement(lineage) != nil {
-		return nil, fail.Usagef("--cluster %q: letters, digits, dots, dashes and underscores only", o.Cluster)
+		return nil, fail.Usagef("--cluster %q: the name may contain only letters, digits, dots, dashes and underscores", o.Cluster)
 	}
 	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now}
 	var err error
@@ -219,7 +219,7 @@ func (o *Store) identitiesForFile(ctx context.Context, c *cmdline.Call) (*seal.I
 func (o *Store) readIdentities(ctx context.Context) (*seal.Identities, error) {
 	return keys.Identities(keys.Option{Name: "--identity", Values: o.Identities.Value()}, func(prompt string) ([]byte, error) {
 		passphrase, err := console.AskSecret(ctx, prompt)
-		return passphrase, fail.WithHint(err, "give an identity without a passphrase, in a file of mode 0600")
+		return passphrase, fail.WithHint(err, "use an identity without a passphrase, and set its file mode to 0600")
 	})
 }
 

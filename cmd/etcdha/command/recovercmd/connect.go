@@ -41,7 +41,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	}
 	if f.StoresAreImplied {
 		f.ReadHere = func(ctx context.Context) *recovery.Backup {
-			defer c.Waiting(func() string { return "read the stores, to identify their cluster" })()
+			defer c.Waiting(func() string { return "read the stores to find out which cluster they belong to" })()
 			b, _ := readStores(ctx, c, &o.store, recovery.Query{StoresAreImplied: true}) // the hosts then get no stores, and say so
 			return b
 		}

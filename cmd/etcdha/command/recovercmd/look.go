@@ -29,12 +29,12 @@ func lookCommand() *cli.Command {
 	return &cli.Command{
 		Name: "look", Hidden: true, Usage: "print the state of this host (used by etcdha recover)",
 		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record that a recovery would succeed"},
+			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record in the store that the recovery check passed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
-			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the Nodes of the control plane"},
+			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the control-plane Nodes"},
 			&cli.BoolFlag{Name: "public-address", Destination: &o.public,
 				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
-			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "what else to observe, as `JSON`"},
+			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "additional information to collect, as `JSON`"},
 		}, o.store.Flags()...),
 		Action: cmdline.Action(lookAtHost, o),
 	}

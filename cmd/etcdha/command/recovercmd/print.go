@@ -61,7 +61,8 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	}
 	for _, u := range plan.Abandoned {
 		console.Printf(c.Stdout,
-			"%s counts as gone for good. Its etcd may have newer data, and must never be started with that data.\n", u.Label())
+			"Host %s is treated as permanently lost. Never start its etcd with its existing data, even though that data may be "+
+				"newer.\n", u.Label())
 	}
 	printLoss(c, plan.Loss, v.GoesBack())
 }
@@ -134,7 +135,7 @@ func printRemains(c *cmdline.Call, v *recovery.View) {
 	printLoss(c, v.Loss(), v.RolledBack() != nil)
 	for i, dir := range v.OldData() {
 		if i == 0 {
-			console.Printf(c.Stdout, "\nThe old data contain every Secret. Remove them when you have a new backup:\n")
+			console.Printf(c.Stdout, "\nThe old data contains every Secret. Remove it once you have a new backup:\n")
 		}
 		console.Printf(c.Stdout, "    %s\n", dir)
 	}

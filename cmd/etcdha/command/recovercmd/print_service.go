@@ -31,7 +31,8 @@ func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p
 		line += " " + text.Quote(name)
 	}
 	if line != "" {
-		p.result.reportTask(p.call, "Kubernetes still has the Nodes of lost hosts. If they are gone for good", "kubectl delete node"+line)
+		p.result.reportTask(p.call, "Kubernetes still has Node objects for the lost hosts. If those hosts will not return, run",
+			"kubectl delete node"+line)
 	}
 }
 
@@ -41,7 +42,7 @@ const startService = "systemctl enable --now etcdha"
 func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". Run there", startService)
+		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run there", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
@@ -52,7 +53,7 @@ func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere
 	default:
 		i, where := chooseHost(s.Missing, isHere)
 		why := "The etcdha service is missing on these hosts. Backups, capture and alerts have stopped, unless it runs elsewhere.\n" +
-			"Run " + where + ", with the recovery key and the credentials of the store"
+			"Run " + where + ", with the recovery key and the store's credentials"
 		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
 		o.result.reportTask(c, why, o.initLine(c, v.Backup)+start)
 	}

@@ -44,7 +44,7 @@ func Command(steps ...*cli.Command) *cli.Command {
 	o.store.Need = option.Optional
 	o.store.NamesHosts = func() bool { return len(o.hosts.Value()) > 0 || o.target != "" }
 	yes := cmdline.YesFlag(&o.yes)
-	yes.Usage = "do not prompt; use --gone and --lose-after to accept losses"
+	yes.Usage = "do not prompt; lost hosts and lost writes must still be accepted with --gone and --lose-after"
 	return &cli.Command{
 		Name:  "recover",
 		Usage: "recover a control plane on all of its hosts after etcd is lost",
@@ -52,15 +52,15 @@ func Command(steps ...*cli.Command) *cli.Command {
 etcdha recover --hosts cp1,cp2,cp3 --dry-run
 etcdha recover --at 2026-11-20T02:40:00Z`,
 		Description: `The command inspects every host over ssh, shows a diagnosis and a plan, and asks once for
-confirmation. It recovers the newest data that it finds. These come from the members, even a
-minority, or from the newest backup and its captured changes. Nothing is deleted. If the
-command is interrupted, run it again. With --at, the whole cluster goes back in time.`,
+confirmation. It recovers the newest data that it finds. The data comes from any
+surviving members, or from the newest backup and its captured changes. Nothing is deleted.
+If the command is interrupted, run it again. With --at, the whole cluster is rolled back.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{
 				Name:        "hosts",
 				Destination: &o.hosts,
 				Action:      cmdline.NoneEmpty("hosts"),
-				Usage: "`HOST`s of the control plane as [USER@]HOST[:PORT], comma separated " +
+				Usage: "control-plane `HOST`s as [USER@]HOST[:PORT], comma separated " +
 					"(default: this host and the members listed in its data)",
 			},
 			&cli.StringFlag{
@@ -72,7 +72,8 @@ command is interrupted, run it again. With --at, the whole cluster goes back in 
 			},
 			&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"),
 				Usage: "name or address of a `HOST` that is permanently lost; may be repeated"},
-			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter), Usage: "accept that writes after this `TIME` are lost, such as 2026-11-20T23:52:11Z"},
+			&cli.StringFlag{Name: "lose-after", Action: cmdline.Time("lose-after", &o.loseAfter),
+				Usage: "accept the loss of writes made after this `TIME`, such as 2026-11-20T23:52:11Z"},
 			&cli.StringSliceFlag{
 				Name:        "replace",
 				Destination: &o.replace,
@@ -81,7 +82,7 @@ command is interrupted, run it again. With --at, the whole cluster goes back in 
 			},
 			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
-				Usage: "take the whole cluster back to `TIME`, or to the backup with this id, even if the cluster is healthy",
+				Usage: "roll the whole cluster back to `TIME`, or to the backup with this id, even if the cluster is healthy",
 			},
 			&cli.Int64Flag{
 				Name:        "rev",
@@ -163,13 +164,14 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	if err != nil && p.mayGiveUp {
 		kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "at" || flag == "replace" })
 		console.PrintThen(c.Stderr,
-			"The API may be down, but the data are unchanged. To start the API without the rollback:", c.Name+c.Repeat(kept...))
+			"The Kubernetes API may be down, but the data is unchanged. To start the API without rolling back:", c.Name+c.Repeat(kept...))
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
-		console.PrintThen(c.Stderr, "The recovery is not finished, and stopped programs stay stopped. To continue:", c.Retyped())
+		console.PrintThen(c.Stderr, "The recovery is not finished, and any components that it stopped are still down. To continue:",
+			c.Retyped())
 	}
-	return fail.WithHint(err, "fix the cause, and repeat: %s", c.Retyped())
+	return fail.WithHint(err, "fix the cause, then run again: %s", c.Retyped())
 }
 
 func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 }
@@ -192,7 +194,8 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, o.unusable
 	case isTrial: // it lists the store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
-		c.Log.Warn("using only the data on the hosts: no backup of "+o.store.Settings.File+" can be used", "error", why)
+		c.Log.Warn("using only the data on the hosts: no backup in the stores configured in "+o.store.Settings.File+" can be used",
+			"error", why)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")
 	default: // an old disk could be taken for the newest data
@@ -214,7 +217,8 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 func checkOneName(v *recovery.View) error {
 	for _, h := range v.Hosts {
 		if h.IsNameShared {
-			return fail.WithHint(fail.Usagef("%s", h.BackupErr), "add --cluster NAME/LINEAGE for the cluster of these hosts")
+			return fail.WithHint(fail.Usagef("%s", h.BackupErr),
+				"add --cluster NAME/LINEAGE to select the cluster that these hosts belong to")
 		}
 	}
 	return nil
@@ -225,7 +229,7 @@ func (o *recoverOptions) approve(
 	ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet, again bool,
 ) (*recovery.Plan, error) {
 	if again {
-		console.Printf(c.Stdout, "\nThe hosts have changed, and need another plan.\n\n")
+		console.Printf(c.Stdout, "\nThe state of the hosts has changed, so a new plan is needed.\n\n")
 	}
 	switch plan, err := o.show(ctx, c, v, hosts); {
 	case err != nil || len(plan.Steps) == 0:
@@ -269,7 +273,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return fail.WithHint(errors.New("a recovery would not succeed now"),
 			"%s", cmp.Or(fail.Hint(errors.Join(obstacles...)), "fix the problem, and try again"))
 	}
-	console.Printf(c.Stdout, "If all disks were lost now, %s would come back.\n", v.Stored())
+	console.Printf(c.Stdout, "If all disks were lost now, %s would be restored.\n", v.Stored())
 	printMissingKeys(c, v, new(recovery.Plan))
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
 		c.Log.Warn("cannot record the result in the store, so the audit will not see it", "error", err)

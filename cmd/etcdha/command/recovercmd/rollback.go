@@ -115,14 +115,14 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	if r == nil {
 		return
 	}
-	console.Printf(c.Stdout, "\nThe cluster has gone back to %s.\n", r.At)
+	console.Printf(c.Stdout, "\nThe cluster was rolled back to %s.\n", r.At)
 	if r.Saved == nil {
 		return
 	}
 	console.Printf(c.Stdout,
-		"Backup %s contains the replaced cluster up to revision %d. It was taken after all kube-apiservers had stopped.\n",
+		"Backup %s contains the state before the rollback, up to revision %d. It was taken after all kube-apiservers had stopped.\n",
 		r.Saved.ID, r.Saved.Revision)
-	console.Printf(c.Stdout, "If other clients wrote to etcd after that, their writes are only in the old data.\n")
+	console.Printf(c.Stdout, "If other clients wrote to etcd after that backup, their writes are only in the old data directories.\n")
 	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}
 	if name, _, hasLineage := strings.Cut(o.store.Cluster, "/"); hasLineage {
 		line += " --cluster " + text.Quote(name+"/"+r.Saved.Cluster.Lineage)

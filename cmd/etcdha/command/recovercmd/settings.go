@@ -50,7 +50,8 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 		if c.IsSet("recipients-file") || c.IsSet("sign-key") {
 			return fail.As(fail.ErrUsage, err)
 		}
-		c.Log.Warn("no backup will be taken after a restore: a key of "+o.store.Settings.File+" is missing here", "error", err)
+		c.Log.Warn("no backup will be taken after a restore: a key listed in "+o.store.Settings.File+" is missing on this host",
+			"error", err)
 		f.LacksKey = true
 	}
 	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0

@@ -116,7 +116,7 @@ func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, fil
 	}
 	if differ > 0 && o.apply {
 		return fail.WithHint(fmt.Errorf("files not restored because this host has different files with the same names: %d", differ),
-			"move the existing files to another place if you do not need them, and repeat the command")
+			"move the existing files elsewhere if you do not need them, then run the command again")
 	}
 	return nil
 }

@@ -31,8 +31,8 @@ func standbyCommand() *cli.Command {
 		Usage:     "keep a standby db up to date with a store, ready for a restore on this host",
 		UsageText: "etcdha restore follow --store s3://bucket/prefix --identity key.txt --data-dir /var/lib/etcd",
 		Description: `Run the command at a second site. It needs only read access to the store. When the first
-site is gone, etcdha restore now with the same --data-dir uses this db, even if the store is
-unavailable.`,
+site is lost, run 'etcdha restore now' with the same --data-dir. The restore uses the standby
+db, even if the store is unavailable.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.StringFlag{

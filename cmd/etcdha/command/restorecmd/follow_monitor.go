@@ -96,7 +96,7 @@ func (m *standbyMonitor) collect(metrics chan<- prometheus.Metric) {
 	if problem == nil {
 		ready = 1
 	}
-	gauge("ready", "1 if the standby is less than 2 minutes behind, and the follower has no problem.", ready)
+	gauge("ready", "1 if the standby is less than 2 minutes behind and restore follow reports no problems.", ready)
 	if !s.Complete.IsZero() {
 		gauge("revision", "Revision of the standby.", float64(s.Revision))
 		gauge("complete_timestamp_seconds", "Time up to which the standby has every change, in seconds since 1970.", float64(s.Complete.UnixMilli())/1000)

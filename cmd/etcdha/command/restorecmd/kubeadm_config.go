@@ -47,8 +47,8 @@ func kubeadmConfigCommand() *cli.Command {
 etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
 		ArgsUsage: "[FILE|ID|DIR]",
 		Description: `The output contains the cluster's kubeadm and kubelet settings, and the name, address and
-port of this host. With it, kubeadm init keeps the data of etcd, and changes no restored
-object. DIR is the data directory of a member that does not run.`,
+port of this host. With it, kubeadm init keeps the etcd data and does not change restored
+objects. DIR is the data directory of a stopped member.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"),
 				Usage: "`NAME` of the etcd member (default: the name stored in DIR, or the node name)"},
@@ -58,9 +58,10 @@ object. DIR is the data directory of a member that does not run.`,
 				Name:        "etcd-servers",
 				Destination: &o.servers,
 				Action:      cmdline.NotEmpty("etcd-servers"),
-				Usage:       "client `URL`s of an external etcd, comma separated (default: as before)",
+				Usage:       "client `URL`s of an external etcd, comma separated (default: the cluster's previous setting)",
 			},
-			&cli.UintFlag{Name: "bind-port", Destination: &o.port, Usage: "`PORT` of kube-apiserver (default: as before)"},
+			&cli.UintFlag{Name: "bind-port", Destination: &o.port,
+				Usage: "`PORT` of kube-apiserver (default: the cluster's previous setting)"},
 			&cli.StringFlag{Name: "patches", Destination: &o.patches, Action: cmdline.NotEmpty("patches"), Usage: "`DIR` with the patches for kubeadm (default: " + kubeadm.Patches + ", if it exists)"},
 			&cli.BoolFlag{Name: "node-only", Destination: &o.nodeOnly,
 				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
@@ -112,13 +113,13 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 		return err
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
-		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would make new ones in %s", host.KubeadmPKI, dir),
+		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would create new CAs in %s", host.KubeadmPKI, dir),
 			"move the CAs to kubeadm's directory, and make %s a link to that directory", host.KubeadmPKI)
 	}
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {
 		if settings.External == nil {
-			return fail.Usagef("--etcd-servers needs a cluster with etcd.external in the configuration of kubeadm")
+			return fail.Usagef("--etcd-servers needs a cluster with etcd.external in its kubeadm configuration")
 		}
 		if err := etcdservers.CheckServers(servers); err != nil {
 			return fmt.Errorf("--etcd-servers: %w", err)
@@ -202,7 +203,7 @@ func checkDataDir(cluster *host.KubeadmCluster, dir string) error {
 		return err
 	}
 	if wanted, err := os.Stat(settings.DataDir); err != nil || !os.SameFile(given, wanted) {
-		return fail.WithHint(fail.Unsafef("the data are in %s, but kubeadm starts etcd in %s", dir, settings.DataDir),
+		return fail.WithHint(fail.Unsafef("the etcd data is in %s, but kubeadm expects it in %s", dir, settings.DataDir),
 			"move %s to the directory that kubeadm uses, and pass that directory instead", filepath.Join(dir, "member"))
 	}
 	return nil
@@ -219,8 +220,8 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 	}
 	cluster, err := host.ReadKubeadmCluster(ctx, db, revision, prefix, keys.Decrypt)
 	if err == nil && cluster.Configuration == "" {
-		return nil, fail.WithHint(errors.New("the etcd data contain no ConfigMap kube-system/kubeadm-config"),
-			"if kubeadm has set up this cluster, give the --etcd-prefix of its kube-apiserver")
+		return nil, fail.WithHint(errors.New("the etcd data contains no ConfigMap kube-system/kubeadm-config"),
+			"if this is a kubeadm cluster, pass the same --etcd-prefix that its kube-apiserver uses")
 	}
 	return cluster, err
 }
@@ -228,10 +229,10 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 // warnOfGaps logs what the configuration cannot bring back.
 func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.KubeadmNode) {
 	if cluster.Kubelet == "" {
-		c.Log.Warn("the etcd data contain no ConfigMap kube-system/kubelet-config, so kubelet will use kubeadm's defaults")
+		c.Log.Warn("the etcd data contains no ConfigMap kube-system/kubelet-config, so kubelet will use kubeadm's defaults")
 	}
 	if len(cluster.Encryption) > 0 && cluster.EncryptionHere() == nil {
-		c.Log.Warn("this host lacks the encryption keys for Secrets: restore the file, and repeat the command",
+		c.Log.Warn("this host lacks the encryption keys for Secrets: restore the encryption configuration file, then run the command again",
 			"file", cluster.Encryption[0].File)
 	}
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))

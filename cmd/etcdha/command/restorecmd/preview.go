@@ -41,7 +41,7 @@ func (o *previewOptions) flags() []cli.Flag {
 		&cli.BoolFlag{
 			Name:        "preview",
 			Destination: &o.wanted,
-			Usage:       "only show which objects a restore brings back, and which objects the live cluster loses",
+			Usage:       "only show which objects a restore would bring back, and which the live cluster would lose",
 		},
 		&cli.StringFlag{
 			Name:        "against",
@@ -129,11 +129,11 @@ func (o *restoreOptions) openPresent(ctx context.Context, c *cmdline.Call) (open
 	if err != nil {
 		_ = dir.Close()
 		if ctx.Err() == nil && !c.IsTyped("endpoints", "discovery-srv") {
-			c.Log.Info("the present cluster does not answer: showing only the objects in the snapshot", "error", err)
+			c.Log.Info("the live cluster is not responding: showing only the objects in the snapshot", "error", err)
 			return nil, "", func() {}, nil
 		}
 		return nil, "", nil,
-			fail.WithHint(fmt.Errorf("read the present cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
+			fail.WithHint(fmt.Errorf("read the live cluster: %w", err), "omit the endpoints to see only the objects in the snapshot")
 	}
 	src, err := source.FromFile(file, nil, cmdline.Now)
 	if err == nil {
@@ -159,7 +159,7 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file 
 	newest := cluster.Newest()
 	s := snapshot.SaveOptions{
 		Member: newest, File: file, Emergency: true, LiveHash: snapshot.LiveOff,
-		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("read the present cluster"),
+		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("read the live cluster"),
 	}
 	if _, err := snapshot.Save(ctx, s); err != nil {
 		return "", err
@@ -171,17 +171,17 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	console.Printf(w, "%s: revision %d, %s. Nothing was written\n", src.Name, r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""))
 	printCounts(w, "Comes back", p.Back)
 	if len(leftOut) > 0 {
-		fmt.Fprintln(w, "\nLeft out, and kept as files:")
+		fmt.Fprintln(w, "\nExcluded from the restore, and saved to files instead:")
 	}
 	for _, id := range leftOut {
 		console.Printf(w, "  %s%s\n", id, inNamespace(id))
 	}
 	switch {
 	case present == "":
-		fmt.Fprint(w, "\nCannot show which objects will be lost: the present cluster does not answer. "+
+		fmt.Fprint(w, "\nCannot show which objects will be lost: the live cluster is not responding. "+
 			"Use --against to compare with a newer snapshot\n")
 	case len(p.Gone) == 0:
-		console.Printf(w, "\nEvery object of %s is in the snapshot, possibly in an older version\n", present)
+		console.Printf(w, "\nEvery object in %s is also in the snapshot, possibly in an older version\n", present)
 	default:
 		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
 	}
@@ -191,10 +191,11 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 // printHazards prints what can keep the restored cluster from working. remedy is appended to the sentence about blockers.
 func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	if len(p.Nodes) > 0 {
-		console.Printf(w, "\nNodes that do not exist any more come back: %s\n", strings.Join(p.Nodes, ", "))
+		console.Printf(w, "\nThe restore will bring back Nodes that no longer exist: %s\n", strings.Join(p.Nodes, ", "))
 	}
 	if len(p.Blockers) > 0 {
-		fmt.Fprintf(w, "\n%s until a Pod of their Service runs%s:\n", console.Paint(w, console.Yellow, "These block requests"), remedy)
+		fmt.Fprintf(w, "\n%s until a Pod behind their Service is running%s:\n",
+			console.Paint(w, console.Yellow, "These objects will block requests"), remedy)
 		tab := console.NewColumns(w)
 		for _, b := range p.Blockers {
 			console.PrintRow(tab, "  "+b.ID.String(), "Service "+b.Service, "blocks "+b.Blocks)

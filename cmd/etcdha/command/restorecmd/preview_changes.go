@@ -38,9 +38,9 @@ func previewChanges(ctx context.Context, c *cmdline.Call, o *restoreOptions) err
 func printChanges(w io.Writer, p *preview.Preview, back, present *source.Opened) {
 	keys := text.Count(back.Report.TotalKeys, "key")
 	if present == nil {
-		fmt.Fprintf(w, "\nThe cluster will have %s. The changed objects cannot be listed, because the cluster does not answer.\n", keys)
+		fmt.Fprintf(w, "\nThe cluster will have %s. The changed objects cannot be listed, because the cluster is not responding.\n", keys)
 	} else {
-		fmt.Fprintf(w, "\nThe cluster will have %s, and has %d now.\n", keys, present.Report.TotalKeys)
+		fmt.Fprintf(w, "\nThe cluster will have %s; it currently has %d.\n", keys, present.Report.TotalKeys)
 	}
 	if present != nil && len(p.Back)+len(p.Gone) > 0 {
 		printCounts(w, "Will come back", p.Missing)

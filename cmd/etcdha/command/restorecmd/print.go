@@ -36,7 +36,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified as it was written\n", r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
 		fmt.Fprintf(w, "  %s\n",
-			console.Paint(w, console.Yellow, "EMERGENCY  the data come from one surviving member; other members may have had newer writes"))
+			console.Paint(w, console.Yellow,
+				"EMERGENCY  the data comes from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
 		console.Printf(w, "  %s    objects may be outdated or missing, and deleted objects may reappear; lost revisions: %s\n",
@@ -54,13 +55,13 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	all.moment.Print(w)
 	all.without.print(w, dataDirOf(o))
 	if o.BumpRevision > 0 {
-		fmt.Fprintf(w, "  bumped     to revision %d, all before it marked as compacted\n", r.Revision)
+		fmt.Fprintf(w, "  bumped     to revision %d; earlier revisions are marked as compacted\n", r.Revision)
 	}
 	console.Printf(w, "  token      %s\n", r.Token)
 	printInherited(w, r.Report)
 	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
 	if o.BumpRevision == 0 {
-		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup is marked suspicious until you accept it: "+
+		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup will be marked suspicious until you accept it: "+
 			"etcdha snapshot save, and then etcdha snapshot accept ID\n")
 	}
 	printIdentity(w, o)
@@ -87,8 +88,8 @@ func printIdentity(w io.Writer, o restore.Options) {
 				text.Line(strings.Join(o.PeerURLs, ",")))))
 	}
 	if o.Token == "" && o.RestoreID == "" {
-		fmt.Fprint(w, "\nIf an earlier cluster was restored from this snapshot for the same members, stop it first: it has the same ids.\n"+
-			"Or give a new --restore-id TEXT, the same on each host.\n")
+		fmt.Fprint(w, "\nIf you have restored this snapshot to the same members before, stop that cluster first: it has the same ids.\n"+
+			"To get different ids, pass the same new --restore-id TEXT on each host.\n")
 	}
 }
 
@@ -128,8 +129,9 @@ func (o *restoreOptions) printStart(c *cmdline.Call, src *source.Source, r *rest
 			}
 			wal = "is " + wal
 		}
-		console.Printf(w, "\nNames and peer URLs are as before. You can reuse the old units and manifests if their --data-dir is %s "+
-			"and their --wal-dir %s\n", dir, wal)
+		console.Printf(w,
+			"\nMember names and peer URLs are unchanged. You can reuse the old units and manifests if their --data-dir is %s "+
+				"and their --wal-dir %s\n", dir, wal)
 	} else {
 		member := o.member
 		member.Token = r.Token
@@ -216,7 +218,7 @@ func (o *restoreOptions) findImage(src *source.Source) error {
 	switch {
 	case o.image == "":
 		return fail.WithHint(fail.Usagef("--render static-pod: cannot determine the etcd version from this host or from %s",
-			src.Name), "give the image of the old members: --image=%s", membership.Image("VERSION"))
+			src.Name), "specify the image that the old members used: --image=%s", membership.Image("VERSION"))
 	case host.ImageVersion(o.image) == "":
 		return fail.Usagef("--image %s: the tag must contain an etcd version, such as 3.6.16", o.image)
 	}
@@ -232,8 +234,8 @@ func (o *restoreOptions) settings(c *cmdline.Call, r *restore.Result) []string {
 		flags = append(flags, "--"+etcdflags.Quota+"=8589934592")
 	}
 	if host == nil {
-		c.Log.Warn("the flags of the old etcd were not found on this host",
-			"hint", "compare the flags with those of the old members, such as --"+etcdflags.Quota)
+		c.Log.Warn("cannot find the old etcd's flags on this host, so custom settings are not copied",
+			"hint", "copy any flags that you need from the old members, such as --"+etcdflags.Quota)
 	}
 	return flags
 }

@@ -49,13 +49,14 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.IntFlag{Name: "members", Destination: &o.members, Value: 3, Usage: "`N` members: 1, 3 or 5"},
 			option.EtcdFlag(&o.etcd),
-			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "rehearse the restore with a bumped revision too"},
-			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run on the cluster; it has to serve every object of the snapshot"},
+			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "also bump the revision, as restore --kubernetes does"},
+			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run against the " +
+				"temporary cluster, to check that it serves every object in the snapshot"},
 			&cli.StringFlag{
 				Name:        "encryption-config",
 				Aliases:     []string{"encryption-provider-config"},
 				Destination: &o.encryption,
-				Usage:       "encryption configuration `FILE` of the real apiservers, for --kube-apiserver",
+				Usage:       "encryption configuration `FILE` that your kube-apiservers use; for --kube-apiserver",
 			},
 			&cli.BoolFlag{
 				Name:        "drill",
@@ -163,7 +164,8 @@ func showRehearsal(w io.Writer, src *source.Source, r *rehearsal.Options, recove
 // keep prints how to connect to the cluster, and waits for the interrupt.
 func keep(ctx context.Context, w io.Writer, cluster *throwaway.Cluster) error {
 	config := cluster.Config()
-	fmt.Fprintf(w, "\nThe throwaway cluster runs until Ctrl-C, and then it is gone:\n\n  etcdctl --endpoints=%s \\\n    --cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10\n",
+	fmt.Fprintf(w, "\nThe temporary cluster is running. Press Ctrl-C to delete it. To query it:\n\n  etcdctl --endpoints=%s \\\n    "+
+		"--cacert=%s --cert=%s --key=%s \\\n    get / --prefix --keys-only --limit=10\n",
 		strings.Join(config.Endpoints, ","), text.Quote(config.CACert), text.Quote(config.Cert), text.Quote(config.Key))
 	if cluster.APIServer != nil {
 		fmt.Fprintf(w, "\n  kubectl --kubeconfig=%s get all --all-namespaces\n", text.Quote(cluster.APIServer.Kubeconfig))

@@ -67,7 +67,8 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
 			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and the bump)"},
 		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
-		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes this restore from others of the same snapshot"},
+		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID,
+			Usage: "`TEXT` that distinguishes this restore from other restores of the same snapshot; use the same value on each host"},
 		&cli.BoolFlag{Name: "skip-hash-check", Destination: &m.SkipHashCheck, Usage: "allow a db that has no digest (such as a copy " +
 			"from a data directory), and ignore HashKV mismatches in captured changes"},
 		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision,
@@ -76,7 +77,8 @@ func (o *restoreOptions) flags() []cli.Flag {
 		&cli.BoolFlag{
 			Name:        "kubernetes",
 			Destination: &o.kubernetes,
-			Usage:       "bump the revision and mark it compacted for Kubernetes, and make sure that no kube-apiserver runs",
+			Usage: "restore for Kubernetes: bump the revision, mark older revisions as compacted, and check that no " +
+				"kube-apiserver is running",
 		},
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver,
 			Usage: "with --kubernetes: refuse to restore if a kube-apiserver answers at this `URL`"},
@@ -184,7 +186,7 @@ func (o *restoreOptions) restoreFrom(ctx context.Context, c *cmdline.Call, src *
 
 func warnOfInstaller(c *cmdline.Call, dataDir string) {
 	if own := etcdflags.OfHost("/"); own.IsManaged() && filepath.Clean(dataDir) == own.DataDir() {
-		c.Log.Warn(own.Installer.Name+" manages this directory, and has its own way to restore it", "hint", own.Installer.Page)
+		c.Log.Warn(own.Installer.Name+" manages this data directory and has its own restore procedure", "hint", own.Installer.Page)
 	}
 }
 
@@ -215,7 +217,8 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 	return nil
 }
 
-const notRaisedText = "this is Kubernetes data: without --kubernetes, the revision goes back, and controllers and kubelets miss changes"
+const notRaisedText = "this is Kubernetes data: without --kubernetes, the revision will decrease, so controllers and kubelets will " +
+	"miss changes"
 
 // complete sets the rest of the options for the member. With --kubernetes, it makes sure that no apiserver runs.
 func (o *restoreOptions) complete(ctx context.Context, c *cmdline.Call) (err error) {

@@ -41,11 +41,11 @@ func runbookCommand() *cli.Command {
 		Usage: "print this cluster's recovery steps for each kind of disaster",
 		UsageText: `etcdha restore runbook --store /var/backups/etcd > new && mv new runbook.md
 etcdha restore runbook --store /var/backups/etcd --check`,
-		Description: `It reads the running cluster and its store, and prints Markdown. If the cluster does not
-answer, it prints the newest runbook that the daemon has stored. Keep a copy outside the
+		Description: `The command reads the running cluster and its store, and prints Markdown. If the cluster is
+down, it prints the newest runbook that the daemon has stored. Keep a copy outside the
 cluster.
 
-With --check, the same commands are run on a throwaway cluster with the newest backup.`,
+With --check, the runbook's commands are tested on a temporary cluster with the newest backup.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "check", Destination: &o.check,
 				Usage: "test the runbook: simulate member failures in a temporary cluster, and run the recovery commands"},
@@ -66,7 +66,7 @@ func writeRunbook(ctx context.Context, c *cmdline.Call, o *runbookOptions) error
 		if o.check || !o.source.Store.IsImplied() || ctx.Err() != nil {
 			return err
 		}
-		c.Log.Warn("the backups cannot be read: the runbook cannot say how to restore one", "error", err, "hint", fail.Hint(err))
+		c.Log.Warn("cannot read the backups, so the runbook will not explain how to restore one", "error", err, "hint", fail.Hint(err))
 	}
 	if o.check {
 		return o.rehearse(ctx, c, book)
@@ -88,7 +88,7 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 			"hint", "if the verify key comes from the configuration, use: --store URL --config "+os.DevNull)
 		return lost
 	}
-	c.Log.Warn("the cluster does not answer: this is the newest runbook in the store", "error", lost)
+	c.Log.Warn("the cluster is not responding: printing the newest runbook in the store", "error", lost)
 	_, err = console.DataWriter(c.Stdout).Write(stored)
 	return err
 }
@@ -123,7 +123,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 		return nil, option.WithRecoveryOrder(err)
 	}
 	if !seen.HasQuorum {
-		return nil, fail.WithHint(errors.New("the cluster has no quorum: its runbook cannot be written now"),
+		return nil, fail.WithHint(errors.New("cannot generate the runbook: the cluster has no quorum"),
 			"docs/disasters.md has recovery steps for any cluster; begin with: etcdha member status")
 	}
 	book, err := runbook.Observe(ctx, seen, m.Client.Registry(m.Endpoints))
@@ -138,7 +138,7 @@ func (o *runbookOptions) observe(ctx context.Context, c *cmdline.Call) (*runbook
 // addStore adds the backups, if a store is given.
 func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if len(o.source.Store.URLs.Value()) == 0 {
-		c.Log.Warn("no store is given: the runbook cannot say how to restore a backup")
+		c.Log.Warn("no store was specified, so the runbook will not explain how to restore a backup")
 		return nil
 	}
 	stores, err := o.source.OpenStores(ctx, c)
@@ -155,7 +155,8 @@ func (o *runbookOptions) addStore(ctx context.Context, c *cmdline.Call, book *ru
 		return err
 	}
 	if len(slices.Concat(listed...))+len(stores.Failed) == 0 {
-		c.Log.Warn("the store has no backup: the runbook cannot say how to restore one", "store", stores.Open[0].Catalog.Store.String())
+		c.Log.Warn("the store has no backups, so the runbook will not explain how to restore one",
+			"store", stores.Open[0].Catalog.Store.String())
 		return nil
 	}
 	if o.newest, err = o.source.OpenBackup(ctx, c, snapshot.Latest); err != nil {
@@ -191,7 +192,7 @@ func (o *runbookOptions) describeStores(cluster string) runbook.Stores {
 // rehearse runs the commands on a throwaway cluster.
 func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *runbook.Cluster) error {
 	if book.Installer != nil {
-		return fail.WithHint(fail.Usagef("--check cannot run the commands of %s", book.Installer.Name),
+		return fail.WithHint(fail.Usagef("--check cannot test the recovery commands for a cluster managed by %s", book.Installer.Name),
 			"to test the backup: etcdha restore rehearse latest --kubernetes")
 	}
 	if book.Backup == nil {

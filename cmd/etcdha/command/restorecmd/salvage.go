@@ -35,14 +35,14 @@ func salvageCommand() *cli.Command {
 	o.store.Need, o.store.WritesIfTyped = option.Optional, true
 	return &cli.Command{
 		Name:  "salvage",
-		Usage: "make a snapshot from data directories that are damaged, or have lost their quorum",
+		Usage: "make a snapshot from members' data directories after damage or loss of quorum",
 		UsageText: `etcdha restore salvage /root/etcd-copy --dry-run
 etcdha restore salvage /var/lib/etcd /root/etcd-of-m2 old-snapshot.db --out salvaged.db`,
 		ArgsUsage: "DIR... [FILE...]",
 		Description: `Stop the members first. DIR is the data directory of a member, or a copy of it from another
-host. Name all directories that are left. FILE is a snapshot of the same cluster. Damaged
-data are replaced from these snapshots and from the backups in the store. The directories
-are only read. Without --out and --store on the command line, the command only shows what
+host. List all remaining directories. FILE is a snapshot of the same cluster. Damaged
+data is replaced from these snapshots and from the backups in the store. The directories
+are not modified. Without --out and --store on the command line, the command only shows what
 can be recovered.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "write the snapshot to this `FILE`"},
@@ -61,7 +61,7 @@ can be recovered.`,
 
 func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) error {
 	if option.IsDir(o.out) || slices.ContainsFunc(c.Args, func(arg string) bool { return o.out != "" && option.SameFile(arg, o.out) }) {
-		return fail.WithHint(fail.Usagef("--out %s is a directory, or one of the sources", o.out), "name a new file")
+		return fail.WithHint(fail.Usagef("--out %s must not be a directory or one of the inputs", o.out), "name a new file")
 	}
 	plan, err := o.store.OpenSalvage(ctx, c, c.Args, o.spoolDir, salvage.Options{AcceptPartial: o.acceptMissing})
 	if err != nil {
@@ -111,7 +111,7 @@ func (o *salvageOptions) printNext(c *cmdline.Call, s salvaged, newest *snapshot
 	if s.result == nil || o.dryRun {
 		line := o.repeat(c, newest, "accept-missing") + " --out FILE"
 		if c.IsTyped("store") {
-			console.PrintThen(c.Stdout, "To write the file, and to add it to the store as a backup:", line)
+			console.PrintThen(c.Stdout, "To write the snapshot file and add it to the store as a backup:", line)
 		} else {
 			console.PrintNext(c.Stdout, "%s", line)
 		}
@@ -169,7 +169,7 @@ func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.
 	err := o.seal.Apply(save)
 	if err == nil && o.wouldBePlain(newest) {
 		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, but the new backup would not be"),
-			"give --encrypt-to; to only read the store, set ETCDHA_STORE in place of --store")
+			"add --encrypt-to; or, to read the store without saving to it, set ETCDHA_STORE instead of --store")
 	}
 	return err
 }

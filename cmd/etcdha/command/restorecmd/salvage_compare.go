@@ -64,10 +64,10 @@ func (b *comparedBackup) print(w io.Writer) {
 	case b.Newer:
 		console.Printf(w, "\n%s: it is ahead by %s. Restore it instead\n", console.Paint(w, console.Red, "Backup "+b.ID+" is newer"), by)
 	case b.partial:
-		console.Printf(w, "\nThe nearest backup to compare with is %s\n", b.ID)
+		console.Printf(w, "\nYou can compare the salvaged data with backup %s\n", b.ID)
 	case b.atLeast:
-		console.Printf(w, "\nNewer than the newest backup, %s, by %s; the raft log may have more revisions\n", b.ID, by)
+		console.Printf(w, "\nThe salvaged data is ahead of the newest backup (%s) by %s; the raft log may have more revisions\n", b.ID, by)
 	default:
-		console.Printf(w, "\nNewer than the newest backup, %s, by %s\n", b.ID, by)
+		console.Printf(w, "\nThe salvaged data is ahead of the newest backup (%s) by %s\n", b.ID, by)
 	}
 }
