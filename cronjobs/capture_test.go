@@ -142,7 +142,9 @@ func TestHolesAreTold(t *testing.T) {
 		w.until("10:20:00")
 		see(fresh) // after a prune
 		w.until("10:30:00")
-		if told := w.told(); len(told) != 1 || !strings.HasSuffix(told[0], "notice: production: the changes in the store s3 have a hole of 7 minutes, from 2026-03-02 10:00 UTC") {
+		if told := w.told(); len(told) != 1 || !strings.HasSuffix(told[0],
+			"notice: production: the change log in store s3 has a hole of 7 minutes starting at 2026-03-02 10:00 UTC; that period "+
+				"cannot be restored") {
 			w.t.Errorf("events: %q", told)
 		}
 	})

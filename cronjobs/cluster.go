@@ -175,7 +175,7 @@ func (c *cluster) stop(grace time.Duration) {
 	select {
 	case <-idle:
 	case <-time.After(grace):
-		c.log.Warn("interrupting the runs that have not finished", "grace", grace)
+		c.log.Warn("interrupting the jobs that are still running", "grace", grace)
 	}
 	c.abort()
 	<-c.done

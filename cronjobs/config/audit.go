@@ -17,7 +17,7 @@ func (a *Audit) shape() *shape {
 		file("kubeconfigFile", &a.Kubeconfig),
 		textsByName("skip", &a.Skip, func(r *reader, id string, reason value) {
 			if !reason.given() {
-				r.wrong(reason, "the check is skipped without a reason", "write for example "+id+": one rack")
+				r.wrong(reason, "a reason is required to skip this check", "add a reason, as in "+id+": one rack")
 			}
 		}),
 	}}
@@ -31,7 +31,8 @@ func (r *reader) checkAudits(all []Cluster) {
 		case !c.Has(jobname.Audit) || c.Audit.Kubeconfig != "":
 		case first != "":
 			r.fail(c.Line,
-				fmt.Sprintf("the audits of %s and %s would both check the Kubernetes cluster in which the daemon runs", first, c.Name),
+				fmt.Sprintf("the audit jobs of clusters %s and %s would both check the Kubernetes cluster in which the daemon runs",
+					first, c.Name),
 				"set audit.kubeconfigFile, or set the audit job's schedule to off")
 		default:
 			first = c.Name

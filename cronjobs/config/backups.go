@@ -69,7 +69,8 @@ func keepDuration(name string, field *time.Duration) key {
 	return scalar(name, aText, field, func(r *reader, v value) (time.Duration, bool) {
 		d, err := retention.ParseDuration(v.text)
 		if err != nil {
-			r.wrong(v, "invalid duration "+strconv.Quote(v.raw), "use weeks, days and hours, as in 2w, 14d or 1d12h; months and years differ in length")
+			r.wrong(v, "invalid duration "+strconv.Quote(v.raw),
+				"use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported")
 		}
 		return d, err == nil
 	})

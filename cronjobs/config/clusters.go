@@ -71,7 +71,7 @@ func (c *Cluster) shape() *shape {
 		part("tls", c.tls()),
 		part("auth", &shape{"auth", append([]key{text("user", &c.User, asWritten)}, secret("auth", "password", &c.Password)...)}),
 		textsByName("zones", &c.Zones, checkZone),
-		{name: "stores", kind: aList, example: "[s3], with the names of stores that the file defines", read: func(r *reader, from section) bool {
+		{name: "stores", kind: aList, example: "[s3], using store names defined in this file", read: func(r *reader, from section) bool {
 			var given bool
 			c.Stores, given = r.storesOf(from, r.stores)
 			return given
@@ -126,13 +126,13 @@ func (r *reader) checkCluster(c *Cluster) {
 	}
 	switch user := r.at(&c.User); {
 	case user.given() && c.Password == "":
-		r.wrong(user, "the user has no password", "set password or passwordFile beside it")
+		r.wrong(user, "a user is set without a password", "set password or passwordFile in the same section")
 	case c.Password != "" && !user.given():
-		r.wrong(r.at(&c.Password), "the password has no user", "set user beside it")
+		r.wrong(r.at(&c.Password), "a password is set without a user", "set user in the same section")
 	}
 	if len(c.WithFiles) > 0 && !c.Encryption.Encrypts() {
 		r.wrong(r.at(&c.WithFiles), "host files can be included only in encrypted backups, but this cluster's backups are not encrypted",
-			"set encryption.recipients, or remove the key")
+			"set encryption.recipients, or remove this setting")
 	}
 	if n := c.Rehearsal.Members; n != 1 && n != 3 && n != 5 {
 		r.wrong(r.at(&c.Rehearsal.Members), "must be 1, 3 or 5", "set it to the number of voters in the cluster; the default is 3")
@@ -163,7 +163,7 @@ func (r *reader) checkEndpoint(v value, insecure bool) {
 	case err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Hostname() == "" || u.Port() == "":
 		r.wrong(v, "must be the client URL of a member", "write https://HOST:PORT, as in https://10.0.0.11:2379")
 	case u.User != nil:
-		r.wrong(v, "a URL must not hold a password", "set auth.user and auth.passwordFile")
+		r.wrong(v, "the URL must not contain a password", "set auth.user and auth.passwordFile")
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
 		r.wrong(v, "the URL must have only a host and a port", "write https://HOST:PORT, as in https://10.0.0.11:2379")
 	case u.Scheme == "http" && !insecure:
@@ -181,9 +181,10 @@ func snapshotFrom(r *reader, v value) (string, bool) {
 func checkZone(r *reader, member string, v value) {
 	switch {
 	case !v.given():
-		r.wrong(v, "the zone has no name", "write for example "+member+": a")
+		r.wrong(v, "the zone name is missing", "write for example "+member+": a")
 	case v.text == "true" || v.text == "false":
-		r.wrong(v, "the name of the zone is a boolean, not text", `quote names such as "no", "on" and "off", which are booleans in YAML 1.1`)
+		r.wrong(v, "the zone name must be a string, not a boolean", `quote names such as "no", "on" and "off",
+			which are booleans in YAML 1.1`)
 	}
 }
 
@@ -205,7 +206,7 @@ func (r *reader) storesOf(from section, stores []Store) ([]Store, bool) {
 			r.wrong(v, "unknown store "+strconv.Quote(v.raw), fixStore(v.text, stores))
 		case samePlace(stores[at], all) != "":
 			r.wrong(v, "the store "+strconv.Quote(v.raw)+" has the same location as "+strconv.Quote(samePlace(stores[at], all)),
-				"remove one of them: two names do not make a second copy")
+				"remove one of them: both would write to the same place, so there would be only one copy")
 		default:
 			all = append(all, stores[at])
 		}

@@ -106,10 +106,10 @@ func zone(name string, field **time.Location) key {
 		loc, err := time.LoadLocation(v.text)
 		switch {
 		case v.text == "Local": // not time.Local.String, which is "UTC" in a container
-			r.wrong(v, "the Local time zone can differ from host to host", "use the name of the zone, as in Europe/Berlin")
+			r.wrong(v, "the Local time zone can differ from host to host", "specify the time zone by name, as in Europe/Berlin")
 			return nil, false
 		case err != nil:
-			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin, with the same capital letters")
+			r.wrong(v, "unknown time zone", "use a name such as UTC or Europe/Berlin (names are case-sensitive)")
 			return nil, false
 		}
 		known, _ := zones.LoadOrStore(v.text, loc)

@@ -21,7 +21,8 @@ func withFiles(field *[]string) key {
 	})
 	word := single(name, aText, field, func(r *reader, v value) {
 		if !v.unknown() && !isWord(v.text) {
-			r.wrong(v, "must be an installer, such as "+kubeadm.Word+" or k3s, or a list of files", "write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
+			r.wrong(v, "must be the name of a Kubernetes installer, such as "+kubeadm.Word+" or k3s, or a list of files",
+				"write the files as [/srv/pki/ca.key, /srv/pki/sa.key]")
 		}
 		*field = []string{v.text}
 	})
@@ -43,7 +44,7 @@ func (r *reader) checkFiles(all []Cluster) {
 		switch word := slices.IndexFunc(c.WithFiles, isWord); {
 		case word < 0:
 		case first != "":
-			r.fail(c.Line, fmt.Sprintf("the backups of %s and %s would both include the %s files of the daemon's host",
+			r.fail(c.Line, fmt.Sprintf("backups of clusters %s and %s would both include the %s files from the daemon's host",
 				first, c.Name, c.WithFiles[word]),
 				"set the files key only for the cluster that runs on the daemon's host")
 		default:

@@ -63,12 +63,12 @@ func (r *reader) checkForeign(c *Cluster) {
 	needsMembers := len(c.Jobs) > 1 || len(c.Capture) > 0 || c.Local != ""
 	switch {
 	case scheduled && !store.given():
-		r.fail(c.Line, "cluster "+c.Name+": the job verify-foreign has no store to read", "write foreign: {store: NAME}")
+		r.fail(c.Line, "cluster "+c.Name+": the verify-foreign job has no store to read", "write foreign: {store: NAME}")
 	case store.given() && !scheduled:
 		r.wrong(store, "no job reads this store", `write verify-foreign: {schedule: "0 * * * *"} below jobs`)
 	case c.IsOffline() && needsMembers:
-		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the job verify-foreign can run",
-			"add endpoints, or remove the other jobs and the keys local and capture")
+		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the verify-foreign job can run",
+			"add endpoints, or remove the other jobs and the \"local\" and \"capture\" settings")
 	}
 }
 

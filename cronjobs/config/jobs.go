@@ -90,7 +90,8 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	job.Line = spec.line
 	r.checkHTTP(&job.Ping, "its pings")
 	if job.Deadline == 0 {
-		r.wrong(r.at(&job.Deadline), "must be greater than zero", "use a longer duration, or remove the key for the default of "+short(name.Traits().Deadline))
+		r.wrong(r.at(&job.Deadline), "must be greater than zero",
+			"use a longer duration, or remove the key to use the default of "+short(name.Traits().Deadline))
 	}
 	if spec.unknown() {
 		return job
@@ -102,7 +103,7 @@ func (r *reader) job(name jobname.Name, from section, timeZone *time.Location) J
 	}
 	job.Schedule = p.schedule
 	if job.Jitter > 0 && job.Jitter >= p.interval && p.interval > 0 {
-		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" between two runs",
+		r.wrong(r.at(&job.Jitter), "must be shorter than the "+short(p.interval)+" interval between runs",
 			"use a shorter duration, or run the job less often")
 	}
 	return job

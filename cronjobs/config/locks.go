@@ -32,7 +32,8 @@ func (r *reader) checkLocks(c *Cluster) {
 	case len(locked) == 0:
 		r.wrong(at, "none of the cluster's stores uses object locks", "add lock-mode and lock-for to the URL of a store")
 	case prune < 0:
-		r.wrong(at, "the prune job must extend the locks, but has no schedule", `write prune: {schedule: "30 5 * * *"} below jobs`)
+		r.wrong(at, "object locks cannot be extended, because the prune job has no schedule",
+			`write prune: {schedule: "30 5 * * *"} below jobs`)
 	case slices.ContainsFunc(locked, func(s Store) bool { return s.LockFor() < 2*c.Jobs[prune].Schedule.Interval() }):
 		r.wrong(at, "lock-for must be long enough to span two runs of the prune job", "raise lock-for, or prune more often")
 	}

@@ -156,7 +156,7 @@ func withoutLines(err error) error {
 
 // parse returns the only document of the file, which is a mapping, or nil.
 func (r *reader) parse(data []byte) *yaml.Node {
-	const example = "see the example configuration of etcdha"
+	const example = "see etcdha's example configuration"
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	var first, second yaml.Node
 	err := decoder.Decode(&first)

@@ -97,13 +97,13 @@ func (r *reader) mapping(s *shape, path string, e entry) *mapping {
 func (s *shape) mappingFix(n *yaml.Node) string {
 	switch {
 	case n.Tag == "!!null":
-		return "write its keys below it with more indentation, or remove the key"
+		return "indent the section's settings below it, or remove the empty section"
 	case s == nil:
-		return "write lines of NAME: VALUE below it"
+		return "add one NAME: VALUE pair per line below it"
 	case s.name == jobShape:
 		return `write it as {schedule: "0 * * * *"}`
 	}
-	return "write its keys below it: " + strings.Join(s.names(), ", ")
+	return "add the section's settings below it: " + strings.Join(s.names(), ", ")
 }
 
 func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
@@ -116,7 +116,7 @@ func (r *reader) add(m *mapping, s *shape, key, node *yaml.Node) {
 		m.unreadable = true
 		r.fail(key.Line, m.at("merge keys (<<) are not supported"), "move shared cluster settings to the defaults section")
 	case m.entries[key.Value].node != nil:
-		r.fail(key.Line, where+": duplicate key", fmt.Sprintf("remove one of them; the other is in line %d", m.entries[key.Value].line))
+		r.fail(key.Line, where+": duplicate key", fmt.Sprintf("remove one of them; the other is on line %d", m.entries[key.Value].line))
 	case s != nil && !s.has(key.Value):
 		m.misspelt = append(m.misspelt, s.nearest(key.Value))
 		r.fail(key.Line, where+": unknown key", s.fix(key.Value))

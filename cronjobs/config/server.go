@@ -50,13 +50,13 @@ func (r *reader) checkServer(s *Server) {
 
 func (r *reader) checkSocket(s *Server, listen value, path string) {
 	if !filepath.IsAbs(path) {
-		r.wrong(listen, "the path of the socket is not absolute", "write three slashes, as in unix:///run/etcdha/daemon.sock")
+		r.wrong(listen, "the socket path must be absolute", "write three slashes, as in unix:///run/etcdha/daemon.sock")
 	} else if err := socket.CheckPath(path); err != nil {
-		r.wrong(listen, "the path of the socket is too long", fail.Hint(err))
+		r.wrong(listen, "the socket path is too long", fail.Hint(err))
 	}
 	for _, file := range []*string{&s.CertFile, &s.KeyFile, &s.ClientCAFile} {
 		if v := r.at(file); v.given() {
-			r.wrong(v, "a Unix socket does not use TLS", "remove the key; only the user of the daemon can use the socket")
+			r.wrong(v, "a Unix socket does not use TLS", "remove this setting; only the daemon's user can connect to the socket")
 		}
 	}
 }
@@ -69,9 +69,10 @@ func (r *reader) checkAddress(s *Server, listen value) {
 	case port == 0:
 		r.wrong(listen, "the port must be a number from 1 to 65535", "write for example 127.0.0.1:2391")
 	case host != "" && !httpguts.ValidHostHeader(host):
-		r.wrong(listen, "the host must be an IP address or a name", "write for example 127.0.0.1:2391")
+		r.wrong(listen, "the host must be an IP address or a hostname", "write for example 127.0.0.1:2391")
 	case !IsLoopback(host) && s.TokenFile == "" && s.ClientCAFile == "":
-		r.wrong(listen, "anyone who can reach this address could read the page and the metrics", "set tokenFile or clientCAFile, or listen on 127.0.0.1")
+		r.wrong(listen, "anyone who can reach this address could read the status page and the metrics",
+			"set tokenFile or clientCAFile, or listen on 127.0.0.1")
 	}
 }
 

@@ -122,7 +122,7 @@ func (r *reader) storesByName(from section) []Store {
 
 func (r *reader) checkName(v value) {
 	if storage.CheckElement(v.text) != nil {
-		r.wrong(v, "invalid name", "use at most 255 of the characters A-Z a-z 0-9 . _ - and do not begin with a dot")
+		r.wrong(v, "invalid name", "use at most 255 characters (A-Z a-z 0-9 . _ -), and do not begin with a dot")
 	}
 }
 
@@ -141,7 +141,7 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 		case known && store.IsDirectory():
 			r.wrong(at(given[0].Name), "a directory store does not use access keys", "remove the key")
 		case known && own.Scheme != kind.Scheme:
-			r.wrong(at(given[0].Name), "this key is for "+kind.Name+", but the store is on "+own.Name, "remove the key")
+			r.wrong(at(given[0].Name), "this setting applies to "+kind.Name+", but the store is on "+own.Name, "remove the key")
 		case lacking >= 0:
 			r.wrong(at(given[lacking].Name), given[lacking].Needs+" is missing", kind.Credentials.Rule)
 		case len(given) > 1 && kind.Credentials.Alternatives:
@@ -158,7 +158,8 @@ func (r *reader) checkURL(store *Store, address value) {
 	}
 	kind, u, ok := kinds.Find(address.text)
 	if !ok {
-		r.wrong(address, "neither a directory nor the URL of a store", "write for example s3://backups/etcd?region=eu-central-1, or a directory")
+		r.wrong(address, "must be a directory or a store URL",
+			"use a directory path, or a URL such as s3://backups/etcd?region=eu-central-1")
 		return
 	}
 	switch _, _, err := kind.Parse(u); {

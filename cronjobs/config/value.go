@@ -64,7 +64,7 @@ func (r *reader) value(e entry) value {
 		r.wrong(v, "must be a single value, not a mapping", "write the value after the colon")
 		return v
 	case n.Kind == yaml.SequenceNode:
-		r.wrong(v, "must be a single value, not a list", "write the value after the colon, without - and []")
+		r.wrong(v, "must be a single value, not a list", "write the value after the colon, without a leading dash or brackets")
 		return v
 	case !r.untagged(n, e.path):
 		return v
@@ -80,7 +80,7 @@ func (r *reader) value(e entry) value {
 // untagged refuses tags such as !!binary, which would change how a value is read.
 func (r *reader) untagged(n *yaml.Node, path string) bool {
 	if n.Style&yaml.TaggedStyle != 0 {
-		r.fail(n.Line, path+": YAML tags are not supported", "remove the tag; quote a value that begins with !")
+		r.fail(n.Line, path+": YAML tags are not supported", "remove the YAML tag, or quote the value if the ! is part of it")
 		return false
 	}
 	return true
@@ -127,7 +127,7 @@ func (r *reader) variable(v value, name string, closed bool) (string, bool) {
 	r.refer(Variable, name, v.line)
 	switch content, ok := r.o.LookupEnv(name); {
 	case !ok:
-		r.wrong(v, "the variable "+name+" is not set", "set it in the environment of the daemon"+literal)
+		r.wrong(v, "the variable "+name+" is not set", "set it in the daemon's environment"+literal)
 		return "", false
 	case content == "":
 		r.wrong(v, "the variable "+name+" is empty", "set it, or remove ${"+name+"}")
@@ -154,7 +154,8 @@ func (r *reader) plainFile(v value) string {
 func (r *reader) namesFile(v value) bool {
 	for _, begin := range []string{"AGE-SECRET-KEY-", "AGE-PLUGIN-", "-----BEGIN", "http://", "https://"} {
 		if strings.HasPrefix(strings.ToUpper(v.text), strings.ToUpper(begin)) || textfile.HasPrivateKey(v.text) {
-			r.wrong(v, "must be the name of a file, not its content", "put the content into a file that only the daemon can read, and write the name of that file")
+			r.wrong(v, "must be a file path, not the file's content",
+				"put the content into a file that only the daemon can read, and specify that file's path")
 			return false
 		}
 	}
@@ -181,7 +182,7 @@ func (r *reader) secretFile(v value) Secret {
 	}
 	if c.what != "" {
 		r.wrong(v, c.what,
-			"write the value into the first line of "+strconv.Quote(r.inDir(v.raw))+", and make the file readable by the daemon")
+			"put the value on the first line of "+strconv.Quote(r.inDir(v.raw))+", and make the file readable by the daemon")
 		return Placeholder
 	}
 	return Secret(c.text)

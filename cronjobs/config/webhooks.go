@@ -33,7 +33,8 @@ func checkTemplate(r *reader, v value) string {
 		return v.text
 	}
 	if err := payload.Check(v.text); err != nil {
-		r.wrong(v, v.describe(err), "write "+payload.Names+`, or a template that passes each text through json, as in '{"content": {{json .Text}}}'`)
+		r.wrong(v, v.describe(err), "write "+payload.Names+`, or a template that escapes each string with the json function,
+			as in '{"content": {{json .Text}}}'`)
 	}
 	return v.text
 }
@@ -59,7 +60,8 @@ func (r *reader) webhooks(from section) []Webhook {
 // checkHTTP checks a URL that a service has issued for a purpose.
 func (r *reader) checkHTTP(address *Secret, purpose string) {
 	if text := address.Reveal(); text != "" && !strings.Contains(text, Placeholder) && !isHTTP(text) {
-		r.wrong(r.at(address), "must be a URL that begins with https:// or http://", "write the whole URL that the service shows for "+purpose)
+		r.wrong(r.at(address), "must be a URL that begins with https:// or http://",
+			"use the full URL that your provider gave you for "+purpose)
 	}
 }
 
@@ -100,7 +102,7 @@ func (n names) add(r *reader, v value) {
 		return
 	}
 	if line, ok := n[v.text]; ok {
-		r.wrong(v, "duplicate name", "use another name; the other is in line "+strconv.Itoa(line))
+		r.wrong(v, "duplicate name", "use another name; this name is already used on line "+strconv.Itoa(line))
 		return
 	}
 	n[v.text] = v.line

@@ -375,7 +375,7 @@ func TestAStoppedCaptureIsOneAlertAndOneEnd(t *testing.T) {
 	s.change = func(c *status.Cluster) { c.Captures = []status.Capture{{Store: "s3", Complete: *complete}} }
 	s.run(stallLimit)
 	s.run(judgePeriod, "cp1 failure capture")
-	if got := s.events[0].Text; got != "prod: cp1 has captured no changes in the store s3 for 5 minutes" {
+	if got := s.events[0].Text; got != "prod: daemon cp1 has captured no changes to store s3 for 5 minutes" {
 		t.Error(got)
 	}
 	s.active = "cp2"

@@ -163,7 +163,7 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 	case err != nil:
 		t.add("local", "", err)
 	case local == nil:
-		t.warn("local", "%s is a member of another cluster: this host has no member of %s, and takes no emergency backups of it", endpoint, t.Name)
+		t.warn("local", "%s is a member of another cluster, so this host cannot take emergency backups of cluster %s", endpoint, t.Name)
 	default:
 		t.add("local", local.Name+" at "+endpoint, nil)
 		t.add("emergency", "the member can be backed up without quorum", w.CheckEmergency(ctx))

@@ -14,7 +14,7 @@ func TestCheckOfCapture(t *testing.T) {
 	for want, change := range map[string]func(*config.Cluster){
 		works: func(*config.Cluster) {},
 		"":    func(c *config.Cluster) { c.Capture, c.Keep.Moments = nil, 0 },
-		works + "not-comparable warning: prune has no schedule":           func(c *config.Cluster) { c.Jobs = nil },
+		works + "not-comparable warning: the prune job has no schedule":   func(c *config.Cluster) { c.Jobs = nil },
 		works + "not-comparable warning: keep.moments is not set":         func(c *config.Cluster) { c.Keep.Moments = 0 },
 		"not-comparable warning: keep.moments is set, but capture is off": func(c *config.Cluster) { c.Capture = nil },
 	} {

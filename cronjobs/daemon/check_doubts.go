@@ -39,10 +39,10 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 		}
 	}
 	if !c.Has(jobname.Snapshot) && !onlyForeign {
-		t.warn("jobs", "snapshot has no schedule: no backups are taken")
+		t.warn("jobs", "the snapshot job has no schedule: no backups are taken")
 	}
 	if c.Keep.Check() == nil && !c.Has(jobname.Prune) {
-		t.warn("jobs", "keep is set, but prune has no schedule: nothing is removed")
+		t.warn("jobs", "keep is set, but the prune job has no schedule: old backups are never removed")
 	}
 	if c.Has(jobname.Prune) && !c.Has(jobname.Verify) && !c.Has(jobname.Rehearse) {
 		t.warn("jobs", "neither verify nor rehearse has a schedule: backups are never re-verified, and emergency backups are not "+
@@ -63,7 +63,7 @@ func (t *Checked) capture(c config.Cluster) {
 		", ")+"; --once and CronJobs do not capture", nil)
 	switch {
 	case !c.Has(jobname.Prune):
-		t.warn("capture", "prune has no schedule: changes are never removed")
+		t.warn("capture", "the prune job has no schedule: captured changes are never removed")
 	case c.Keep.Moments == 0:
 		t.warn("capture", "keep.moments is not set: prune keeps only the changes after the newest two backups")
 	}
@@ -88,7 +88,7 @@ func sameClusters(things []Checked) {
 			continue
 		}
 		if other, ok := first[t.id]; ok {
-			t.warn("cluster", "it has the same id as %s (%s): check the endpoints", other, t.id)
+			t.warn("cluster", "this cluster has the same id as %s (%s): check the endpoints", other, t.id)
 		} else {
 			first[t.id] = t.Name
 		}

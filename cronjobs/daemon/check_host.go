@@ -111,7 +111,7 @@ func (t *Checked) rehearsal(r config.Rehearsal) {
 	_, err := exec.LookPath(r.Etcd)
 	if err != nil {
 		err = fail.WithHint(fmt.Errorf("rehearsal.etcd: %w", err),
-			"set rehearsal.etcd to a program that runs on this host, or remove the key")
+			"set rehearsal.etcd to an etcd binary on this host, or remove the key")
 	}
 	t.add("rehearsal", r.Etcd+" can be run", err)
 }
@@ -139,7 +139,7 @@ func (t *Checked) roomFor(cluster config.Cluster) {
 	}
 	o := rehearsal.Options{Members: cluster.Rehearsal.Members}
 	t.room += o.Room(t.dbSize)
-	t.add("memory", "is enough for a rehearsal", footprint.CheckRehearsal(t.dbSize, 0, o.Members, 0))
+	t.add("memory", "enough for a rehearsal", footprint.CheckRehearsal(t.dbSize, 0, o.Members, 0))
 }
 
 // zones warns of names that no member has. The check does not fail, since the member may be added later.

@@ -16,7 +16,7 @@ import (
 // must not block everything else.
 const fileWait = 10 * time.Second
 
-var errHangs = errors.New("the file system does not respond, perhaps because a network mount hangs")
+var errHangs = errors.New("the file system is not responding, perhaps because of a hung network mount")
 
 // files reads files that may hang. Each file is read once at a time. Another caller waits for the rest of that time. A mount can be
 // detached and mounted again, and then a read of the old one hangs for ever. So a file that hangs is read once more when it has hung
@@ -40,7 +40,8 @@ func (f *files) read(name string) ([]byte, error) {
 	defer late.Stop()
 	data, err := r.Wait(context.Background(), 0, late.C)
 	if errors.Is(err, timer.ErrAbandoned) {
-		return nil, fail.WithHint(&fs.PathError{Op: "read", Path: name, Err: errHangs}, "keep the configuration and its secrets on a disk of this host")
+		return nil, fail.WithHint(&fs.PathError{Op: "read", Path: name, Err: errHangs},
+			"keep the configuration and its secrets on a local disk")
 	}
 	return data, err
 }

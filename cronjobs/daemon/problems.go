@@ -232,7 +232,7 @@ func (v view) captureProblem(c status.Coverage) problem {
 		Kind: notify.Failure, Subject: notify.Capture, Since: c.Complete,
 		Error: c.Err,
 		Hint:  strings.TrimSpace(c.Hint + "\nto test the store and the members, run on " + v.instance + ": etcdha daemon check"),
-		Text:  fmt.Sprintf("%s: %s has captured no changes in the store %s", v.Name, v.instance, c.Store),
+		Text:  fmt.Sprintf("%s: daemon %s has captured no changes to store %s", v.Name, v.instance, c.Store),
 	}}
 	if stopped := v.now.Sub(c.Complete); !c.Complete.IsZero() && stopped >= stallLimit {
 		p.Text += " for " + status.Age(stopped)

@@ -77,7 +77,8 @@ type Service struct {
 // New reads the configuration.
 func New(o Options) (*Service, error) {
 	if o.Grace < 0 {
-		return nil, fail.WithHint(fail.Usagef("--grace must not be negative, got %s", o.Grace), "0s interrupts running jobs at once")
+		return nil, fail.WithHint(fail.Usagef("--grace must not be negative, got %s", o.Grace),
+			"use 0s to interrupt running jobs immediately")
 	}
 	if err := election.Check(o.Election.Lease, o.Election.Renew, o.Election.Retry); err != nil {
 		return nil, err
@@ -233,7 +234,7 @@ func (s *Service) contained(f func()) {
 // of the cluster.
 func (s *Service) sweep() {
 	for _, dir := range throwaway.Sweep(cmp.Or(s.first.SpoolDir, os.TempDir())) {
-		s.log.Info("removed the files of a killed rehearsal", "dir", dir)
+		s.log.Info("removed files left behind by an interrupted rehearsal", "dir", dir)
 	}
 }
 
@@ -265,7 +266,7 @@ func (s *Service) follow(ctx context.Context, asked <-chan os.Signal) {
 			if !s.watch.changed() {
 				continue
 			}
-			s.log.Info("reading the configuration again: it has changed")
+			s.log.Info("reading the configuration again because it has changed")
 		}
 		s.Jobs.Stores.Renew()
 		_ = s.daemon.Reload() // it logs the error, and the page shows it

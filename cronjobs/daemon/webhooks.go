@@ -152,5 +152,5 @@ func isHeard(f *config.File, c config.Cluster) bool {
 func (s *Service) TestWebhooks(ctx context.Context) error {
 	name := s.first.Clusters[0].Name
 	return s.notify.Try(ctx, notify.Event{Kind: notify.Notice, Subject: notify.Test, Time: s.Jobs.Now(), Instance: s.Jobs.Instance,
-		Cluster: name, Text: name + ": this is a test of etcdha; failures will arrive here"})
+		Cluster: name, Text: name + ": this is a test notification from etcdha; failures will be reported here"})
 }

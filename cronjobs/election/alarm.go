@@ -81,7 +81,7 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 func (e *Elector) leave(who string) {
 	e.trouble.forget()
 	if who != "" && who != e.left {
-		e.o.Log.Warn("an etcd alarm prevents locking: another instance takes the backups", "instance", who)
+		e.o.Log.Warn("an etcd alarm is blocking the election lock; leaving backups to another daemon", "instance", who)
 	}
 	e.left = who
 }

@@ -324,8 +324,9 @@ func TestLogsWhoActsInstead(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.finish()
 		_, text, _ := strings.Cut(log.String(), "level=")
-		if want := `WARN msg="an etcd alarm prevents locking: another instance takes the backups" ` +
-			`cluster=production instance="the instance whose local voter has the lowest member id"`; strings.TrimSpace(text) != want {
+		if want := `WARN msg="an etcd alarm is blocking the election lock; leaving backups to another daemon" ` +
+			`cluster=production instance="the daemon on the same host as the voter with the lowest member " +
+				"id"`; strings.TrimSpace(text) != want {
 			t.Errorf("log:\n%s\nwant:\n%s", log.String(), want)
 		}
 	})

@@ -78,7 +78,7 @@ type Attendance struct {
 }
 
 // ErrAlarmed means that an alarm forbids every lock.
-var ErrAlarmed = errors.New("an etcd alarm prevents locking")
+var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock")
 
 // OnceSuffix ends the names of instances that exist for one run only. No cluster prefers them, so
 // no active instance hands over to them.
@@ -134,14 +134,14 @@ func Check(lease, renew, retry time.Duration) error {
 	case retry <= 0:
 		return fail.Usagef("the retry period must be positive, got %s", retry)
 	case lease%time.Second != 0:
-		return fail.Usagef("a lease duration of %s is not a whole number of seconds", lease)
+		return fail.Usagef("the lease duration must be a whole number of seconds, got %s", lease)
 	case lease <= renew:
-		return fail.Usagef("a lease duration of %s must be longer than the renew deadline of %s", lease, renew)
+		return fail.Usagef("the lease duration (%s) must be longer than the renew deadline (%s)", lease, renew)
 	case lease-renew < retry:
 		return fail.Usagef("the lease duration (%s) must exceed the renew deadline (%s) by at least the retry period (%s), so that "+
 			"jobs have time to stop", lease, renew, retry)
 	case renew <= time.Duration(jitterFactor*float64(retry)):
-		return fail.Usagef("a renew deadline of %s must be longer than %g retry periods of %s", renew, jitterFactor, retry)
+		return fail.Usagef("the renew deadline (%s) must be longer than %g times the retry period (%s)", renew, jitterFactor, retry)
 	}
 	return nil
 }

@@ -61,9 +61,9 @@ func New(o Options) *Elector {
 	o.Log = o.Log.With("cluster", o.Cluster)
 	return &Elector{o: o,
 		trouble: trouble{log: o.Log, now: o.Now, level: slog.LevelWarn,
-			what: "cannot take part in the election", end: "rejoined the election"},
+			what: "cannot take part in electing the active daemon", end: "rejoined the election"},
 		namesakes: trouble{log: o.Log, now: o.Now, level: slog.LevelError, what: "another instance has the same name",
-			end: "the name of this instance is unique again"}}
+			end: "the instance name conflict is resolved"}}
 }
 
 // Trouble returns why this instance cannot take part, and since when. The error is nil if it can, and may

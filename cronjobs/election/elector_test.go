@@ -213,7 +213,7 @@ func TestWithoutQuorum(t *testing.T) {
 		want := []string{
 			`INFO msg="this instance is active" cluster=production unlocked=false`,
 			`INFO msg="this instance is no longer active" cluster=production why="the lock may have been lost"`,
-			`WARN msg="cannot take part in the election" cluster=production why="no answer" hint=""`,
+			`WARN msg="cannot take part in electing the active daemon" cluster=production why="no answer" hint=""`,
 			`INFO msg="rejoined the election" cluster=production`,
 			`INFO msg="this instance is active" cluster=production unlocked=false`,
 			`INFO msg="this instance is no longer active" cluster=production why="context canceled"`,

@@ -82,7 +82,7 @@ func (a Attendance) leftTo() string {
 	case a.Self == nil:
 		return "other instances, because the id of the local member is unknown"
 	}
-	return "the instance whose local voter has the lowest member id"
+	return "the daemon on the same host as the voter with the lowest member id"
 }
 
 // beside reports whether the member on an instance's host is a voter.

@@ -129,11 +129,11 @@ func TestInvalidDurations(t *testing.T) {
 		{3 * s, 2500 * time.Millisecond, 2 * s,
 			"the lease duration (3s) must exceed the renew deadline (2.5s) by at least the retry period (2s), " +
 				"so that jobs have time to stop"},
-		{10 * s, 10 * s, 2 * s, "a lease duration of 10s must be longer than the renew deadline of 10s"},
-		{15 * s, 2400 * time.Millisecond, 2 * s, "a renew deadline of 2.4s must be longer than 1.2 retry periods of 2s"},
+		{10 * s, 10 * s, 2 * s, "the lease duration (10s) must be longer than the renew deadline (10s)"},
+		{15 * s, 2400 * time.Millisecond, 2 * s, "the renew deadline (2.4s) must be longer than 1.2 times the retry period (2s)"},
 		{15 * s, 10 * s, 0, "the retry period must be positive, got 0s"},
 		{15 * s, 10 * s, -s, "the retry period must be positive, got -1s"},
-		{2500 * time.Millisecond, 2 * s, s, "a lease duration of 2.5s is not a whole number of seconds"},
+		{2500 * time.Millisecond, 2 * s, s, "the lease duration must be a whole number of seconds, got 2.5s"},
 		{0, 0, 0, "the retry period must be positive, got 0s"},
 	} {
 		switch err := election.Check(c.lease, c.renew, c.retry); {

@@ -14,8 +14,8 @@ import (
 var (
 	errReturned = errors.New("its work is done")
 	errGaveWay  = errors.New("another instance is preferred")
-	errUnfit    = errors.New("this daemon cannot take backups, so it lets another daemon try")
-	errLocked   = errors.New("the election lock works again, so the daemons hold a new election")
+	errUnfit    = errors.New("this daemon cannot take backups, so it is letting another daemon try")
+	errLocked   = errors.New("the election lock is working again, so the daemons are holding a new election")
 	errNotFirst = errors.New("another instance comes first")
 )
 

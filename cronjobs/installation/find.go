@@ -11,7 +11,7 @@ import (
 )
 
 // ErrOutdated means that an installation would bring back a key that may have been retired.
-var ErrOutdated = errors.New("the saved configuration lists a recipient that the newest backup lacks")
+var ErrOutdated = errors.New("the saved configuration may be outdated: it lists a recipient that the newest backup is not encrypted to")
 
 // Found is the installation that counts for a cluster.
 type Found struct {

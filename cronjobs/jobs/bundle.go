@@ -28,7 +28,7 @@ func (v *vault) useBundle() *bundle.Store {
 // loadBundle only logs a failure, since the originals are read instead.
 func (w *Worker) loadBundle(ctx context.Context, b *bundle.Store, listed []snapshot.Listing) {
 	if err := b.Load(ctx); err != nil && ctx.Err() == nil {
-		w.Log.Info("cannot read the bundle of job records; reading each record separately", "store", b.String(), "error", err)
+		w.Log.Info("cannot read the store's metadata cache; reading each metadata file separately", "store", b.String(), "error", err)
 	}
 	var ids []string
 	for _, l := range listed {
@@ -50,7 +50,7 @@ func (w *Worker) renewBundles(ctx context.Context) {
 		return struct{}{}, w.renewBundle(ctx, s)
 	}))
 	if err := errors.Join(failed...); err != nil {
-		w.Log.Warn("cannot store the bundle of job records; etcdha status and daemon startup will be slower", "error", err)
+		w.Log.Warn("cannot write the store's metadata cache; etcdha status and daemon startup will be slower", "error", err)
 	}
 }
 
@@ -91,7 +91,7 @@ func (w *Worker) renewBundle(ctx context.Context, s *shelf) error {
 func (w *Worker) removeBundles(ctx context.Context, store storage.Store, bundles []storage.Object) {
 	for _, o := range bundles {
 		if err := storage.DeleteAll(ctx, store, []string{o.Key}); err != nil { // Delete would wait for the end of a lock
-			w.Log.Debug("cannot remove an older bundle of job records", "error", err)
+			w.Log.Debug("cannot remove an old metadata cache from the store", "error", err)
 			return
 		}
 	}

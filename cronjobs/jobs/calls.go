@@ -102,11 +102,11 @@ func (c *calls) due() bool {
 
 // hangs returns the error of a call that is not made because another one hangs.
 func (c *calls) hangs(since time.Time) error {
-	err := fmt.Errorf("%w: it has been hanging since %s", storage.ErrUnavailable, since.UTC().Format(time.RFC3339))
+	err := fmt.Errorf("%w: an earlier request has been hanging since %s", storage.ErrUnavailable, since.UTC().Format(time.RFC3339))
 	if c.silence == 0 {
 		return err
 	}
-	return fail.WithHint(err, "check whether the directory is on a network mount that hangs; the store is retried when the mount responds")
+	return fail.WithHint(err, "check whether the directory is on a hung network mount; the store is retried when the mount responds")
 }
 
 // later calls do in the background, where it may wait for a call that hangs.

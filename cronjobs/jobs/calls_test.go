@@ -96,7 +96,8 @@ func TestStoreHangsDuringSave(t *testing.T) {
 		slot := w.slot()
 		summary, err := w.worker().Do(t.Context(), runOf(jobname.Snapshot, slot, nil))
 		namesOnlyHung := err != nil && strings.Contains(err.Error(), "store hung: ") && !strings.Contains(err.Error(), "store sound")
-		isExplained := namesOnlyHung && strings.Contains(err.Error(), "it has been hanging since ") && strings.Contains(fail.Hint(err), "mount")
+		isExplained := namesOnlyHung && strings.Contains(err.Error(),
+			"an earlier request has been hanging since ") && strings.Contains(fail.Hint(err), "mount")
 		if !isExplained || kindOf(err) != status.KindStore {
 			t.Errorf("slot %d: %v (hint %q)", i, err, fail.Hint(err))
 		}
@@ -104,7 +105,7 @@ func TestStoreHangsDuringSave(t *testing.T) {
 			t.Errorf("summary %q", summary)
 		}
 		w.must(worker.Add(t.Context(), recordOf(jobname.Snapshot, slot)))
-		if s := worker.Observe(t.Context()).Stores[0]; !strings.Contains(s.Err, "it has been hanging since ") {
+		if s := worker.Observe(t.Context()).Stores[0]; !strings.Contains(s.Err, "an earlier request has been hanging since ") {
 			t.Errorf("seen: %+v", s)
 		}
 	}
@@ -148,7 +149,7 @@ func TestSaveInterruptedWhileStoreHangs(t *testing.T) {
 	}()
 	summary, err := w.worker().Do(ctx, runOf(jobname.Snapshot, w.slot(), nil))
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(),
-		"store hung: store unavailable: it has been hanging since ") || strings.Contains(err.Error(), "store sound") {
+		"store hung: store unavailable: an earlier request has been hanging since ") || strings.Contains(err.Error(), "store sound") {
 		t.Errorf("%v", err)
 	}
 	if !strings.Contains(summary, "in sound,") {

@@ -135,7 +135,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return "; the backup lacked an encryption-at-rest key, so " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
+	return "; the backup lacked an encryption-at-rest key, so new backup " + b.ID + " was taken and rehearsed", w.rehearseOne(ctx, v, b)
 }
 
 // ofChanges marks an error of the captured changes. After damage, the capture takes a backup. err may be nil.

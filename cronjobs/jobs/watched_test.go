@@ -145,7 +145,7 @@ func TestJobContinuesWithNextStore(t *testing.T) {
 			}
 			return string(data), err
 		})
-		hanging := "store hung: store unavailable: it has been hanging since " + began.UTC().Format(time.RFC3339)
+		hanging := "store hung: store unavailable: an earlier request has been hanging since " + began.UTC().Format(time.RFC3339)
 		isReported := err != nil && strings.Contains(err.Error(), hanging)
 		if tries != 2 || !strings.HasSuffix(summary, "sound: value") || !isReported {
 			t.Errorf("%d tries, %q: %v", tries, summary, err)
@@ -194,7 +194,7 @@ func TestStoreIsMountedAgain(t *testing.T) {
 					t.Errorf("%d attempts in a week", n)
 				}
 				if err := look(); err == nil || !strings.Contains(err.Error(),
-					"it has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
+					"an earlier request has been hanging since ") || !strings.Contains(fail.Hint(err), "mount") {
 					t.Errorf("%v (hint %q)", err, fail.Hint(err))
 				}
 				anew.Store(true)
@@ -225,7 +225,8 @@ func TestHangingStoreAfterReload(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		w.referenced()
-		if _, lost := w.worker().vaults(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(), "it has been hanging since ") {
+		if _, lost := w.worker().vaults(t.Context()); len(lost) != 1 || !strings.Contains(lost[0].Error(),
+			"an earlier request has been hanging since ") {
 			t.Errorf("lost %v", lost)
 		}
 	})

@@ -103,7 +103,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 
 	// In the minutes since the newest backup, much can have happened.
 	stdout, stderr := c.log("0s")
-	c.says(stderr, "no backup was taken since that time; for the latest changes, use --now")
+	c.says(stderr, "no backup has been taken since the --since time; for the latest changes, use --now")
 	if strings.Contains(stdout, "kept") {
 		t.Errorf("an older change:\n%s", stdout)
 	}

@@ -60,7 +60,8 @@ func TestAllDisksBurn(t *testing.T) {
 	if periods := c.Periods(); len(periods) != 1 || periods[0].Last < last {
 		t.Errorf("periods: %+v", periods)
 	}
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...), "A restore of now would lose at most the last")
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "list", "--history")...),
+		"Restoring to \"now\" would lose at most the last")
 	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("restore", "latest", "--data-dir", filepath.Join(t.TempDir(), "data"))...)
 	e2etest.ExpectAll(t, stderr, "use 'now' instead of the backup id")
 }
@@ -155,7 +156,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 		t.Fatal(err)
 	}
 	client, out := e2etest.RestoreAndServe(t, first, c.ReadArgs("restore", "now")...)
-	e2etest.ExpectAll(t, out, "the store does not answer: using the standby")
+	e2etest.ExpectAll(t, out, "the store is not responding: using the standby")
 	if got := e2etest.HashAt(t, client, last); got.Hash != want.Hash || got.CompactRevision != want.CompactRevision {
 		t.Errorf("HashKV is %v, was %v", got, want)
 	}
@@ -249,7 +250,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	follower = e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	standbyHas(t, site, c.Put("/b", "after the backup of the other cluster"))
 	follower.Kill()
-	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "that lineage's newest backup is older than the standby")
+	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "but its newest backup is older than the standby")
 
 	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", c.Members[0].DataDir}, "in use by a running etcd")
 	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", c.Members[0].DataDir}, "already has a member")

@@ -113,7 +113,7 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	c.Save()
 	wait.Until(t, "the capture follows", c.Process.Saying("are in another lineage"))
 	c.PutStored("/a", "in the new lineage")
-	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "the captured changes are not copied")
+	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "only: captured changes are not copied")
 }
 
 // untilBackups waits until the capture has taken so many backups.

@@ -160,7 +160,8 @@ func TestDaemonEndsDuringBackup_long(t *testing.T) {
 	t.Parallel()
 	e := newEnding(t, "broken-off")
 	e.askedDuring(t, s3test.Stall, "5s")
-	if !e.active.Says("interrupting the runs that have not finished", "grace=5s") || !e.active.Says("a run was interrupted", "job=snapshot") {
+	if !e.active.Says("interrupting the jobs that are still running", "grace=5s") || !e.active.Says("a run was interrupted",
+		"job=snapshot") {
 		t.Error("the log does not say that the run was interrupted")
 	}
 	e.goesOn(t, "second")

@@ -29,7 +29,7 @@ func TestStandbyUnit(t *testing.T) {
 	h.download("deb", newer)
 	h.must(lines(t, "deb", 3)[0])
 	h.must("systemd-run etcdha snapshot capture --store /var/backups/etcd --encrypt-to " + key.Recipient().String())
-	h.until("etcdha snapshot list --history --store /var/backups/etcd | grep 'A restore of now would lose'")
+	h.until("etcdha snapshot list --history --store /var/backups/etcd | grep 'Restoring to \"now\" would lose'")
 
 	for name, content := range map[string]string{
 		"/etc/etcdha/key.txt":                        key.String() + "\n",

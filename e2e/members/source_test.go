@@ -253,7 +253,7 @@ func TestRestoredClusterHasNewLineage(t *testing.T) {
 
 	// A backup of the old lineage is not compared with the live cluster.
 	_, stderr, code = e2etest.Etcdha(t, e2etest.With(first.Flags(), "snapshot", "verify", "latest", "--live", "--store", store, "--cluster", "default/"+a.Lineage)...)
-	if code != 2 || !strings.Contains(stderr, "was restored or created again after the backup") {
+	if code != 2 || !strings.Contains(stderr, "was restored or recreated after the backup") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
 }

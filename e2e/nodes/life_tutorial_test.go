@@ -35,7 +35,7 @@ func (l *life) followTutorial() {
 	printed := at.types(setUp)
 	find(l.t, "etcdha member guard", printed)
 	manual.Shows(l.t, tutorial, "etcdha init --store", printed)
-	l.outside.must("grep 'this is a test of etcdha' events")
+	l.outside.must("grep 'this is a test notification from etcdha' events")
 	l.takeKeyAway()
 	for _, n := range l.members {
 		n.types(guard)

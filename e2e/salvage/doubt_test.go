@@ -38,7 +38,7 @@ func (c *crash) leavesOutADoubtfulValue(t *testing.T) {
 
 	_, stderr, _ := e2etest.Etcdha(t, "restore", "salvage", dir, "--out", file)
 	line := regexp.MustCompile(`restore salvage .* --accept-missing .*`).FindString(stderr)
-	prints(t, 0, line, "1 object cannot be recovered", "other keys have every acknowledged write", "left out:\n  "+key)
+	prints(t, 0, line, "1 object cannot be recovered", "All acknowledged writes to the other keys can be recovered", "left out:\n  "+key)
 	client, _ := e2etest.RestoreAndServe(t, t.TempDir(), "restore", file)
 	served := e2etest.AllKeys(t, client)
 	for name, kv := range c.stateAt(c.revision()) {

@@ -53,7 +53,7 @@ func (s salvaged) print(w io.Writer) {
 	}
 	_ = tab.Flush()
 	printList(w, "Used", s.Sources)
-	printList(w, "Not used, because it may have a different history", s.Ignored)
+	printList(w, "Not used, because the data may come from a different cluster history", s.Ignored)
 	s.printVerdict(w)
 	if s.HasV2Keys() {
 		fmt.Fprintf(w, "%s: this etcd has v2 keys, which snapshots cannot contain. Keep the data directories\n",
@@ -72,7 +72,7 @@ func (s salvaged) print(w io.Writer) {
 			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
-	printList(w, "Known to be affected; compare these keys with a backup or with your manifests", s.Guessed)
+	printList(w, "These keys are known to be affected; compare them with a backup or with your manifests", s.Guessed)
 }
 
 func (s salvaged) printDamage(w io.Writer) {
@@ -110,7 +110,8 @@ func (s salvaged) printVerdict(w io.Writer) {
 		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
 		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
 		if s.LaterData {
-			fmt.Fprintln(w, "Later writes exist after a gap. restore salvage --accept-missing includes them, but the result is not exact")
+			fmt.Fprintln(w, "More writes were found after a gap. To include them, use restore salvage --accept-missing; the result may "+
+				"be inconsistent")
 		}
 	case salvage.Partial:
 		if s.OtherKeys.IsExact() {
@@ -121,7 +122,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 		fmt.Fprintf(w, "\n%s: objects may be outdated or missing, and deleted objects may reappear%s\n", headline, s.reservation("and"))
 		fmt.Fprintf(w, "  missing: %s\n", missingRevisions(s.Plan))
 		if s.SettingsLost {
-			fmt.Fprintln(w, "  users, roles and alarms of etcd are lost, and its authentication is off")
+			fmt.Fprintln(w, "  etcd's users, roles and alarms are lost, so authentication is disabled")
 		}
 	case salvage.Lost: // the error says so
 	}
@@ -129,7 +130,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 
 // printDoubt prints the verdict if only doubtful values keep the result from being exact.
 func (s salvaged) printDoubt(w io.Writer) {
-	others := "The other keys have every acknowledged write"
+	others := "All acknowledged writes to the other keys can be recovered"
 	if s.OtherKeys != salvage.Complete {
 		others = "The other keys may be missing the newest writes"
 	}
@@ -200,7 +201,8 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 	}
 	if result.Refused > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused,
-			"request", "")+" skipped because the user lacked permission; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
+			"request",
+			"")+" skipped because the etcd user lacked permission; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
 	}
 	if result.OverQuota > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction",

@@ -58,9 +58,9 @@ func withoutKey(err error) error {
 		return err
 	}
 	return fail.ReplaceHint(err, "%s\n%s\n%s", fail.Hint(err),
-		"pass the private key with --identity FILE; etcdha init wrote such a key to etcdha-recovery-key.txt",
-		"without the key, look for other data: a member that runs (etcdha snapshot save --emergency FILE), "+
-			"data directories (etcdha restore salvage DIR... --out FILE), and a store that is not encrypted (etcdha snapshot list --store URL)")
+		"pass the private key with --identity FILE; etcdha init saves the recovery key as etcdha-recovery-key.txt",
+		"if the key is lost, try another source: a running member (etcdha snapshot save --emergency FILE), "+
+			"data directories (etcdha restore salvage DIR... --out FILE), or an unencrypted store (etcdha snapshot list --store URL)")
 }
 
 // withHostSetAside advises host set-aside if the member of this host's etcd is in the way. For any other directory, that command
@@ -76,7 +76,7 @@ func withHostSetAside(err error, dataDir string) error {
 	hint := "if etcd still works with the existing data, keep that data: a restore can lose recent writes\n"
 	if datadir.InUse(datadir.In(dataDir).DB) { // host set-aside does not check the quorum
 		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
-		hint += "to see whether stopping this member costs quorum: etcdha member what-if --lose " + name + "\n"
+		hint += "to check whether stopping this member would break quorum: etcdha member what-if --lose " + name + "\n"
 	}
 	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and rename its data: etcdha host set-aside", hint)
 }
@@ -90,7 +90,7 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue
 		}
-		return fail.WithHint(fail.Unsafef("data directory %s would be restored into itself", dir),
+		return fail.WithHint(fail.Unsafef("data directory %s is both the source and the destination of the restore", dir),
 			"first try to start etcd with this directory, which loses no data; to restore anyway, add --set-aside to rename the old data")
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ

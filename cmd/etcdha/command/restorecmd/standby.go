@@ -58,7 +58,8 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, standby *replay.Standby) (*source.Source, error) {
 	store, alone := &o.source.Store, source.FromStandby(standby, cmdline.Now)
 	fits := o.fits(c, standby)
-	at := fmt.Sprintf("revision %d of %s/%s, of %s", standby.Revision, standby.Cluster, standby.Lineage, standby.Time.UTC().Format(time.RFC3339))
+	at := fmt.Sprintf("revision %d of %s/%s, dated %s", standby.Revision, standby.Cluster, standby.Lineage,
+		standby.Time.UTC().Format(time.RFC3339))
 	switch {
 	case len(store.URLs.Value()) > 0:
 	case fits:
@@ -67,14 +68,14 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "pass --store to restore a different moment or cluster")
 	}
 	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
-		c.Log.Warn("the store does not answer: using the standby, at "+at, "error", err)
+		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
 		return alone, nil
 	}
 	withoutStore := "use \"now\" with --config /dev/null, and without --store and ETCDHA_STORE, to restore the standby at " + at
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
 		fallBack := func(err error) *source.Source {
-			c.Log.Warn("the stores of "+store.Settings.File+" cannot be used: using the standby, at "+at, "error", err)
+			c.Log.Warn("the stores configured in "+store.Settings.File+" cannot be used: using the standby, which is at "+at, "error", err)
 			return alone
 		}
 		if err := cmp.Or(err, checkContinues(ctx, src, standby)); err != nil {
@@ -88,11 +89,11 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
-		return nil, fail.WithHint(fail.Usagef("\"now\" selects %s in the store, but that lineage's newest backup is older than the "+
+		return nil, fail.WithHint(fail.Usagef("\"now\" selects lineage %s in the store, but its newest backup is older than the "+
 			"standby", other),
 			"--cluster %s chooses the store; %s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
-		c.Log.Warn("the store is behind the standby: using the standby, at "+at, "store", src.LastRevision())
+		c.Log.Warn("the store is behind the standby: using the standby, which is at "+at, "store", src.LastRevision())
 		o.fallBack = nil
 		return alone, nil
 	}
@@ -114,7 +115,7 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 		return nil
 	}
 	if src.Backup.Cluster.Lineage != standby.Lineage {
-		return fmt.Errorf("backup %s belongs to another lineage; use --store to restore it", src.Name)
+		return fmt.Errorf("backup %s is not from the standby's lineage; use --store to restore it", src.Name)
 	}
 	if opens, err := src.Catalog.Decrypts(ctx, src.Backup); !opens {
 		return cmp.Or(err, seal.ErrNoIdentity)

@@ -72,11 +72,12 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters
 	case byName:
 		return membership.TargetMember{}, fail.Usagef("--name %s: the voters of --target are %s", o.member.Name, strings.Join(names, ", "))
 	case len(found) == 0:
-		return membership.TargetMember{}, fail.WithHint(fail.Usagef("no voter of --target has an address of this host: %s", strings.Join(own, ", ")),
-			"name the member for this host: --name %s", strings.Join(names, "|"))
+		return membership.TargetMember{}, fail.WithHint(fail.Usagef("no voter in --target matches this host's addresses: %s",
+			strings.Join(own, ", ")),
+			"specify which member runs on this host: --name %s", strings.Join(names, "|"))
 	}
-	return membership.TargetMember{}, fail.WithHint(fail.Usagef("several members of --target have an address of this host"),
-		"name the member to restore: --name %s", strings.Join(names, "|"))
+	return membership.TargetMember{}, fail.WithHint(fail.Usagef("several members in --target match this host's addresses"),
+		"specify which member to restore: --name %s", strings.Join(names, "|"))
 }
 
 func initialCluster(members []membership.TargetMember) string {
@@ -130,7 +131,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
-	fmt.Fprint(w, "\nIf a host has lost its disk and you do not restore on it, keep its etcd stopped. Once the other members are "+
+	fmt.Fprint(w, "\nIf you skip a host that has lost its disk, keep etcd stopped there. Once the other members are "+
 		"up,\nreplace that host's member: etcdha member replace --help\n")
 	return nil
 }

@@ -126,7 +126,7 @@ func (w *leftOut) check() error {
 		return fail.WithHint(fail.Usagef("--without %s: the snapshot has no such object", w.what),
 			"name the object as you would for kubectl get, with -n for its namespace")
 	}
-	return fail.WithHint(fail.Usagef("--without %s: there are %d such objects, for example in namespace %s",
+	return fail.WithHint(fail.Usagef("--without %s: the name matches %d objects, including one in namespace %s",
 		w.what, len(w.found), w.found[0].Namespace), "-n chooses one")
 }
 
@@ -144,7 +144,8 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 	for _, id := range o.found {
 		console.Printf(w, "             %s%s\n", id, inNamespace(id))
 	}
-	fmt.Fprintf(w, "             To put them back, once the cluster runs:\n             cd %s && find . -type f -exec sh -c 'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
+	fmt.Fprintf(w, "             To put them back once the cluster is running:\n             cd %s && find . -type f -exec sh -c "+
+		"'etcdctl put \"${1#.}\" < \"$1\"' - {} \\;\n", text.Quote(dir))
 }
 
 func inNamespace(id objects.ID) string {

@@ -23,10 +23,11 @@ func acceptCommand() *cli.Command {
 		UsageText: "etcdha snapshot accept ID --store /var/backups/etcd",
 		ArgsUsage: "ID",
 		Description: `A backup is suspicious if its cluster seems to have lost data since earlier backups.
-Examples are a new cluster with an older revision, and a cluster with less than half of the
-keys. Later backups of the same cluster are accepted as well, unless they have lost more. If
-the backup is already trusted, the command records that other clusters no longer use its
-cluster name.`,
+For example, the cluster was recreated with an older revision, or has lost over half of its
+keys. Later backups of the same cluster are accepted too, unless more data is lost.
+
+If several clusters have used the same name, accept an already trusted backup to make
+"latest" refer to that backup's cluster.`,
 		Flags:  o.flags("`TEXT` that records why the backup was accepted"),
 		Action: cmdline.Action(accept, o),
 	}
@@ -56,7 +57,7 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	case 0:
 		return o.retireOthers(ctx, c, copies)
 	case 1:
-		fmt.Fprintf(c.Stdout, "%s is accepted, and the next backups will be too: \"latest\" selects them\n", accepted[0])
+		fmt.Fprintf(c.Stdout, "%s is accepted: \"latest\" can now select this backup and later ones\n", accepted[0])
 	default:
 		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
 	}
@@ -80,12 +81,13 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
 		err, isChanged = errors.Join(err, storeErr), isChanged || len(retired) > 0
 		for _, lineage := range retired {
-			console.Printf(c.Stdout, "%s/%s is retired in %s: its backups stay, and \"latest\" now refers to the cluster of %s\n",
+			console.Printf(c.Stdout, "lineage %s/%s is marked as no longer in use in store %s; its backups are kept.\n\"latest\" now "+
+				"refers to the cluster that backup %s came from\n",
 				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
 		}
 	}
 	if err == nil && !isChanged {
-		fmt.Fprintf(c.Stdout, "%s is trusted already: there is nothing to do\n", copies[0].ID)
+		fmt.Fprintf(c.Stdout, "%s is already trusted: nothing to do\n", copies[0].ID)
 	}
 	return err
 }
@@ -111,6 +113,7 @@ func isFarFuture(b *snapshot.Backup) bool {
 
 // printSuspicious warns of a backup, and prints how to accept it.
 func printSuspicious(w io.Writer, b *snapshot.Backup, flags string) {
-	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. If nothing was lost by mistake, accept it:\n", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
+	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. If this change is expected, accept the backup:\n", console.Paint(w,
+		console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
 	console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
 }

@@ -37,20 +37,19 @@ func captureCommand() *cli.Command {
 		Usage: "save every change to a store within a second, until interrupted",
 		UsageText: `etcdha snapshot capture --store /var/backups/etcd
 etcdha snapshot capture --store s3://bucket/prefix --recipients-file recipients.txt`,
-		Description: `The capture continues from the end of the change log in the store, and takes a backup if
-that is not possible. After a failure of the cluster or the store it tries again.
-Afterwards, etcdha restore now restores the newest moment, and --at or --rev selects an
-earlier moment.`,
+		Description: `The capture resumes where the store's change log ends. If it cannot resume, it takes a new
+backup first. It retries if the cluster or the store fails. To restore the newest captured
+state, run "etcdha restore now". For an earlier state, use --at or --rev.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.DurationFlag{
 				Name:        "interval",
 				Destination: &o.interval,
 				Value:       changelog.DefaultInterval,
-				Usage:       "`TIME` between two writes to the store; a longer interval costs less, but risks more data",
+				Usage:       "`TIME` between writes to the store; a longer interval is cheaper, but more changes can be lost",
 			},
 			option.WithFilesFlag(&o.files), option.SpoolFlag(&o.spoolDir),
-		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the changes"), o.etcd.Flags()),
+		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory of the store to write changes to"), o.etcd.Flags()),
 		Action: cmdline.Action(captureChanges, o),
 	}
 }

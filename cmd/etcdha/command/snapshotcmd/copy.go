@@ -69,7 +69,8 @@ func (o *copyOptions) keyFlags() []cli.Flag {
 
 func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 	if o.all == (len(c.Args) == 1) || len(c.Typed["to"]) != 1 {
-		return fail.WithHint(fail.Usagef("snapshot copy takes one ID, or --all, and --to URL"), "etcdha snapshot copy latest --to s3://bucket/prefix")
+		return fail.WithHint(fail.Usagef("snapshot copy requires --to URL and either one backup ID or --all"),
+			"etcdha snapshot copy latest --to s3://bucket/prefix")
 	}
 	seal, err := o.encryption(c)
 	if err != nil {
@@ -112,8 +113,8 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 		return captured
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
-		c.Log.Warn("the captured changes are not copied, only backups",
-			"hint", "etcdha snapshot get now FILE saves the newest state; to keep all changes in both stores, capture into both")
+		c.Log.Warn("copying backups only: captured changes are not copied",
+			"hint", "to keep the changes in both stores, run a capture for each; to save the newest state: etcdha snapshot get now FILE")
 	}
 }
 
@@ -135,7 +136,8 @@ func (o *copyOptions) backups(ctx context.Context, c *cmdline.Call) (all []store
 	if !o.all {
 		if c.Args[0] == source.Now {
 			return nil,
-				nil, fail.WithHint(fail.Usagef("\"now\" is a moment, not a backup"), "etcdha snapshot get now FILE saves it to a file")
+				nil, fail.WithHint(fail.Usagef("cannot copy \"now\": it is a point in time, not a backup"),
+					"to save the newest state to a file: etcdha snapshot get now FILE")
 		}
 		choice, err := o.source.Choose(ctx, c, source.Query{Ref: c.Args[0]})
 		if err != nil {
@@ -179,7 +181,7 @@ func firstCopies(stores []source.Store, contents []content) (all []storedBackup,
 		return all, nil
 	}
 	first := problems[0]
-	return all, fmt.Errorf("%s could not be read or copied, such as %s: %w", text.Count(len(problems), "backup"), first.ID, first.Err)
+	return all, fmt.Errorf("%s could not be read or copied, including %s: %w", text.Count(len(problems), "backup"), first.ID, first.Err)
 }
 
 // copyTo copies one backup after the other. It continues after a damaged backup,
@@ -199,15 +201,17 @@ func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedB
 			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
 			failed = append(failed, err)
 		case copied.Damaged != nil:
-			fmt.Fprintf(w, "  %s  %s  %s, but its damaged records were skipped\n", console.Paint(w, console.Yellow, "part"), b.ID,
-				map[bool]string{true: "copied", false: "exists already"}[copied.Data])
+			fmt.Fprintf(w, "  %s  %s  %s, but damaged metadata (such as reports or holds) was skipped\n", console.Paint(w,
+				console.Yellow, "part"), b.ID,
+				map[bool]string{true: "copied", false: "already exists"}[copied.Data])
 			failed = append(failed, copied.Damaged)
 		case copied.Data:
 			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", console.Paint(w, console.Green, "ok  "), b.ID, console.Size(b.Stored.Size))
 		case copied.Added > 0:
-			fmt.Fprintf(w, "  %s  %s  exists already, %d reports and holds added\n", console.Paint(w, console.Green, "ok  "), b.ID, copied.Added)
+			fmt.Fprintf(w, "  %s  %s  already exists, %d reports and holds added\n", console.Paint(w, console.Green, "ok  "), b.ID,
+				copied.Added)
 		default:
-			fmt.Fprintf(w, "  %s  %s  exists already\n", console.Paint(w, console.Faint, "same"), b.ID)
+			fmt.Fprintf(w, "  %s  %s  already exists\n", console.Paint(w, console.Faint, "same"), b.ID)
 		}
 	}
 	return errors.Join(failed...)

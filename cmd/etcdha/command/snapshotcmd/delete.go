@@ -34,7 +34,7 @@ only if the change log reaches back to an older backup.`,
 
 func deleteBackup(ctx context.Context, c *cmdline.Call, o *deleteOptions) error {
 	if len(c.Args) != 1 || c.Args[0] == "" {
-		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "etcdha snapshot prune removes backups by their age")
+		return fail.WithHint(fail.Usagef("snapshot delete takes one argument: ID"), "to remove backups by age, use etcdha snapshot prune")
 	}
 	url, err := o.source.Store.KeepOne(c)
 	if err != nil {

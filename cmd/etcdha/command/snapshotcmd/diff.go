@@ -29,7 +29,7 @@ func diffCommand() *cli.Command {
 	o.look.Source.Store.Need = option.UnlessFiles
 	return &cli.Command{
 		Name:  "diff",
-		Usage: "print how the Kubernetes objects of two snapshots differ, field by field",
+		Usage: "compare the Kubernetes objects in two snapshots, field by field",
 		UsageText: `etcdha snapshot diff backup.db --now
 etcdha snapshot diff monday.db friday.db -n shop`,
 		ArgsUsage: "FILE|ID [FILE|ID]",
@@ -37,7 +37,7 @@ etcdha snapshot diff monday.db friday.db -n shop`,
 listed, but their data is not printed.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
-			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also show changes by controllers"},
+			&cli.BoolFlag{Name: "all", Aliases: []string{"a"}, Destination: &o.all, Usage: "also show changes made by controllers"},
 			o.encryption.Flag(), o.format.Flag(),
 		}, o.look.Flags()),
 		Action: cmdline.Action(compareSnapshots, o),

@@ -59,10 +59,10 @@ func (o *saveOptions) join(ctx context.Context, c *cmdline.Call, clusterID uint6
 		case b.Kind != snapshot.KindOrdinary:
 			continue
 		case b.Encryption != nil && s.Seal.Recipients == nil:
-			return fail.WithHint(fail.Usagef("the backups of %s are encrypted, but this one would not be", catalog.Cluster),
-				"encrypt it with --encrypt-to, or give a FILE on this host")
+			return fail.WithHint(fail.Usagef("existing backups of cluster %s are encrypted, but this one would not be", catalog.Cluster),
+				"encrypt it with --encrypt-to, or save it to a local FILE instead")
 		case l.Signed && s.SignKey == nil:
-			return fail.WithHint(fail.Usagef("the backups of %s are signed, but this one would not be", catalog.Cluster),
+			return fail.WithHint(fail.Usagef("existing backups of cluster %s are signed, but this one would not be", catalog.Cluster),
 				"sign it with --sign-key")
 		}
 		return nil

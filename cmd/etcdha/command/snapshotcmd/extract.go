@@ -34,7 +34,7 @@ func extractCommand() *cli.Command {
 	o := new(extractOptions)
 	return &cli.Command{
 		Name:  "extract",
-		Usage: "print Kubernetes objects of a snapshot as manifests for kubectl apply",
+		Usage: "print Kubernetes objects from a snapshot as manifests for kubectl apply",
 		UsageText: `etcdha snapshot extract backup.db configmaps/kubeadm-config -n kube-system
 etcdha snapshot extract backup.db --missing -n shop | kubectl apply --server-side -f -`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
@@ -45,11 +45,11 @@ covers the requested revision or time. Secrets are printed in plain text.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
 		}, o.state.Flags(), []cli.Flag{
-			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "only objects that the running cluster does not have"},
+			&cli.BoolFlag{Name: "missing", Destination: &o.missing, Usage: "print only objects that are missing from the running cluster"},
 			&cli.BoolFlag{
 				Name:        "changed",
 				Destination: &o.changed,
-				Usage:       "only objects that differ in the running cluster, for kubectl replace",
+				Usage:       "print only objects that have changed in the running cluster, as input for kubectl replace",
 			},
 			&cli.BoolFlag{Name: "keep-addresses", Destination: &o.keepAddresses, Usage: "keep allocated addresses and node ports of Services"},
 			&cli.BoolFlag{Name: "raw", Destination: &o.raw, Usage: "print everything as it was stored, status and uids included"},
@@ -118,7 +118,7 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 	case o.keys != "" && (what != "" || o.namespace != "" || o.missing || o.changed):
 		return e, fail.Usagef("--prefix selects raw etcd keys, and cannot be combined with TYPE, --namespace, --missing or --changed")
 	case o.raw && (o.missing || o.changed):
-		return e, fail.Usagef("--raw prints what was stored: it cannot be combined with --missing or --changed")
+		return e, fail.Usagef("--raw prints objects exactly as stored, and cannot be combined with --missing or --changed")
 	}
 	e = kubernetes.ExtractOptions{
 		MadeAnew: strings.Contains(what, "/"), KeepAddresses: o.keepAddresses, Raw: o.raw, Missing: o.missing, Changed: o.changed,
@@ -133,15 +133,15 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 // reportExtracted logs what was printed, and returns an error if something is missing.
 func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
-		c.Log.Warn("objects were deleted with their namespace: if any are missing, use --before to print them from before the "+
-			"deletion", "revision", r.Cascade)
+		c.Log.Warn("a namespace deletion removed some objects; if any are missing from the output, pass this revision to --before",
+			"revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.Log.Info("left out objects that have finished or that a controller recreates; name one as TYPE/NAME to print it",
+		c.Log.Info("left out completed objects and objects that a controller recreates; to print one, specify its TYPE/NAME",
 			"objects", r.Omitted)
 	}
 	if r.Removed > 0 {
-		c.Log.Warn("left out objects of types that Kubernetes has removed, such as PodSecurityPolicy", "objects", r.Removed)
+		c.Log.Warn("left out objects whose types Kubernetes no longer supports, such as PodSecurityPolicy", "objects", r.Removed)
 	}
 	if r.Ending > 0 {
 		c.Log.Warn("left out objects that the running cluster is still deleting: repeat the command when they are gone", "objects",
@@ -157,10 +157,10 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 		c.Log.Info("printed", "objects", r.Objects, "revision", revision)
 		return nil
 	case r.Removed > 0:
-		return errors.New("all selected objects are of types that Kubernetes has removed") //nolint:staticcheck // a proper name
+		return errors.New("all selected objects have types that Kubernetes no longer supports") //nolint:staticcheck // a proper name
 	case r.Deletion > 0:
 		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: its deletion began at revision %d", revision, r.Deletion),
-			"to print the object from before its deletion, add --before %d", r.Deletion)
+			"to print the object as it was before its deletion, add --before %d", r.Deletion)
 	}
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")
 }

@@ -110,7 +110,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)
-	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "name a FILE in a directory with more room"); err != nil {
+	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "choose a FILE in a directory with more free space"); err != nil {
 		return err
 	}
 	if c.Would("write %s to %s", src.Name, file) {
@@ -130,7 +130,8 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	}
 	console.Printf(c.Stdout, "%s written to %s as it was at revision %d\n", src.Name, file, report.CurrentRevision())
 	if o.bump > 0 {
-		console.Printf(c.Stdout, "bumped to revision %d, all before it marked as compacted\n", report.CurrentRevision()+int64(o.bump))
+		console.Printf(c.Stdout, "bumped to revision %d; all earlier revisions are marked as compacted\n",
+			report.CurrentRevision()+int64(o.bump))
 	}
 	console.PrintNext(c.Stdout, "etcdha snapshot verify %s", text.Quote(file))
 	return nil

@@ -102,7 +102,7 @@ func withoutDamaged(ctx context.Context, catalog *snapshot.Catalog, backups []*s
 func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	now, err := stores.Choose(ctx, source.Query{Ref: source.Now})
 	if err != nil {
-		console.Printf(w, "\nA restore of now would fail: %s\n", err.Error())
+		console.Printf(w, "\nRestoring to \"now\" would fail: %s\n", err.Error())
 	}
 	if err != nil || now.History == nil {
 		return snapshot.Latest
@@ -111,9 +111,10 @@ func printLoss(ctx context.Context, w io.Writer, stores *source.Stores) string {
 	switch loss := cmdline.Now().Sub(h.Complete()); {
 	case len(h.Periods()) == 0:
 	case loss < 0:
-		fmt.Fprintf(w, "\nThe possible data loss is not known: the store's timestamps are %s ahead of this host's clock.\n", roundUp(-loss))
+		fmt.Fprintf(w, "\nCannot estimate the possible data loss: the store's timestamps are %s ahead of this host's clock.\n",
+			roundUp(-loss))
 	default:
-		fmt.Fprintf(w, "\nA restore of now would lose at most the last %s.\n", roundUp(loss))
+		fmt.Fprintf(w, "\nRestoring to \"now\" would lose at most the last %s.\n", roundUp(loss))
 	}
 	if now.Moment == nil {
 		return snapshot.Latest

@@ -33,10 +33,10 @@ func holdCommand() *cli.Command {
 	o := new(holdOptions)
 	return &cli.Command{
 		Name:      "hold",
-		Usage:     "protect a backup from prune until it is released",
+		Usage:     "protect a backup from pruning until it is released",
 		UsageText: "etcdha snapshot hold latest --store /var/backups/etcd --reason upgrade",
 		ArgsUsage: "ID",
-		Flags:     o.flags("`TEXT` that is stored with the hold"),
+		Flags:     o.flags("`TEXT` that explains why the backup is held"),
 		Action:    cmdline.Action(hold, o),
 	}
 }
@@ -48,7 +48,7 @@ func releaseCommand() *cli.Command {
 		Usage:     "release all holds on a backup",
 		UsageText: "etcdha snapshot release latest --store /var/backups/etcd",
 		ArgsUsage: "ID",
-		Flags:     o.flags("`TEXT` that is stored with the release"),
+		Flags:     o.flags("`TEXT` that explains why the backup is released"),
 		Action:    cmdline.Action(release, o),
 	}
 }

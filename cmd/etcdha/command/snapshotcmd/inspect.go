@@ -34,7 +34,8 @@ func inspectCommand() *cli.Command {
 etcdha snapshot inspect backup.db -w svg > space.svg`,
 		ArgsUsage: "[FILE|ID|DIR]",
 		Flags: slices.Concat([]cli.Flag{
-			o.format.FlagOf("`FORM` of the output: simple, json, yaml, or svg, a drawing of the types and namespaces", option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
+			o.format.FlagOf("`FORM` of the output: simple, json, yaml, svg (a chart of space used by type and namespace)",
+				option.Simple, option.Table, option.JSON, option.YAML, option.SVG),
 		}, o.look.Flags()),
 		Action: cmdline.Action(inspect, o),
 	}
@@ -90,7 +91,8 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
 func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
-	console.Printf(c.Stdout, "%s: %s of objects, %s of history that a compaction frees, %s free\n\n", console.Size(u.Size), console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
+	console.Printf(c.Stdout, "%s: %s of objects, %s of history that compaction would free, %s free\n\n", console.Size(u.Size),
+		console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
 	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20
 	for _, share := range u.Types[:min(len(u.Types), most)] {

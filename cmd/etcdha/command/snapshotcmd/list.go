@@ -34,14 +34,14 @@ func listCommand() *cli.Command {
 	o := new(listOptions)
 	return &cli.Command{
 		Name:  "list",
-		Usage: "list the backups of a store, with their verifications and rehearsals",
+		Usage: "list the backups in a store, with their verifications and rehearsals",
 		UsageText: `etcdha snapshot list --store /var/backups/etcd
 etcdha snapshot list --store /var/backups/etcd --history`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{
 				Name:        "history",
 				Destination: &o.history,
-				Usage:       "list the periods in which every moment can be restored, and the gaps between them",
+				Usage:       "list the time ranges available for point-in-time restore, and the gaps between them",
 			},
 			o.format.Flag(),
 			o.store.DeletedFlag(),

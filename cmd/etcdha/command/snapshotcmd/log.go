@@ -37,18 +37,20 @@ func logCommand() *cli.Command {
 etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",
 		Description: `A snapshot contains the changes since the last compaction, usually the last 5 to 10 minutes.
-To get an object back as it was, give the revision of its change to snapshot extract
---before. Times are in UTC, cut to whole seconds. With --since and without FILE or ID, the
-changes come from all backups since that time, and from the change log of a capture. --at
-and --rev show the changes before that moment.`,
+With --since and no FILE or ID, the command reads all backups and captured changes since
+that time. With --at or --rev, it shows the changes leading up to that time or revision.
+Times are in UTC, truncated to seconds.
+
+To print an object as it was before a change, run snapshot extract --before REVISION.`,
 		Flags: slices.Concat([]cli.Flag{
 			option.NamespaceFlag(&o.namespace),
-			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"), Usage: "only changes since a `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
+			&cli.StringFlag{Name: "since", Destination: &o.since, Action: cmdline.NotEmpty("since"),
+				Usage: "show only changes since `TIME`, such as 2026-11-20T23:52:11Z or 15m ago"},
 			&cli.BoolFlag{
 				Name:        "all",
 				Aliases:     []string{"a"},
 				Destination: &o.all,
-				Usage:       "also show changes by controllers, status changes, and each object of a deleted namespace",
+				Usage:       "also show changes made by controllers, status changes, and each object in a deleted namespace",
 			},
 			o.encryption.Flag(), o.format.Flag(),
 		}, o.moment.Flags(), o.look.Flags()),

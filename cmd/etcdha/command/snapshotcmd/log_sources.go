@@ -171,7 +171,7 @@ func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) 
 		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
 	}
 	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
-		c.Log.Warn("the history of the snapshot begins after --since, so earlier changes are not listed", "from", option.InUTC(since),
+		c.Log.Warn("the snapshot's history begins after --since, so earlier changes are not listed", "from", option.InUTC(since),
 			"to", option.InUTC(changes.First))
 	}
 }
@@ -182,7 +182,8 @@ const leaseRenewal = 10 * time.Second
 // sayEnd says which changes are too new for a log of backups.
 func sayEnd(c *cmdline.Call, newest *snapshot.Backup, since time.Time) {
 	if newest.Started.Before(since) {
-		c.Log.Warn("no backup was taken since that time; for the latest changes, use --now", "since", option.InUTC(since), "newest", newest.ID)
+		c.Log.Warn("no backup has been taken since the --since time; for the latest changes, use --now", "since", option.InUTC(since),
+			"newest", newest.ID)
 		return
 	}
 	c.Log.Info("the list ends with the newest backup; for later changes, use --now", "id", newest.ID)

@@ -32,7 +32,7 @@ func pruneCommand() *cli.Command {
 	o := &pruneOptions{store: option.Store{Deletes: true}}
 	return &cli.Command{
 		Name:  "prune",
-		Usage: "remove old backups by a retention policy; without --apply, only show the plan",
+		Usage: "remove old backups according to a retention policy; without --apply, only show the plan",
 		UsageText: `etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14
 etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --apply`,
 		Description: `The command always keeps the newest backup, the newest re-verified backup, and the newest
@@ -145,7 +145,7 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 
 func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan, policy retention.Policy) {
 	remove := len(plan.Remove())
-	console.Printf(w, "Plan for %s/%s in %s: keep %d, remove %d (days begin in %s)\n\n",
+	console.Printf(w, "Plan for %s/%s in %s: keep %d, remove %d (time zone: %s)\n\n",
 		catalog.Cluster, plan.Lineage, catalog.Store, len(plan.Decisions)-remove, remove, policy.Location)
 	tab := console.NewColumns(w)
 	for _, d := range plan.Decisions {

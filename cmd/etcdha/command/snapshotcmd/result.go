@@ -32,7 +32,7 @@ func (o *saveOptions) formatFlag() cli.Flag {
 	check := flag.Action
 	flag.Action = func(c *cli.Context, form string) error {
 		if check(c, form) != nil {
-			cmdline.NewLog(c).Warn("ignoring an unknown output form", "form", form,
+			cmdline.NewLog(c).Warn("ignoring an unknown output format", "form", form,
 				"hint", "use -w json or -w yaml; to write a file: etcdha snapshot save "+text.Quote(form))
 		}
 		return nil

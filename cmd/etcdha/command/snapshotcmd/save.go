@@ -62,8 +62,8 @@ etcdha snapshot save --store s3://bucket/prefix --recipients-file recipients.txt
 		ArgsUsage: "[FILE]",
 		Description: `FILE gets the same bytes that etcdctl would write. It is replaced atomically after the
 snapshot is verified. --store adds a backup to a store: compressed, with a manifest, and
-encrypted if --encrypt-to is given. A FILE and several stores get the same snapshot from
-one stream; a failure of one store does not affect the others. With - as FILE, the
+encrypted if --encrypt-to is given. The snapshot is read once and written to FILE and
+every store; a failure of one store does not affect the others. With - as FILE, the
 snapshot goes to stdout after it is verified; if verification fails, nothing is written.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
@@ -216,8 +216,8 @@ func printSaved(w io.Writer, args []string, s snapshot.SaveOptions, saved *snaps
 		checks = append(snapshot.Checks{stored.Check}, checks...)
 	}
 	if s.Emergency {
-		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has the data of one member, and may lack writes that "+
-			"other members had. \"latest\" never selects its backup"))
+		fmt.Fprintln(w, console.Paint(w, console.Yellow, "EMERGENCY: the snapshot has only one member's data, and may lack writes that "+
+			"other members had. \"latest\" never selects an emergency backup"))
 	}
 	fmt.Fprintf(w, "Server version %s\n", s.Member.Status.Version)
 	fmt.Fprintf(w, "\n  %s from %s, a %s: revision %d, %s\n", console.Size(saved.Size), text.Line(s.Member.String()), console.Role(s.Member), saved.Report.Revision, text.Count(saved.Report.TotalKeys, "key"))

@@ -20,7 +20,7 @@ import (
 func StorageCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "storage",
-		Usage:       "check a store of backups",
+		Usage:       "check a backup store",
 		Action:      cmdline.Group,
 		Subcommands: []*cli.Command{storageCheckCommand()},
 	}

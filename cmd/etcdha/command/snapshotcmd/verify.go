@@ -151,13 +151,13 @@ func (o *verifyOptions) connect(ctx context.Context, c *cmdline.Call, src *sourc
 // checkSameCluster returns an error unless the backup is of the lineage of the live cluster.
 func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot.Cluster) error {
 	if fmt.Sprintf("%x", cluster.ID) != src.Backup.Cluster.ID {
-		return fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, but the backup belongs to %s",
+		return fail.WithHint(fail.Usagef("the endpoints belong to cluster %x, but the backup belongs to cluster %s",
 			cluster.ID, src.Backup.Cluster.ID),
 			"give the endpoints of the cluster that the backup came from")
 	}
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
 	if err == nil && !same {
-		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or created again after the backup"),
+		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or recreated after the backup"),
 			"compare the cluster with a backup from its current lineage: etcdha snapshot list")
 	}
 	return err
