@@ -159,7 +159,8 @@ func TestOnceDoesNotCapture(t *testing.T) {
 			if _, err := n.Once(w.t.Context(), "production", job); err != nil {
 				w.t.Fatal(err)
 			}
-			if warned := strings.Contains(w.log.String(), slog.LevelWarn.String()+` msg="capture is set, but a single run captures no changes"`); warned != (job == jobname.Snapshot) {
+			const msg = ` msg="capture is configured, but changes are not captured with --once"`
+			if warned := strings.Contains(w.log.String(), slog.LevelWarn.String()+msg); warned != (job == jobname.Snapshot) {
 				w.t.Errorf("the log of %s:\n%s", job, w.log)
 			}
 		}

@@ -27,9 +27,9 @@ func (c *cluster) tellLost() {
 	switch {
 	case !here || (lost == nil) == since.IsZero(): // nothing new
 	case lost == nil:
-		c.log.Info("the data loss is resolved: the data were restored, or a newer backup was accepted", "since", since)
+		c.log.Info("the data loss is resolved: the data was restored, or a newer backup was accepted", "since", since)
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Data, Since: since,
-			Text: c.config.Name + ": the data loss is resolved: the data were restored, or a newer backup was accepted"})
+			Text: c.config.Name + ": the data loss is resolved: the data was restored, or a newer backup was accepted"})
 	default:
 		hint := c.remedies().Lost()
 		c.log.Error("the cluster has lost its data", "members", lost.Members, "revision", lost.Revision,
@@ -51,7 +51,7 @@ func (c *cluster) tellSuspicious(seen status.Cluster) {
 	for i := range now.Stores {
 		if b := now.Stores[i].Suspicious(); b != nil {
 			c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: now.Stores[i].SuspiciousHint(b),
-				Text: fmt.Sprintf("%s: the newest backup is suspicious, and \"latest\" does not select it: %s %s", c.config.Name, b.ID, b.Suspicious)})
+				Text: fmt.Sprintf("%s: the newest backup is suspicious, so \"latest\" skips it: %s %s", c.config.Name, b.ID, b.Suspicious)})
 			return
 		}
 	}
@@ -72,6 +72,6 @@ func (c *cluster) tellLineage(seen status.Cluster) {
 		return
 	}
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(
-		"%s: backup %s begins a new lineage: the cluster was restored or created again, or another cluster uses its name",
+		"%s: backup %s begins a new lineage: the cluster was restored or recreated, or another cluster uses its name",
 		c.config.Name, now.ID)})
 }

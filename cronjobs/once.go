@@ -128,14 +128,15 @@ func whyNot(e Elector, other string, j *job) error {
 	case other == "":
 		return late
 	case strings.HasSuffix(other, election.OnceSuffix):
-		return fail.WithHint(late, "%s is active for the cluster", other)
+		return fail.WithHint(late, "instance %s is currently running a job for this cluster", other)
 	}
 	return fail.WithHint(fmt.Errorf("%s is active: %w", other, errLeft), "beside it, %s", status.ByHand(j.Name))
 }
 
 // forbidden returns the error of a job that needs the lock while an alarm forbids it.
 func (c *cluster) forbidden(job jobname.Name) error {
-	return fail.WithHint(fail.Unsafef("run %s of cluster %s: an etcd alarm prevents locking the cluster", job, c.config.Name),
+	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: an etcd alarm prevents locking the cluster", job,
+		c.config.Name),
 		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
 }
 
@@ -170,7 +171,8 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		return status.Record{}, c.forbidden(j.Name)
 	}
 	if locked && len(c.config.Capture) > 0 {
-		c.log.Warn("capture is set, but a single run captures no changes", "hint", "run etcdha daemon without --once, or remove the key")
+		c.log.Warn("capture is configured, but changes are not captured with --once", "hint",
+			"run etcdha daemon without --once, or remove capture from the configuration")
 	}
 	err := t.load(ctx, j)
 	if err != nil && !j.Name.Traits().Urgent {
@@ -202,7 +204,8 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 func (c *cluster) awaitSlot(ctx context.Context, j *job, p plan) bool {
 	now := c.o.Now()
 	if p.at.After(now) {
-		c.log.Info("delaying the job: by this host's clock, its last run ended in the future", "job", j.Name, "until", p.at, "last",
+		c.log.Info("delaying the job: its last run has a timestamp that is ahead of this host's clock", "job", j.Name, "until", p.at,
+			"last",
 			j.last.Slot, "instance", j.last.Instance)
 	}
 	return c.sleep(ctx, p.at.Sub(now))

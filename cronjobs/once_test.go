@@ -72,7 +72,7 @@ func TestOnceWithClockAhead(t *testing.T) {
 		want, says string
 	}{
 		"a little": {4 * time.Minute, "09:04:08 for 09:04:08",
-			`level=INFO msg="delaying the job: by this host's clock, its last run ended in the future" cluster=c ` +
+			`level=INFO msg="delaying the job: its last run has a timestamp that is ahead of this host's clock" cluster=c ` +
 				`job=prune until=2026-03-10T09:04:08.000Z last=2026-03-10T09:00:00.000Z instance=other`},
 		"wrong": {20 * time.Minute, "09:00:07 for 09:00:07", ""},
 	} {
@@ -173,7 +173,8 @@ func TestOnceWaitsForItsTurn(t *testing.T) {
 			t.Errorf("Once: %v", err)
 		}
 		b.give("a/once")
-		if _, err = n.Once(context.Background(), "c", jobname.Prune); fail.Hint(err) != "a/once is active for the cluster" {
+		if _, err = n.Once(context.Background(), "c",
+			jobname.Prune); fail.Hint(err) != "instance a/once is currently running a job for this cluster" {
 			t.Errorf("Once: %v, hint %q", err, fail.Hint(err))
 		}
 		time.AfterFunc(time.Minute, func() { b.give("job") })

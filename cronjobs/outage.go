@@ -177,7 +177,7 @@ func (w *watcher) begin(m *LocalMember, now time.Time) {
 func (w *watcher) end() {
 	c := w.cluster
 	e := c.setEmergency(nil)
-	c.log.Info("the outage of the member on this host is over", "member", e.Member, "since", e.Since)
+	c.log.Info("the local etcd member's outage is over", "member", e.Member, "since", e.Since)
 	c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Member, Since: e.Since,
 		Text: fmt.Sprintf("%s: the outage of member %s is over", c.config.Name, e.Member)})
 }
@@ -235,7 +235,7 @@ func (w *watcher) failed(m *LocalMember, err error) {
 	if !v.told {
 		v.told = true
 		c.send(notify.Event{Kind: notify.Emergency, Subject: notify.Member, Error: err.Error(), Hint: fail.Hint(err),
-			Text: fmt.Sprintf("%s: %s, and the backup of %s failed", c.config.Name, c.leaderless(m), m.Name)})
+			Text: fmt.Sprintf("%s: %s, and the emergency backup from %s failed", c.config.Name, c.leaderless(m), m.Name)})
 	}
 	v.due = c.o.Now().Add(v.pause)
 	v.pause = min(2*v.pause, maxPause)

@@ -195,7 +195,7 @@ func TestEmergencyBackupFails(t *testing.T) {
 		w.same("tries", tries, []string{"09:01:00", "09:01:10", "09:01:30", "09:02:10"})
 		w.same("told", w.told(), []string{
 			"09:01:00 a emergency: c: member m1 has no leader",
-			"09:01:00 a emergency: c: member m1 has no leader, and the backup of m1 failed",
+			"09:01:00 a emergency: c: member m1 has no leader, and the emergency backup from m1 failed",
 			"09:02:10 a notice: c: saved an emergency backup from m1: e1"})
 	})
 }

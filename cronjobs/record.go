@@ -160,11 +160,11 @@ func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 	known := j.known
 	c.mu.Unlock()
 	if !known {
-		c.log.Warn("cannot record this job run until the records of earlier runs are readable", "job", r.Job, "slot", r.Slot)
+		c.log.Warn("cannot save this job's result until the job history can be read", "job", r.Job, "slot", r.Slot)
 		return
 	}
 	if err := o.offer(context.WithoutCancel(ctx), j); err != nil {
-		c.log.Error("cannot record this job run in any store yet", "job", r.Job, "slot", r.Slot, "error", err)
+		c.log.Error("cannot save this job's result to any store yet", "job", r.Job, "slot", r.Slot, "error", err)
 	}
 }
 
@@ -185,8 +185,8 @@ func (o *opened) offer(ctx context.Context, j *job) error {
 		err := o.worker.Add(ctx, u.record)
 		switch {
 		case errors.Is(err, ErrRecorded) && !u.offered:
-			c.log.Error("another instance has run the same slot", "job", j.Name, "slot", u.record.Slot)
-			c.trouble(string(j.Name), fmt.Errorf("the slot %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
+			c.log.Error("another instance also ran this scheduled job", "job", j.Name, "slot", u.record.Slot)
+			c.trouble(string(j.Name), fmt.Errorf("the job scheduled for %s was run twice: %w", u.record.Slot.Format(time.RFC3339), err))
 		case errors.Is(err, ErrRecorded): // it was accepted before, and the answer was lost
 		case err != nil:
 			c.trouble(string(j.Name), fmt.Errorf("write the record: %w", err))

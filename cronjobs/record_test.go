@@ -267,7 +267,7 @@ func TestUnsavedRecordsAreLogged(t *testing.T) {
 				said = append(said, strings.TrimSpace(line))
 			}
 		}
-		const kept = `level=ERROR msg="cannot record this job run in any store yet" cluster=c job=verify ` +
+		const kept = `level=ERROR msg="cannot save this job's result to any store yet" cluster=c job=verify ` +
 			`slot=2026-03-10T%s:00.000Z error="no room for 09:00"`
 		w.same("said", said, []string{fmt.Sprintf(kept, "09:00"), fmt.Sprintf(kept, "10:00"), fmt.Sprintf(kept, "11:00")})
 	})
@@ -292,7 +292,8 @@ func TestSlotRunTwice(t *testing.T) {
 		}
 		w.until("10:30:00")
 		n.stop()
-		if got := n.of("c").Troubles; len(got) != 2 || !strings.HasPrefix(got[0].Err, "the slot 2026-03-10T10:00:00Z was run twice: ") {
+		if got := n.of("c").Troubles; len(got) != 2 || !strings.HasPrefix(got[0].Err,
+			"the job scheduled for 2026-03-10T10:00:00Z was run twice: ") {
 			t.Errorf("run twice: %+v", got)
 		}
 	})

@@ -32,7 +32,7 @@ func (d *Daemon) Reload() (err error) {
 	d.o.Use(file)
 	gone, replaced := d.use(file)
 	d.gate.resize(file.Concurrency)
-	d.o.Log.Info("the configuration was read again", "file", file.Path,
+	d.o.Log.Info("the configuration was reloaded", "file", file.Path,
 		"clusters", len(file.Clusters), "changed", len(replaced), "gone", len(gone))
 	var ends fail.Group
 	for _, c := range gone {

@@ -131,7 +131,7 @@ func (r *run) logRetry(ctx context.Context, pause time.Duration, err error) {
 		level = slog.LevelDebug
 	}
 	c.mu.Unlock()
-	c.log.Log(ctx, level, "a job will be tried again", "job", r.job.Name, "attempt", r.record.Attempts, "in", pause, "error", err)
+	c.log.Log(ctx, level, "a job failed and will be retried", "job", r.job.Name, "attempt", r.record.Attempts, "in", pause, "error", err)
 }
 
 // try makes one attempt. One that panics has failed like any other: it is repeated, recorded and reported.

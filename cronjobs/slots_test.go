@@ -162,8 +162,8 @@ func TestDoubled(t *testing.T) {
 		w.change(func() { w.keep(status.Record{Cluster: "c", Job: jobname.Prune, Slot: time.Now().Truncate(time.Hour)}) })
 		w.until("10:02:00")
 		n.stop()
-		if got := n.of("c").Troubles; len(got) != 1 || got[0].Err != "the slot 2026-03-10T09:00:00Z was run twice: this scheduled run "+
-			"has already been recorded" {
+		if got := n.of("c").Troubles; len(got) != 1 || got[0].Err != "the job scheduled for 2026-03-10T09:00:00Z was run twice: "+
+			"this scheduled run has already been recorded" {
 			t.Errorf("troubles: %+v", got)
 		}
 		if records := w.records(jobname.Prune); len(records) != 2 || records[1] != "10T10:00 by a" {

@@ -167,7 +167,7 @@ func (h *history) load(ctx context.Context) {
 	}
 	if err.Error() != h.failed {
 		h.failed = err.Error()
-		c.log.Error("cannot read the records of earlier runs", "job", h.job.Name, "error", err)
+		c.log.Error("cannot read the job history", "job", h.job.Name, "error", err)
 	}
 	c.trouble(string(h.job.Name), err)
 	h.next = c.o.Now().Add(h.pause)

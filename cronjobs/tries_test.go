@@ -149,9 +149,9 @@ func TestRetriesOfHealthAreLoggedOnce(t *testing.T) {
 			t.Fatalf("%d tries of health", got)
 		}
 		for line, want := range map[string]int{
-			`level=WARN msg="a job will be tried again" cluster=c job=health `: 2, // of the first run
-			`level=ERROR msg="a job has failed" cluster=c job=health `:         1,
-			`level=WARN msg="a job will be tried again" cluster=c job=verify `: 6,
+			`level=WARN msg="a job failed and will be retried" cluster=c job=health `: 2, // of the first run
+			`level=ERROR msg="a job has failed" cluster=c job=health `:                1,
+			`level=WARN msg="a job failed and will be retried" cluster=c job=verify `: 6,
 		} {
 			if got := strings.Count(w.log.String(), line); got != want {
 				t.Errorf("%d lines %q, want %d:\n%s", got, line, want, w.log)

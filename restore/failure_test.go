@@ -62,7 +62,7 @@ func TestFailedRestoreChangesNothing(t *testing.T) {
 		{"pages are missing, with a digest that fits", input(dbtest.Seal(good[:len(good)/2/4096*4096])), fail.ErrVerification, "verify snapshot: page "},
 		{"nothing comes", writes(len(good), func(context.Context, io.Writer) error { return nil }), fail.ErrVerification, "bytes early"},
 		{"less comes than was said", writes(len(good), input(good[:len(good)-1]).Write), fail.ErrVerification, "the snapshot ends 1 bytes early"},
-		{"more comes than was said", writes(len(good), input(append(bytes.Clone(good), 0)).Write), fail.ErrVerification, "announced size"},
+		{"more comes than was said", writes(len(good), input(append(bytes.Clone(good), 0)).Write), fail.ErrVerification, "reported size"},
 		{"it is no db", input(dbtest.Seal(make([]byte, 8192))), fail.ErrVerification, "verify snapshot: no valid meta page"},
 		{"it is empty", input(dbtest.Seal(nil)), fail.ErrVerification, "verify snapshot: "},
 		{"the source breaks down midway", writes(len(good), func(_ context.Context, w io.Writer) error {

@@ -128,7 +128,7 @@ func TestPlainFileOfADirectory(t *testing.T) {
 		{"a changed page", flipped(good, len(good)/2), "its digest trailer says "},
 		{"a changed trailer", flipped(good, len(good)-1), "its digest trailer says "},
 		{"another db with its own trailer", dbtest.Replace(t, good, "k8s\x00 pod", "k8s\x00 pot"), "the manifest says "},
-		{"a byte more", append(bytes.Clone(good), 0), "announced size"},
+		{"a byte more", append(bytes.Clone(good), 0), "reported size"},
 		{"a byte less", good[:len(good)-1], "stored data is "},
 	} {
 		must(os.WriteFile(object, test.data, 0o600))

@@ -158,7 +158,7 @@ func TestAMemberThatCannotSay(t *testing.T) {
 		{"behind", behind.hashKV, "has not reached revision 8"},
 		{"without the right", func(int64) (*pb.HashKVResponse, error) {
 			return nil, status.Error(codes.PermissionDenied, "etcdserver: permission denied")
-		}, "the user may not do this"},
+		}, "the etcd user does not have permission for this operation"},
 		{"broken", func(int64) (*pb.HashKVResponse, error) {
 			return nil, status.Error(codes.Internal, "input/output error")
 		}, "input/output error"},

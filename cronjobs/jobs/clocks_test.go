@@ -205,10 +205,11 @@ func TestKeyMismatch(t *testing.T) {
 		encryption config.Encryption
 		refused    string
 	}{
-		"both":                       {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1], own[1]}}, ""},
-		"only signs":                 {config.Encryption{SignKeyFile: own[0]}, ""},
-		"public key of another pair": {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1]}}, "none of verifyKeyFiles is the public key of signKeyFile"},
-		"no signing key":             {config.Encryption{VerifyKeyFiles: []string{own[1]}}, "is set without a signKeyFile"},
+		"both":       {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1], own[1]}}, ""},
+		"only signs": {config.Encryption{SignKeyFile: own[0]}, ""},
+		"public key of another pair": {config.Encryption{SignKeyFile: own[0], VerifyKeyFiles: []string{other[1]}},
+			"verifyKeyFiles does not include the public key for signKeyFile"},
+		"no signing key": {config.Encryption{VerifyKeyFiles: []string{own[1]}}, "is set without a signKeyFile"},
 	} {
 		_, err := New(config.Cluster{Name: "c", Encryption: c.encryption}, w.worker().Options)
 		switch {

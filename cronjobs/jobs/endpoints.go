@@ -48,9 +48,10 @@ func (w *Worker) staleFindings(ctx context.Context, o *membership.Observation) (
 		remedy += ", and remove local"
 	}
 	if slices.ContainsFunc(stale, etcdclient.OnLoopback) {
-		remedy = "if this node has left the control plane, run on it: systemctl disable --now etcdha\notherwise, " + remedy
+		remedy = "if this node has left the control plane, run this on the node: systemctl disable --now etcdha\notherwise, " + remedy
 	}
-	text := fmt.Sprintf("no member answers at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""), strings.Join(stale, ", "))
+	text := fmt.Sprintf("no member is responding at the configured %s %s", english.PluralWord(len(stale), "endpoint", ""),
+		strings.Join(stale, ", "))
 	finding := membership.Finding{Severity: membership.Warning, Code: endpoints.StaleCode, Text: text, Remedy: remedy}
 	return []membership.Finding{finding}, len(stale) == len(w.cluster.Endpoints)
 }

@@ -59,9 +59,9 @@ func withoutFiles(kept *snapshot.Files, err error) error {
 		return nil
 	}
 	if kept != nil {
-		return fmt.Errorf("the backup lacks some files of this host: %w", err)
+		return fmt.Errorf("the backup is missing some host files: %w", err)
 	}
-	return fmt.Errorf("the backup lacks the files of this host: %w", err)
+	return fmt.Errorf("the backup is missing the host files: %w", err)
 }
 
 // hasMoreFiles reports whether a new backup would keep files that b lacks.

@@ -78,7 +78,7 @@ func (w *Worker) pruneRecords(ctx context.Context, run cronjobs.Run) {
 		return "", (&pruning{Worker: w, vault: v, run: run}).records(ctx)
 	})
 	if err != nil {
-		w.Log.Warn("cannot remove old job records", "error", err)
+		w.Log.Warn("cannot remove old entries from the job history", "error", err)
 	}
 }
 
@@ -106,7 +106,7 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 	c := w.cluster.Foreign
 	browser, ok := store.(storage.Browser)
 	if !ok {
-		return newest, fail.Usagef("%s cannot list the files of other tools", store)
+		return newest, fail.Usagef("%s cannot list files written by other backup tools", store)
 	}
 	for f, err := range browser.Browse(ctx) {
 		if err != nil {
@@ -119,9 +119,10 @@ func (w *Worker) newestForeignIn(ctx context.Context, store storage.Store) (newe
 	switch age := w.Now().Sub(newest.Modified); {
 	case newest.Key == "":
 		return newest, fail.WithHint(fail.Verificationf("%s has no snapshot", store),
-			"check the tool that takes the snapshots, the clock of its host, the URL of the store, and foreign.match")
+			"check the tool that takes the snapshots, its host's clock, the store URL, and foreign.match")
 	case age > c.MaxAge:
-		return newest, fail.WithHint(fail.Verificationf("the snapshots have stopped: the newest one, %s, is %s old", newest.Key, status.Age(age)),
+		return newest, fail.WithHint(fail.Verificationf("the other backup tool has stopped taking snapshots: the newest one, %s, is %s "+
+			"old", newest.Key, status.Age(age)),
 			"check the tool that takes the snapshots, or raise foreign.maxAge")
 	}
 	return newest, nil
@@ -185,7 +186,7 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 }
 
 func download(ctx context.Context, f storage.File, name string) error {
-	if err := diskspace.Check(filepath.Dir(name), f.Size, "choose a spoolDir with more room"); err != nil {
+	if err := diskspace.Check(filepath.Dir(name), f.Size, "choose a spoolDir with more free space"); err != nil {
 		return err
 	}
 	r, err := f.Open(ctx)

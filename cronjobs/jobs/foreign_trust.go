@@ -49,7 +49,8 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	}
 	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
-			"copy %s before the other tool removes it\nif the data were deleted on purpose, run this with the daemon's --config: "+
+			"make a copy of snapshot %s before the other backup tool deletes it\nif the data was deleted on purpose, run this with "+
+				"the daemon's --config: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
 	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {
@@ -104,7 +105,7 @@ func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
 		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and the newest remaining snapshot, %s, is older", trusted.Name, newest.Key),
-			"find out what deletes the snapshots; to verify the older one: etcdha daemon --once verify-foreign")
+			"find out what is deleting the snapshots; to verify the older snapshot: etcdha daemon --once verify-foreign")
 	}
 	if err == nil {
 		return status.ForeignStore{}

@@ -30,7 +30,7 @@ func (w *Worker) localID(ctx context.Context) uint64 {
 	w.local.mu.Lock()
 	defer w.local.mu.Unlock()
 	if foreign && !w.local.foreign {
-		w.Log.Warn("this host takes no emergency backups: its etcd member belongs to another cluster",
+		w.Log.Warn("this host will not take emergency backups: its etcd member belongs to another cluster",
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
 	if w.local.foreign = foreign; foreign {
@@ -63,7 +63,8 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 	default:
 		err = fmt.Errorf("%s belongs to another cluster, %s; this cluster is %s", w.cluster.Local, theirs, ours)
 	}
-	return fail.WithHint(err, "if it is a member of %s, save it by hand: etcdha snapshot save FILE --emergency --endpoints=%s", w.cluster.Name, w.cluster.Local)
+	return fail.WithHint(err, "if the member does belong to cluster %s, back it up manually: etcdha snapshot save FILE --emergency "+
+		"--endpoints=%s", w.cluster.Name, w.cluster.Local)
 }
 
 // lastCluster returns etcd's id of the cluster in its newest ordinary backup, or "" if there is none.

@@ -43,7 +43,7 @@ func TestMemberOfAnotherCluster(t *testing.T) {
 			t.Errorf("observed %+v", seen)
 		}
 	}
-	if n := strings.Count(w.log.String(), "this host takes no emergency backups"); n != 1 {
+	if n := strings.Count(w.log.String(), "this host will not take emergency backups"); n != 1 {
 		t.Errorf("logged %d times:\n%s", n, &w.log)
 	}
 	other.KillMember(other.Members[1])

@@ -24,7 +24,7 @@ import (
 // keysWait limits the time to read the keys, or other files of a cluster.
 const keysWait = 10 * time.Second
 
-const hangHint = "the file may be on a network mount that hangs; keep it on a disk of this host"
+const hangHint = "the file may be on an unresponsive network mount; move it to a local disk"
 
 // reading calls do, which reads files of the cluster that may hang. If they do, it is called again only after the pauses of
 // [calls.due].
@@ -113,7 +113,7 @@ func (w *Worker) checkKeys() error {
 	}
 	own := w.signKey.Public()
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
-		return fail.WithHint(fail.Usagef("none of verifyKeyFiles is the public key of signKeyFile: the daemon would reject its own "+
+		return fail.WithHint(fail.Usagef("verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own "+
 			"backups"),
 			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem; earlier keys may remain in verifyKeyFiles")
 	}
@@ -138,5 +138,5 @@ func (w *Worker) CheckIdentities() error {
 // noPassphrase refuses an identity with a passphrase, since a daemon has nobody to ask.
 func noPassphrase(string) ([]byte, error) {
 	return nil, fail.WithHint(errors.New("the key needs a passphrase, which a daemon cannot enter"),
-		"use an identity without a passphrase, in a file of mode 0600")
+		"use an identity without a passphrase, in a file with mode 0600")
 }

@@ -190,7 +190,7 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 		return nil, fmt.Errorf("lock the membership: %w", errors.Join(err, ctx.Err()))
 	}
 	if err != nil {
-		w.Log.Warn("cannot lock the membership: a defragmentation may block the member during the snapshot", "error", err)
+		w.Log.Warn("cannot acquire the membership lock, so a defragmentation may block the member during the snapshot", "error", err)
 	}
 	return func() {
 		defer client.Close()
@@ -200,7 +200,7 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commandTimeout)
 		defer cancel()
 		if err := lock.Release(ctx); err != nil {
-			w.Log.Warn("cannot release the membership lock, which will expire", "error", err)
+			w.Log.Warn("cannot release the membership lock; it will expire on its own", "error", err)
 		}
 	}, nil
 }

@@ -32,7 +32,7 @@ func (w *Worker) Last(ctx context.Context, job jobname.Name) (*status.Record, er
 		return nil, inStore(errors.Join(failed...))
 	}
 	for _, err := range failed {
-		w.Log.Warn("cannot read the job records in a store", "job", job, "error", err)
+		w.Log.Warn("cannot read the job history from a store", "job", job, "error", err)
 	}
 	if last != nil && last.Etcdha != "" {
 		w.spread(ctx, *last, all)
@@ -57,7 +57,7 @@ func (w *Worker) spread(ctx context.Context, r status.Record, all []*lastRecord)
 		return struct{}{}, w.addIn(ctx, s, r)
 	}) {
 		if a.err != nil {
-			w.Log.Warn("cannot copy a job record to a store", "job", r.Job, "slot", r.Slot, "error", a.err)
+			w.Log.Warn("cannot copy a job's result to a store", "job", r.Job, "slot", r.Slot, "error", a.err)
 		}
 	}
 }
@@ -89,7 +89,8 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	r := new(status.Record)
 	err = v.ReadJobRecord(ctx, newest, r)
 	if err == nil && (r.Cluster != w.cluster.Name || r.Job != job || !r.Slot.Equal(newest.Slot)) {
-		err = fail.Verificationf("the record of %s %s is stored under the wrong name", r.Job, r.Slot.UTC().Format(time.RFC3339))
+		err = fail.Verificationf("the result of the %s job scheduled for %s is stored under the wrong name", r.Job,
+			r.Slot.UTC().Format(time.RFC3339))
 	}
 	if err == nil && changesOlderBackups(job) { // perhaps on another instance
 		s.cache.listings.changed(r.Finished)
@@ -185,7 +186,7 @@ func (w *Worker) Add(ctx context.Context, r status.Record) error {
 		return inStore(errors.Join(failed...))
 	}
 	for _, err := range failed {
-		w.Log.Warn("cannot write a job record to a store", "job", r.Job, "error", err)
+		w.Log.Warn("cannot save a job's result to a store", "job", r.Job, "error", err)
 	}
 	return nil
 }

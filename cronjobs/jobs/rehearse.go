@@ -159,6 +159,7 @@ func (w *Worker) reportEncryption(check snapshot.Check) {
 	case w.OnEncryption != nil:
 		w.OnEncryption(check)
 	case check.LacksKeys:
-		w.Log.Warn("a new host could not decrypt all objects", "reason", check.Detail, "hint", installer.KeepKeys)
+		w.Log.Warn("after a restore, a new host could not decrypt some Kubernetes objects", "reason", check.Detail, "hint",
+			installer.KeepKeys)
 	}
 }

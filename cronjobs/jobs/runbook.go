@@ -15,7 +15,7 @@ import (
 func (s *slot) addRunbooks(ctx context.Context) {
 	book, err := s.describe(ctx)
 	if err != nil {
-		s.Log.Warn("the runbook cannot be written", "error", err)
+		s.Log.Warn("cannot generate the runbook", "error", err)
 		return
 	}
 	_, failed := split(ask(ctx, s.Worker, lookWait, func(ctx context.Context, on *shelf) (struct{}, error) {
@@ -34,7 +34,7 @@ func (s *slot) addRunbooks(ctx context.Context) {
 		return struct{}{}, k.AddRunbook(ctx, k.backup, markdown.Bytes())
 	}))
 	if err := errors.Join(failed...); err != nil {
-		s.Log.Warn("the runbook cannot be stored", "error", err)
+		s.Log.Warn("cannot save the runbook to a store", "error", err)
 	}
 }
 

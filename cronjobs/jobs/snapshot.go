@@ -198,7 +198,8 @@ func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *sn
 		copied, err = from.Copy(ctx, from.backup, v.Store)
 		if err == nil {
 			if copied.Damaged != nil {
-				s.Log.Warn("records of a backup are damaged", "store", from.name, "id", from.backup.ID, "error", copied.Damaged)
+				s.Log.Warn("copied a backup, but skipped its damaged metadata files", "store", from.name, "id", from.backup.ID,
+					"error", copied.Damaged)
 			}
 			return from.backup, nil
 		}

@@ -77,7 +77,7 @@ func (w *Worker) refused(err error) error {
 	if err == nil || w.cluster.User == "" {
 		return err
 	}
-	return fail.WithHint(errors.New(err.Error()+"; without quorum nobody can log in with a password"),
+	return fail.WithHint(errors.New(err.Error()+"; password logins do not work without quorum"),
 		"tls.certFile must be a client certificate whose common name is an etcd user with the root role, such as CN=root")
 }
 
@@ -91,7 +91,7 @@ func (w *Worker) Local(ctx context.Context) (*cronjobs.LocalMember, error) {
 	defer cancel()
 	m, err := w.local.ask(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("query the member on this host: %w", err)
+		return nil, fmt.Errorf("cannot query the etcd member on this host: %w", err)
 	}
 	if w.localIsForeign() {
 		return nil, nil
@@ -219,7 +219,7 @@ func (w *Worker) saveEmergency(ctx context.Context) (string, error) {
 		}
 	}
 	if unkept != nil {
-		w.Log.Warn("the emergency backup lacks files of this host", "error", unkept)
+		w.Log.Warn("the emergency backup is missing host files", "error", unkept)
 	}
 	i := slices.IndexFunc(saved.Stores, func(s snapshot.Stored) bool { return s.Backup != nil })
 	return saved.Stores[i].Backup.ID, nil

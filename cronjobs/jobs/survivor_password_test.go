@@ -47,7 +47,7 @@ func TestQuorumLossWithPasswordsOnly(t *testing.T) {
 			t.Errorf("the local member is %+v, %v", m, err)
 		}
 		_, err = worker.SaveEmergency(t.Context())
-		says(t, "an emergency backup", err, "without quorum nobody can log in with a password")
+		says(t, "an emergency backup", err, "password logins do not work without quorum")
 		if hint := fail.Hint(err); !strings.Contains(hint, "tls.certFile") || !strings.Contains(hint, "CN=root") {
 			t.Errorf("the hint is %q", hint)
 		}

@@ -56,15 +56,15 @@ func TestErrorsNameNoFlags(t *testing.T) {
 
 	w.config.CACert = newWorld(t, 1).config.CACert
 	_, err = w.do(jobname.Defrag, w.slot())
-	says(t, "another CA", err, "signed by a CA that is not trusted here", "give the CA of etcd's server certificates")
+	says(t, "another CA", err, "signed by a CA that is not trusted here", "specify the CA that signed etcd's server certificates")
 	c := w.worker().Observe(t.Context())
-	says(t, "the observation", fail.WithHint(errors.New(c.Err), "%s", c.Hint), "give the CA of etcd's server certificates")
+	says(t, "the observation", fail.WithHint(errors.New(c.Err), "%s", c.Hint), "specify the CA that signed etcd's server certificates")
 	w.config.Local = w.cluster.Members[0].ClientURL
 	worker := w.worker()
 	_, err = worker.Local(t.Context())
-	says(t, "the local member", err, "give the CA of etcd's server certificates")
+	says(t, "the local member", err, "specify the CA that signed etcd's server certificates")
 	_, err = worker.SaveEmergency(t.Context())
-	says(t, "an emergency backup", err, "give the CA of etcd's server certificates")
+	says(t, "an emergency backup", err, "specify the CA that signed etcd's server certificates")
 
 	w.config = right
 	key, err := age.GenerateX25519Identity()

@@ -89,8 +89,9 @@ func render(c *config.File, text []byte, o Options) (*Manifest, error) {
 	}
 	for _, r := range c.References() {
 		if r.Kind == config.Literal {
-			return nil, fail.WithHint(fail.Usagef("%s:%d: %s is a secret in plain text, and the file becomes a ConfigMap", c.Path, r.Line, r.Name),
-				"write ${NAME}, or name a file: secrets/NAME/KEY is key KEY of the Secret NAME")
+			return nil, fail.WithHint(fail.Usagef("%s:%d: %s is a secret in plain text, which would be exposed in a ConfigMap",
+				c.Path, r.Line, r.Name),
+				"use a variable, ${NAME}, or a file path: secrets/NAME/KEY refers to key KEY in Secret NAME")
 		}
 	}
 	volumes, err := o.storeVolumes(c)
@@ -118,9 +119,9 @@ var namespace = regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?$`)
 func (o Options) check() error {
 	switch {
 	case !namespace.MatchString(o.Namespace) || len(o.Namespace) > 63:
-		return fail.Usagef("namespace %q: at most 63 lower-case letters, digits and hyphens, beginning with a letter", o.Namespace)
+		return fail.Usagef("namespace %q: use at most 63 lower-case letters, digits and hyphens, beginning with a letter", o.Namespace)
 	case o.Image == "":
-		return fail.WithHint(fail.Usagef("the image of etcdha is missing"), "--image IMAGE")
+		return fail.WithHint(fail.Usagef("no etcdha image was specified"), "--image IMAGE")
 	case o.DBSize < 0:
 		return fail.Usagef("the db size must not be negative")
 	case o.CredentialsSecret != "":

@@ -31,7 +31,8 @@ func tooLargeToApply(configMap string) ([]string, error) {
 	if err != nil || len(item)+added <= maxAnnotations {
 		return nil, err
 	}
-	return []string{"# the ConfigMap is too large for kubectl apply, which adds a copy of it as an annotation, and Kubernetes allows 256 KiB of annotations; use kubectl apply --server-side"}, nil
+	return []string{"# the ConfigMap is too large for kubectl apply, which copies it into an annotation (limit: 256 KiB); use kubectl " +
+		"apply --server-side"}, nil
 }
 
 // YAML renders one document for each object. A comment at the top has the lines of [Manifest.Prepare].

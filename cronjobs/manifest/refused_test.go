@@ -21,7 +21,7 @@ func TestRefused(t *testing.T) {
 		err    string
 		hint   string
 	}{
-		"no image":            {cluster, manifest.Daemon, manifest.Options{}, "the image of etcdha is missing", "--image"},
+		"no image":            {cluster, manifest.Daemon, manifest.Options{}, "no etcdha image was specified", "--image"},
 		"a name too long":     {cluster, manifest.Daemon, manifest.Options{Image: image, Name: strings.Repeat("a", 26)}, "at most 25", ""},
 		"an invalid name":     {cluster, manifest.Daemon, manifest.Options{Image: image, Name: "Etcd"}, `name "Etcd"`, ""},
 		"an unknown kind":     {cluster, manifest.Daemon, manifest.Options{Image: image, Kind: "StatefulSet"}, "DaemonSet or Deployment", ""},

@@ -23,13 +23,13 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 	directories := slices.DeleteFunc(slices.Clone(c.Stores), func(s config.Store) bool { return !s.IsDirectory() })
 	switch len(directories) {
 	case 0:
-		return nil, fail.WithHint(fail.Usagef("a volume needs a store that is a directory"),
-			"add a store such as /var/backups/etcd: the pods mount the volume there\nto use no configuration file, pass --schedule")
+		return nil, fail.WithHint(fail.Usagef("cannot mount the volume: none of the stores is a directory"),
+			"add a store such as /var/backups/etcd: the pods mount the volume there\nto run without a configuration file, pass --schedule")
 	case 1:
 		return map[string]any{directories[0].Name: source}, nil
 	}
 	return nil, fail.WithHint(fail.Usagef("%d stores are directories, but a volume holds only one store", len(directories)),
-		"keep one directory, or use the value storeVolumes of the Helm chart")
+		"keep one directory, or set storeVolumes in the Helm chart")
 }
 
 // volumeSource returns the volume as the specification of a pod has it.
@@ -38,7 +38,8 @@ func (o Options) volumeSource() (map[string]any, error) {
 		return map[string]any{"persistentVolumeClaim": map[string]any{"claimName": o.Claim}}, checkName("PersistentVolumeClaim", o.Claim)
 	}
 	if o.Claim != "" {
-		return nil, fail.WithHint(fail.Usagef("a store cannot be both a claim and an NFS export"), "give either --pvc or --nfs")
+		return nil, fail.WithHint(fail.Usagef("a store cannot be both a PersistentVolumeClaim and an NFS export"),
+			"give either --pvc or --nfs")
 	}
 	parts := nfsExport.FindStringSubmatch(o.NFS)
 	if parts == nil {

@@ -49,12 +49,12 @@ var clusterVerdict = gauge("cluster_verdict", "1 for the current verdict: safe, 
 var (
 	clusterActive   = gauge("cluster_active", "1 if this instance runs the cluster's jobs.", "cluster")
 	clusterActiveIs = gauge("cluster_active_info", "Always 1. The label names the active instance.", "cluster", "active")
-	clusterUp       = gauge("cluster_up", "1 if the last observation of the members succeeded.", "cluster")
+	clusterUp       = gauge("cluster_up", "1 if the last attempt to query the members succeeded.", "cluster")
 	clusterSeen     = gauge("cluster_last_observation_timestamp_seconds", "When the members were last observed.", "cluster")
 	clusterQuorum   = gauge("cluster_has_quorum", "1 if the cluster has quorum.", "cluster")
 	clusterMargin   = gauge("cluster_quorum_margin",
 		"Number of voters that can fail without losing quorum. Negative if quorum is lost.", "cluster")
-	dataLost      = gauge("cluster_data_lost", "1 if the cluster lacks the data of its newest trusted backup.", "cluster")
+	dataLost      = gauge("cluster_data_lost", "1 if the cluster has lost data that is in its newest trusted backup.", "cluster")
 	wrongIdentity = gauge("cluster_wrong_identity",
 		"1 if this instance's private keys cannot decrypt its backups. Absent otherwise.", "cluster")
 	lacksKeys = gauge("cluster_lacks_keys",
@@ -72,7 +72,8 @@ var (
 	memberQuota    = gauge("member_db_quota_bytes", "Database size at which etcd stops accepting writes.", "cluster", "member")
 	certificate    = gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", "cluster", "certificate")
 	emergency      = gauge("emergency", "1 if the local member has had no leader for at least a minute.", "cluster")
-	emergencySaved = gauge("emergency_saved", "1 once the emergency backup is saved. Absent without an emergency.", "cluster")
+	emergencySaved = gauge("emergency_saved", "1 once the emergency backup is saved. Absent unless an emergency backup is needed.",
+		"cluster")
 )
 
 // A store of a cluster. Emergency backups and damaged backups do not count as the newest backup.
@@ -83,7 +84,8 @@ var (
 	backupAge     = gauge("backup_last_success_age_seconds", "Age of the newest backup.", "cluster", "store")
 	backupOverdue = gauge("backup_overdue",
 		"1 if the store has missed two scheduled backups in a row, or was never readable.", "cluster", "store")
-	suspicious = gauge("backup_suspicious", "1 if the newest backup may lack data and has not been accepted.", "cluster", "store")
+	suspicious = gauge("backup_suspicious", "1 if the newest backup is suspicious (may be missing data) and has not been accepted.",
+		"cluster", "store")
 	verifiedAt = gauge("backup_last_verified_timestamp_seconds",
 		"Start time of the newest re-verified backup, or 0.", "cluster", "store")
 	verifiedAge = gauge("backup_last_verified_age_seconds", "Age of the newest re-verified backup.", "cluster", "store")
@@ -101,7 +103,7 @@ var (
 	storeExpiry = gauge("store_credentials_expiry_timestamp_seconds",
 		"When the store's Azure SAS token expires.", "cluster", "store")
 	storeDamaged = gauge("store_damaged_backups", "Number of backups known to be damaged.", "cluster", "store")
-	storeUnread  = gauge("store_unreadable_entries", "Number of entries that cannot be read as a backup.", "cluster", "store")
+	storeUnread  = gauge("store_unreadable_entries", "Number of entries in the store that cannot be read as a backup.", "cluster", "store")
 )
 
 // The capture of every change into a store.

@@ -56,7 +56,8 @@ func TestPing(t *testing.T) {
 	}{
 		{nil, 1, ""},
 		{[]http.HandlerFunc{down, reset}, 3, ""},
-		{[]http.HandlerFunc{down, down, down, down}, 4, `msg="a ping was not sent" cluster=a job=snapshot error="it answered 502"`},
+		{[]http.HandlerFunc{down, down, down, down}, 4,
+			`msg="cannot send a monitoring ping" cluster=a job=snapshot error="it answered 502"`},
 		{[]http.HandlerFunc{code(http.StatusNotFound)}, 1, "it answered 404"},
 	} {
 		monitor := newWebhook(t, test.answers...)

@@ -27,7 +27,7 @@ const (
 
 var (
 	errTooMany = errors.New("its queue is full")
-	errGone    = errors.New("it was removed from the configuration")
+	errGone    = errors.New("the webhook was removed from the configuration")
 )
 
 // waiting is an event in the queue of one webhook.
@@ -195,7 +195,7 @@ func (h *hook) deliver(soft, hard context.Context, w *waiting) (err error) {
 		if age+wait > maxAge {
 			return err
 		}
-		h.o.Log.Warn("cannot send an event to a webhook yet", "webhook", h.name, "event", w.Kind, "again", wait, "error", err)
+		h.o.Log.Warn("cannot send an event to a webhook; will retry", "webhook", h.name, "event", w.Kind, "again", wait, "error", err)
 		_ = h.o.Sleep(soft, wait) // its error means that soft has ended
 		if h.there.Err() != nil {
 			return errGone

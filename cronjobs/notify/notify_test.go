@@ -70,7 +70,7 @@ func TestRetries(t *testing.T) {
 		t.Errorf("pauses (-want +got):\n%s", diff)
 	}
 	n.end()
-	for _, says := range []string{"it answered 500", "the connection ended without an answer", "it answered 429"} {
+	for _, says := range []string{"it answered 500", "the connection was closed without a response", "it answered 429"} {
 		if !strings.Contains(n.log.String(), says) {
 			t.Errorf("no %q in the log:\n%s", says, n.log.String())
 		}
@@ -81,7 +81,7 @@ func TestRetries(t *testing.T) {
 func TestRefusedEvents(t *testing.T) {
 	for status, says := range map[int]string{
 		400: "it answered 400", 401: "it answered 401", 404: "it answered 404", 410: "it answered 410",
-		302: "it answered 302, a redirect, which is not followed", 307: "it answered 307, a redirect, which is not followed",
+		302: "it answered 302 (redirects are not followed)", 307: "it answered 307 (redirects are not followed)",
 	} {
 		elsewhere := newWebhook(t)
 		w := newWebhook(t, code(status, "Location", elsewhere.URL+"/stolen"))
@@ -145,7 +145,7 @@ func TestUnreachableWebhooks(t *testing.T) {
 	gone := httptest.NewServer(http.NotFoundHandler())
 	gone.Close()
 	for url, says := range map[string]string{
-		untrusted.URL + secretPath:               "its certificate cannot be trusted",
+		untrusted.URL + secretPath:               "the server's certificate is not trusted",
 		gone.URL + secretPath:                    "it cannot be reached: connection refused",
 		"https://invalid.example\x7f/s3cr3t":     "its URL is invalid",
 		"nothing://invalid.example" + secretPath: "it cannot be reached",
@@ -240,7 +240,7 @@ func TestConfigurationChanges(t *testing.T) {
 	n.Tell(failure("a"))
 	stays.URL = config.Secret(second.URL + secretPath)
 	n.Use([]config.Webhook{stays, second.config("comes")})
-	n.want("goes", "it was removed from the configuration")
+	n.want("goes", "the webhook was removed from the configuration")
 	n.Tell(failure("b"))
 	n.start()
 	for range 3 {
@@ -276,7 +276,7 @@ func TestWebhookRemovedDuringRetries(t *testing.T) {
 	n.Tell(failure("a"))
 	<-pausing
 	n.Use(nil)
-	n.want("chat", "it was removed from the configuration")
+	n.want("chat", "the webhook was removed from the configuration")
 	if got := w.clusters(); got != "a" {
 		t.Errorf("received: %s", got)
 	}

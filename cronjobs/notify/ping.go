@@ -49,6 +49,6 @@ func (n *Notifier) ping(ctx context.Context, p ping) {
 		}
 	}
 	if err != nil {
-		n.o.Log.Error("a ping was not sent", "cluster", p.cluster, "job", p.job.Name, "error", err)
+		n.o.Log.Error("cannot send a monitoring ping", "cluster", p.cluster, "job", p.job.Name, "error", err)
 	}
 }

@@ -96,7 +96,7 @@ func judge(answer *http.Response, now time.Time) error {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		return errors.New(what + ", a redirect, which is not followed")
+		return errors.New(what + " (redirects are not followed)")
 	case code == http.StatusRequestTimeout, code == http.StatusTooManyRequests, code >= 500:
 		return &retry{what: what, after: retryAfter(answer.Header.Get("Retry-After"), now)}
 	}
@@ -124,17 +124,17 @@ func explain(ctx context.Context, err error) string {
 		return "this instance stopped before the server answered"
 	}
 	if _, ok := errors.AsType[*net.DNSError](err); ok {
-		return "the name of its host cannot be resolved"
+		return "the server's host name cannot be resolved"
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return "its certificate cannot be trusted"
+		return "the server's certificate is not trusted"
 	}
 	if code, ok := errors.AsType[syscall.Errno](err); ok {
 		return "it cannot be reached: " + code.Error()
 	}
 	_, isReset := errors.AsType[http2.StreamError](err)
 	if isReset || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return "the connection ended without an answer"
+		return "the connection was closed without a response"
 	}
 	return "it cannot be reached"
 }

@@ -34,14 +34,14 @@ type kind struct {
 
 var legend = []kind{
 	{rungs[status.Listed], "read back when it was stored"},
-	{rungs[status.Sampled], "stored bytes read since"},
-	{rungs[status.Verified], "all of it read since"},
-	{rungs[status.Rehearsed], "restored since, and compared"},
+	{rungs[status.Sampled], "stored bytes re-read later"},
+	{rungs[status.Verified], "fully re-verified later"},
+	{rungs[status.Rehearsed], "restored in a rehearsal"},
 	{rungs[status.Failed], "a check found damage"},
 }
 
 // emergencyKind is shown only if there are emergency backups.
-var emergencyKind = kind{"emergency", "of a member without a leader"}
+var emergencyKind = kind{"emergency", "taken from a member with no leader"}
 
 // lane is a line of the timeline: a store, or the emergency backups of all stores.
 type lane struct {
@@ -86,7 +86,7 @@ func showBackups(c *status.Cluster, now time.Time, asked string) backups {
 	all := rows(c, now)
 	chosen, a := spans(all, now, asked)
 	p := backups{Legend: legend, Spans: chosen, Ticks: a.ticks(), Rows: all, Plots: plots(all, a)}
-	emergency := lane{Name: "Emergency", Summary: "what members without a leader had"}
+	emergency := lane{Name: "Emergency", Summary: "taken from members with no leader"}
 	for i := range c.Stores {
 		s := &c.Stores[i]
 		l := storeLane(s, c.Job(jobname.Snapshot), a)
@@ -135,7 +135,7 @@ func storeLane(s *status.Store, snapshots *status.Job, a axis) lane {
 		l.Summary += ", the newest " + status.Relative(restorable[len(restorable)-1], a.to)
 	}
 	l.Holes, l.History = holes(restorable, snapshots, a), histories(s.History, a, "every moment")
-	l.Uncaptured = histories(s.Log.Holes, a, "a hole in the changes")
+	l.Uncaptured = histories(s.Log.Holes, a, "a hole in the change log")
 	return l
 }
 

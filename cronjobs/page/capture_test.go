@@ -39,7 +39,8 @@ func TestLossIsNotUnderstated(t *testing.T) {
 
 func TestHoleIsOnTheTimeline(t *testing.T) {
 	d := get(t, statustest.Fleet(statustest.In("capture with a hole", "production")), "/")
-	if got := text(first(d.picture("s3: "), class("uncaptured"))); got != "a hole in the changes from 2026-07-31 05:08 to 2026-07-31 05:54 UTC" {
+	if got := text(first(d.picture("s3: "),
+		class("uncaptured"))); got != "a hole in the change log from 2026-07-31 05:08 to 2026-07-31 05:54 UTC" {
 		t.Errorf("it is %q", got)
 	}
 }

@@ -70,7 +70,7 @@ func TestFacts(t *testing.T) {
 	for situation, want := range map[string]map[string]string{
 		"healthy": {"Can restore to": "21 minutes ago 2026-07-31 14:02 UTC, in s3, local; not encrypted",
 			"Proven": "12 hours ago rehearsed: the backup of 2026-07-31 02:02 UTC", "Can lose": "1 of 3 members checked 20 seconds ago"},
-		"fresh start": {"Can restore to": "not known no store was read yet",
+		"fresh start": {"Can restore to": "not known no store has been read yet",
 			"Proven": "not known by a verification or a rehearsal", "Can lose": "not known not checked yet"},
 		"no backup":    {"Can restore to": "nothing no undamaged backup", "Proven": "never by a verification or a rehearsal"},
 		"all damaged":  {"Can restore to": "nothing no undamaged backup"},
@@ -195,7 +195,8 @@ func TestRejectedConfiguration(t *testing.T) {
 // Backups of a store that cannot be read now may be gone.
 func TestUnreadableStores(t *testing.T) {
 	got := facts(get(t, statustest.Fleet(statustest.In("all stores down", "production")), "/"))
-	if want := "not known no store that can be read has one; when all could, it was 2026-07-31 14:02 UTC"; got["Can restore to"] != want {
+	if want := "not known no readable store has a backup; the last known backup is from 2026-07-31 14:02 UTC"; got["Can restore "+
+		"to"] != want {
 		t.Errorf("can restore to %q, want %q", got["Can restore to"], want)
 	}
 	if want := "not known by a verification or a rehearsal"; got["Proven"] != want {
@@ -208,7 +209,8 @@ func TestOnlyStoreWithBackupsIsDown(t *testing.T) {
 	c := statustest.In("healthy", "production")
 	c.Stores[0].Read, c.Stores[0].Err, c.Stores[1].Backups = statustest.Now.Add(-20*time.Minute), "list: 503 Service Unavailable", nil
 	got := facts(get(t, statustest.Fleet(c), "/"))
-	if want := "not known no store that can be read has one; when all could, it was 2026-07-31 14:02 UTC"; got["Can restore to"] != want {
+	if want := "not known no readable store has a backup; the last known backup is from 2026-07-31 14:02 UTC"; got["Can restore "+
+		"to"] != want {
 		t.Errorf("can restore to %q, want %q", got["Can restore to"], want)
 	}
 	if !strings.HasPrefix(got["Proven"], "not known") {
@@ -216,7 +218,7 @@ func TestOnlyStoreWithBackupsIsDown(t *testing.T) {
 	}
 	c.Stores[0] = status.Store{Name: c.Stores[0].Name, Err: "list: 503 Service Unavailable"} // as after a restart
 	d := get(t, statustest.Fleet(c), "/")
-	if want, got := "not known no store that can be read has one, and not all can", facts(d)["Can restore to"]; got != want {
+	if want, got := "not known some stores are unreadable, and the others have no backup", facts(d)["Can restore to"]; got != want {
 		t.Errorf("after a restart it can restore to %q, want %q", got, want)
 	}
 	if !strings.Contains(text(d.Node), "no backup was found in any readable store") {

@@ -56,11 +56,11 @@ func summarize(c *status.Cluster, now time.Time) summary {
 	case restores != nil:
 		s.Latest, s.Encrypted = moment{seen.Restorable(now), now}, restores.Encrypted
 	case latest != nil:
-		s.None, s.WhyNone = "not known", "no store that can be read has one; when all could, it was "+status.Date(latest.Started)+" UTC"
+		s.None, s.WhyNone = "not known", "no readable store has a backup; the last known backup is from "+status.Date(latest.Started)+" UTC"
 	case len(seen.Stores) == 0:
-		s.None, s.WhyNone = "not known", "no store was read yet"
+		s.None, s.WhyNone = "not known", "no store has been read yet"
 	case len(seen.Stores) < len(c.Stores):
-		s.None, s.WhyNone = "not known", "no store that can be read has one, and not all can"
+		s.None, s.WhyNone = "not known", "some stores are unreadable, and the others have no backup"
 	default:
 		s.None, s.WhyNone = "nothing", "no undamaged backup"
 	}

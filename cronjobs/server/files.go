@@ -96,7 +96,7 @@ func parsePool(files [][]byte) (*x509.CertPool, error) {
 func parseToken(files [][]byte) ([]byte, error) {
 	token := strings.TrimSpace(textfile.FirstLine(files[0]))
 	if token == "" {
-		return nil, errors.New("read the token: the first line of the file is empty")
+		return nil, errors.New("cannot read the token: the first line of the file is empty")
 	}
 	return []byte(token), nil
 }

@@ -36,7 +36,7 @@ func (g *guard) wrap(next http.Handler) http.Handler {
 		case !g.needed && g.loopback && !ofThisHost(r.Host):
 			// DNS rebinding: the name of a foreign site may now resolve to loopback, so that its page can send
 			// requests from a browser on this host.
-			http.Error(w, "use localhost or an IP address as the host", http.StatusMisdirectedRequest)
+			http.Error(w, "use localhost or an IP address as the host in the URL", http.StatusMisdirectedRequest)
 		case g.needed && !certified(r) && !g.knows(r):
 			w.Header().Add("WWW-Authenticate", `Bearer realm="etcdha"`)
 			// Not for scripts, such as the one that refreshes the page: the browser would ask the user for a password,

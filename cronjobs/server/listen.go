@@ -47,8 +47,8 @@ func guarded(c config.Server, at net.Addr) error {
 	if c.TokenFile != "" || c.ClientCAFile != "" || !needsAuth(c, at) {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("listen at %s: without authentication, everybody could see the state of the clusters", at),
-		"set server.tokenFile or server.clientCAFile, or listen at 127.0.0.1 or %s/PATH", listen.UnixScheme)
+	return fail.WithHint(fail.Usagef("refusing to listen on %s without authentication: anyone could see the state of the clusters", at),
+		"set server.tokenFile or server.clientCAFile, or listen on 127.0.0.1 or %s/PATH", listen.UnixScheme)
 }
 
 // offer makes the TLS configuration for each connection.

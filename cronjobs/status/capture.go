@@ -132,7 +132,7 @@ func (c *Cluster) Restorable(now time.Time) (newest time.Time) {
 }
 
 func (j *judgement) captures() {
-	look := "see the status page of the active daemon"
+	look := "see the active daemon's status page"
 	if j.Here {
 		look = daemonLog
 	} else if j.Active == "" {
@@ -143,9 +143,9 @@ func (j *judgement) captures() {
 		switch {
 		case !v.Behind || j.QuorumLost(j.now): // then nothing is written either
 		case v.Refused || v.Complete.IsZero():
-			j.addCaused(Warning, hint, v.Err, "changes are not captured in the store %s", v.Store)
+			j.addCaused(Warning, hint, v.Err, "changes are not captured in store %s", v.Store)
 		default:
-			j.addCaused(Warning, hint, v.Err, "the capture in the store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
+			j.addCaused(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 		}
 		if v.Damage != "" {
 			j.addCaused(Warning, "to check whether a moment can be restored: etcdha snapshot verify --at TIME", v.Damage,

@@ -57,7 +57,7 @@ func (j *judgement) daemons() {
 		return
 	}
 	if host := j.KnownDaemons().OnlyHost(); host != "" {
-		hint := "to set up or update the daemon of another node, run on " + host + ": etcdha init --hosts HOST\n" +
+		hint := "to set up or update the daemon on another node, run this on " + host + ": etcdha init --hosts HOST\n" +
 			"if another node already has a daemon, " + daemonLog
 		j.add(Warning, hint, "only %s has a working daemon: backups will stop if that host fails", host)
 		j.setBrief("only " + host + " has a working daemon")
@@ -83,6 +83,6 @@ func (j *judgement) sameKeys() {
 		groups = append(groups, group.String())
 	}
 	slices.Sort(groups)
-	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys of %s", strings.Join(groups, " differ from the keys of "))
+	j.add(Danger, spreadKeys, "the daemons encrypt to different keys: the keys on %s", strings.Join(groups, " differ from those on "))
 	j.setBrief("the daemons encrypt to different keys")
 }

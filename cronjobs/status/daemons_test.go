@@ -49,7 +49,8 @@ func TestAHostThatMissedARestoreIsToldToRejoin(t *testing.T) {
 		if wasRestored {
 			c.Stores[0].Backups[0].Lineage = "earlier"
 		}
-		if hint := status.Judge(c, statustest.Now).Reasons[0].Hint; strings.Contains(hint, "join again: etcdha recover") != wasRestored {
+		if hint := status.Judge(c, statustest.Now).Reasons[0].Hint; strings.Contains(hint,
+			"rejoin it to the cluster: etcdha recover") != wasRestored {
 			t.Errorf("restored: %t, hint: %s", wasRestored, hint)
 		}
 	}

@@ -19,10 +19,10 @@ func (j *judgement) foreignStore() {
 	case job == nil || s.Err == "":
 	case j.Disproves(job): // jobs reports it
 	case s.Missing:
-		j.addCaused(Danger, lines(s.Hint, "after the tool has taken a snapshot: etcdha daemon --once verify-foreign"),
+		j.addCaused(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
 			s.Err, "the other backup tool has no recent snapshot")
 	default:
-		hint := cmp.Or(s.Hint, "check whether its store can be reached from this host")
+		hint := cmp.Or(s.Hint, "check whether that tool's store is reachable from this host")
 		j.addCaused(Warning, hint, s.Err, "cannot find a verified snapshot from the other backup tool")
 	}
 }

@@ -137,11 +137,11 @@ func (j *judgement) emergency() {
 	}
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {
-		j.add(Danger, hint, "%s has had no leader for %s, and its data are not saved yet", e.Member, since)
+		j.add(Danger, hint, "%s has had no leader for %s, and its data has not been backed up yet", e.Member, since)
 		j.setBrief(e.Member + " has no leader")
 		return
 	}
-	j.add(Danger, hint, "%s has had no leader for %s; its data were saved as %s", e.Member, since, e.Backup)
+	j.add(Danger, hint, "%s has had no leader for %s; its data was saved as backup %s", e.Member, since, e.Backup)
 	j.setBrief(e.Member + " has no leader")
 }
 
@@ -150,7 +150,7 @@ func (j *judgement) saved() {
 	switch e := j.Emergency; {
 	case e == nil:
 	case e.Backup == "":
-		j.add(Danger, daemonLog, "no emergency backup from %s is saved yet", e.Member)
+		j.add(Danger, daemonLog, "no emergency backup from %s has been saved yet", e.Member)
 	default:
 		j.add(Warning, quorumFirst, "saved an emergency backup from %s: %s", e.Member, e.Backup)
 		j.setBrief("an emergency backup was saved")
@@ -231,10 +231,10 @@ func (j *judgement) sizes() {
 		}
 		switch level := m.Fullness(); {
 		case level == Danger:
-			j.add(level, hint, "the db of %s uses %.0f %% of its quota: at 100 %% the cluster accepts no writes", m.label(), 100*m.share())
-			j.setBrief("the db of " + m.label() + " is almost full")
+			j.add(level, hint, "the db on %s uses %.0f %% of its quota: at 100 %% the cluster will reject writes", m.label(), 100*m.share())
+			j.setBrief("the db on " + m.label() + " is almost full")
 		case level == Warning && !j.found("db-near-quota"):
-			j.add(level, hint, "the db of %s uses %.0f %% of its quota", m.label(), 100*m.share())
+			j.add(level, hint, "the db on %s uses %.0f %% of its quota", m.label(), 100*m.share())
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (j *judgement) jobs() {
 		if j.QuorumLost(j.now) {
 			hint = quorumFirst
 		}
-		j.add(Danger, hint, "no instance runs the jobs of this cluster")
+		j.add(Danger, hint, "no daemon is running this cluster's jobs")
 		j.setKind(ReasonInactive)
 	}
 	for i := range j.Jobs {

@@ -229,7 +229,7 @@ func (j *judgement) stores() {
 		case s.Err != "":
 			j.addCaused(Warning, lines(s.Hint, checkStore), s.Err, "the store %s cannot be read", s.Name)
 		case s.Read.IsZero() && j.read():
-			j.add(j.unread(), daemonLog, "the store %s was not read yet", s.Name)
+			j.add(j.unread(), daemonLog, "store %s has not been read yet", s.Name)
 			continue // which of its backups are missing is not known
 		case !s.Read.IsZero() && !s.InSight(j.now) && j.InSight(j.now): // else the whole observation is old
 			j.add(Warning, daemonLog, "the store %s was last read %s", s.Name, Relative(s.Read, j.now))
@@ -288,7 +288,7 @@ func (j *judgement) damaged() []string {
 // holds returns the headline for a safe cluster.
 func (j *judgement) holds() string {
 	if job := j.Foreign(); job != nil {
-		return "a snapshot of the other tool passed a rehearsal " + Relative(job.Last.Finished, j.now)
+		return "the other tool's snapshot passed a rehearsal " + Relative(job.Last.Finished, j.now)
 	}
 	var parts []string
 	if newest := j.Restorable(j.now); !newest.IsZero() {

@@ -63,7 +63,7 @@ func TestHeadlineIsTheWorstReason(t *testing.T) {
 // Quorum and emergencies are judged even without a finding about them.
 func TestQuorumAndEmergencyByThemselves(t *testing.T) {
 	for want, happens := range map[string]func(*status.Cluster){
-		"danger: m1 has had no leader for 2 minutes, and its data are not saved yet": func(c *status.Cluster) {
+		"danger: m1 has had no leader for 2 minutes, and its data has not been backed up yet": func(c *status.Cluster) {
 			c.Emergency = &status.Emergency{Member: "m1", Since: statustest.Now.Add(-2 * time.Minute)}
 		},
 		"danger: quorum is lost: the cluster accepts no writes":               func(c *status.Cluster) { c.Quorum, c.Margin = false, -1 },
@@ -177,7 +177,9 @@ func TestEmergencyAfterRestart(t *testing.T) {
 	young := old
 	young.Since = statustest.Now.Add(-time.Minute)
 	want, got := status.Judge(old, statustest.Now), status.Judge(young, statustest.Now)
-	nobody := func(r status.Reason) bool { return strings.HasPrefix(r.Text, "no instance runs the jobs") }
+	nobody := func(r status.Reason) bool {
+		return strings.HasPrefix(r.Text, "no daemon is running this cluster's jobs")
+	}
 	if i := slices.IndexFunc(want.Reasons, nobody); i < 0 || want.Reasons[i].Level != status.Danger {
 		t.Errorf("the old instance: %+v", want.Reasons)
 	}

@@ -38,5 +38,5 @@ func (j *judgement) rejoinHint() string {
 	if !wasRestored || j.Remedies.Recover != "" {
 		return ""
 	}
-	return "if this host was off during a recovery or a rollback, let it join again: etcdha recover"
+	return "if this host was down during a recovery or a rollback, rejoin it to the cluster: etcdha recover"
 }

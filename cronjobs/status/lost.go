@@ -84,7 +84,7 @@ func (s *Store) Suspicious() *Backup {
 
 // SuspiciousHint says what to do about a suspicious backup in a store.
 func (s *Store) SuspiciousHint(b *Backup) string {
-	return "find out why data are missing (etcdha recover --at TIME rolls back the whole cluster); if they were deleted on purpose, " +
+	return "find out why data is missing (etcdha recover --at TIME rolls back the whole cluster); if it was deleted on purpose, " +
 		"accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
@@ -97,7 +97,8 @@ func (j *judgement) lost() {
 	}
 	for i := range j.Stores {
 		if b := j.Stores[i].Suspicious(); b != nil {
-			j.add(Warning, j.Stores[i].SuspiciousHint(b), "the newest backup in %s is suspicious and not used: %s %s", j.Stores[i].Name, b.ID, b.Suspicious)
+			j.add(Warning, j.Stores[i].SuspiciousHint(b), "the newest backup in %s is suspicious and is skipped: %s %s",
+				j.Stores[i].Name, b.ID, b.Suspicious)
 			j.setBrief("the newest backup is suspicious")
 		}
 	}

@@ -14,7 +14,7 @@ type Namesake struct {
 
 // NamesakeText says that another cluster uses the name in a store.
 func (s *Store) NamesakeText(n Namesake) string {
-	return fmt.Sprintf("another cluster saves backups under this name in %s: %s, from %s", s.Name, n.Backup, n.Writer)
+	return fmt.Sprintf("another cluster saves backups under this name in store %s: backup %s was written by %s", s.Name, n.Backup, n.Writer)
 }
 
 // NamesakeHint says what to do about a [Namesake].

@@ -9,7 +9,7 @@ import (
 
 // Hints that several reasons share.
 const (
-	daemonLog    = "see the log of the daemon, or of its pod: journalctl -u etcdha"
+	daemonLog    = "check the daemon's log (or its pod's log): journalctl -u etcdha"
 	checkStore   = "to test the store and its credentials from this host: etcdha daemon check"
 	checkMembers = "to test the connection from this host: etcdha daemon check"
 	askMembers   = "to see the cause, and what to do: etcdha member status"
@@ -36,6 +36,6 @@ func (r Remedies) Quorum() string { return installer.QuorumHint(cmp.Or(r.Recover
 
 // Lost says what to do about [Lost].
 func (r Remedies) Lost() string {
-	return "to bring the data back before anything is written, " + cmp.Or(r.Recover, installer.Recover) + "\n" +
+	return "to recover the data before clients write anything new, " + cmp.Or(r.Recover, installer.Recover) + "\n" +
 		"if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
 }

@@ -45,12 +45,12 @@ func (j *judgement) restore() {
 		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
 		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
-		j.setBrief("a restore would use a backup of another cluster")
+		j.setBrief("a restore would use another cluster's backup")
 		return
 	case r.Unopened:
 		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
-			"the keys of this host cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
-		j.setBrief("the keys of this host cannot decrypt the newest backup")
+			"this host's keys cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
+		j.setBrief("this host's keys cannot decrypt the newest backup")
 	}
 	j.recoveryKey()
 }
@@ -64,8 +64,8 @@ func (j *judgement) recoveryKey() {
 	case key == "":
 		if first := j.firstWithOtherKeys(); first != nil {
 			j.add(Warning, hint,
-				"new backups may not be encrypted to the recovery key: backup %s was encrypted to a key that cannot decrypt new "+
-					"backups", first.ID)
+				"new backups may not be encrypted to the recovery key: they cannot be decrypted with a key that was used for backup %s",
+				first.ID)
 		}
 	case !slices.Contains(j.Keys.Recipients, key):
 		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")

@@ -73,7 +73,8 @@ func TestPasswordFile(t *testing.T) {
 	snapshot := filepath.Join(dir, "s.db")
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+good)...)
 	_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags(), "snapshot", "save", snapshot, "--user=root", "--password-file="+bad)...)
-	if code != 1 || !strings.Contains(stderr, "wrong user name or password") || !strings.Contains(stderr, "hint: check user name and password") {
+	if code != 1 || !strings.Contains(stderr, "wrong user name or password") || !strings.Contains(stderr,
+		"hint: check the user name and password") {
 		t.Errorf("exit %d:\n%s", code, stderr)
 	}
 }

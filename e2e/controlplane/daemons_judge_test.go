@@ -33,7 +33,7 @@ func (f *fleet) judge(t *testing.T, w *watched) {
 	j.noSlotLost()
 	for _, d := range f.daemons {
 		for _, l := range d.lives {
-			if strings.Contains(l.stderr(), "another instance has run the same slot") || strings.Contains(l.stderr(), "panic") {
+			if strings.Contains(l.stderr(), "another instance also ran this scheduled job") || strings.Contains(l.stderr(), "panic") {
 				t.Errorf("%s logged\n%s", d.h.name, l.stderr())
 			}
 		}

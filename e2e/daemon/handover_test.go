@@ -132,7 +132,7 @@ func TestADaemonWithOldKeysIsNamed_long(t *testing.T) {
 	e2etest.StartDaemon(t, "a", config(node, successor), e2etest.BriefLease...)
 	e2etest.StartDaemon(t, "b", config(successor, node), e2etest.BriefLease...)
 	e2etest.StartDaemon(t, "c", config(node, old), e2etest.BriefLease...)
-	named := regexp.MustCompile(`danger +the daemons encrypt to different keys: the keys of a on \S+, b on \S+ differ from the keys of c `)
+	named := regexp.MustCompile(`danger +the daemons encrypt to different keys: the keys on a on \S+, b on \S+ differ from those on c `)
 	wait.Until(t, "status names the daemon", func(context.Context) error {
 		stdout, stderr, _ := e2etest.Etcdha(t, "status", "--config", file)
 		return wait.That(named.MatchString(stdout), "%s%s", stdout, stderr)

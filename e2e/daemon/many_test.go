@@ -99,7 +99,7 @@ func TestAHundredClusters_long(t *testing.T) {
 		}
 	}
 	for _, d := range []*e2etest.Process{a, b} {
-		for _, word := range []string{"another instance has run the same slot", "panic", "a job has failed", "has the same name"} {
+		for _, word := range []string{"another instance also ran this scheduled job", "panic", "a job has failed", "has the same name"} {
 			if d.Says(word) {
 				t.Errorf("%s has logged %s", d.Name, word)
 			}

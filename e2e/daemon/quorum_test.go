@@ -213,7 +213,7 @@ func (o *outage) recovers(t *testing.T, emergency []stored) {
 	}
 	after(t, "there is an ordinary backup again", o.hasMoreThan(t, len(before)))
 	for i := range 2 {
-		after(t, "the outage is over", o.daemons[i].Saying("the outage of the member on this host is over"))
+		after(t, "the outage is over", o.daemons[i].Saying("the local etcd member's outage is over"))
 		if metrics := o.shows(t, i, "/metrics"); !strings.Contains(metrics, `etcdha_emergency{cluster="production"} 0`) {
 			t.Errorf("the metrics still show the outage:\n%s", metrics)
 		}

@@ -19,7 +19,8 @@ func TestServiceWithoutItsShare(t *testing.T) {
 echo /srv/nas /mnt/backup none bind,noauto >/etc/fstab
 mount /mnt/backup
 etcdha init --endpoints http://127.0.0.1:2379 --store ` + store)
-			h.must("umount /mnt/backup; etcdha init || echo exit $?", "/mnt/backup is in /etc/fstab, and not mounted", "^exit 12$")
+			h.must("umount /mnt/backup; etcdha init || echo exit $?", "/mnt/backup is listed in /etc/fstab, but is not mounted",
+				"^exit 12$")
 
 			h.must(`sed -i 's/snapshot: .*/snapshot: {schedule: "@every 2s", deadline: 10s}/' /etc/etcdha/config.yaml
 systemctl start etcdha`)

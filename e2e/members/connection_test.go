@@ -55,7 +55,8 @@ func TestPasswordWithoutQuorum(t *testing.T) {
 		wait.Until(t, "the survivor has no leader", func(context.Context) error {
 			var code int
 			_, stderr, code = e2etest.Etcdha(t, e2etest.With(survivor, append(command, "--user=root", "--password-file="+password)...)...)
-			return wait.That(code == 1 && strings.Contains(stderr, "without quorum nobody can log in with a password"), "exit %d\n%s", code, stderr)
+			return wait.That(code == 1 && strings.Contains(stderr, "password logins do not work without quorum"), "exit %d\n%s", code,
+				stderr)
 		})
 		if !strings.Contains(stderr, "hint: omit the user, and use a client certificate") {
 			t.Errorf("%s:\n%s", strings.Join(command, " "), stderr)

@@ -192,5 +192,5 @@ func TestOtherTools(t *testing.T) {
 	n.prints("etcdha init && systemctl start etcdha", 0, "etcd-snapshot-w1-1 of")
 	n.eventually("journalctl -u etcdha | grep 'restored and compared'; etcdha status")
 	n.must("touch -d yesterday " + db + "/snapshots/*")
-	n.eventually("(etcdha status || true) | grep 'danger .*the snapshots have stopped'")
+	n.eventually("(etcdha status || true) | grep 'danger .*the other backup tool has stopped taking snapshots'")
 }

@@ -37,7 +37,7 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w1.prints(line, 1, "w2: etcd ends after each start; the log ends with")
 	w2.must("etcdha host stop etcd; sed -i 's/timeout=2 /timeout=2000 /' " + etcdUnitFile)
 	w2.must("mv /var/lib/etcd /var/disk; mkdir /var/lib/etcd; echo /var/disk /var/lib/etcd none bind,noauto >/etc/fstab")
-	w1.prints(line, 1, "/var/lib/etcd is in /etc/fstab, and not mounted")
+	w1.prints(line, 1, "/var/lib/etcd is listed in /etc/fstab, but is not mounted")
 	w2.must("mount /var/lib/etcd")
 	w1.recovers("", "the data of 2 of 2 members are sound")
 	if lost, id := in.lostOn(w2); len(lost) > 0 || id != in.id || w1.must(etcdPID) != before {

@@ -63,7 +63,7 @@ func Get(ctx context.Context, conn net.Conn, path string) (status int, body stri
 }
 
 // ErrSilent means that an apiserver serves, but does not tell anonymous clients whether it is ready.
-var ErrSilent = errors.New("it does not tell anonymous clients whether it is ready")
+var ErrSilent = errors.New("the apiserver does not report its readiness to anonymous clients")
 
 // Ready asks an apiserver on a connection whether it is ready, and closes the connection. The error says why it is
 // not, or is [ErrSilent].

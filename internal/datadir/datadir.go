@@ -30,7 +30,7 @@ const Default = "/var/lib/etcd"
 const Standby = "standby"
 
 // ErrHasMember means that a data directory was expected to be free, and contains a member.
-var ErrHasMember = errors.New("data directory has a member")
+var ErrHasMember = errors.New("data directory already contains etcd data")
 
 // Files are the files of a member.
 type Files struct {

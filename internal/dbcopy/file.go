@@ -40,7 +40,7 @@ func NewFile(ctx context.Context, f *os.File, size, dbSize int64, grown func(siz
 // Write appends to the file. More than its size is a [fail.ErrVerification].
 func (f *File) Write(p []byte) (int, error) {
 	if int64(len(p)) > f.Missing() {
-		return 0, fail.Verificationf("the snapshot is longer than its announced size")
+		return 0, fail.Verificationf("the snapshot is larger than its reported size")
 	}
 	n, err := f.f.Write(p)
 	f.grow(int64(n))

@@ -53,11 +53,14 @@ func TestPermissionErrors(t *testing.T) {
 		reason, hint string
 	}{
 		{"root may do all", as("root", rootPassword), snapshot, "", ""},
-		{"wrong password", as("root", "guess"), get, "wrong user name or password", "check user name and password"},
-		{"no such user", as("nobody", "guess"), get, "wrong user name or password", "check user name and password"},
-		{"no user", etcdclient.Config{}, get, "authentication is on and no user was given", "give a user name and a password"},
-		{"no right to read", as("reader", "reader"), get, "the user may not do this", "need the role root"},
-		{"no right to a snapshot", as("reader", "reader"), snapshot, "the user may not do this", "need the role root"},
+		{"wrong password", as("root", "guess"), get, "wrong user name or password", "check the user name and password"},
+		{"no such user", as("nobody", "guess"), get, "wrong user name or password", "check the user name and password"},
+		{"no user", etcdclient.Config{}, get, "etcd authentication is enabled, but no user was specified",
+			"specify a user name and a password"},
+		{"no right to read", as("reader", "reader"), get, "the etcd user does not have permission for this operation",
+			"require the root role"},
+		{"no right to a snapshot", as("reader", "reader"), snapshot, "the etcd user does not have permission for this operation",
+			"require the root role"},
 		{"a login of before", etcdclient.Config{}, oldLogin, "the login is no longer valid", "try again"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -96,10 +99,10 @@ func TestLoginWithoutQuorum(t *testing.T) {
 		}
 		return wait.That(errors.Is(err, etcdclient.ErrLoginNeedsQuorum), "error %v", err)
 	})
-	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and without quorum nobody can log in with a password" {
+	if reason := reasonOf(err, endpoint); reason != "the member has no leader, and password logins do not work without quorum" {
 		t.Errorf("the reason is %q", reason)
 	}
-	if hint := fail.Hint(err); !strings.Contains(hint, "use a client certificate whose common name is a user with the role root") ||
+	if hint := fail.Hint(err); !strings.Contains(hint, "use a client certificate whose common name is a user with the root role") ||
 		!strings.Contains(hint, "copy its data directory") {
 		t.Errorf("the hint is %q", hint)
 	}
@@ -181,7 +184,7 @@ func TestExplainKeepsTheCause(t *testing.T) {
 		{io.ErrUnexpectedEOF, "here: unexpected EOF", ""},
 		{noHost, "here: no such host", "check the host name in the endpoint"},
 		{context.Canceled, "here: context canceled", ""},
-		{context.DeadlineExceeded, "here: no answer in time", "whether a firewall drops packets"},
+		{context.DeadlineExceeded, "here: no answer in time", "whether a firewall is dropping packets"},
 	} {
 		err := etcdclient.Explain("here", c.cause)
 		if err.Error() != c.message || !strings.Contains(fail.Hint(err), c.hint) || (c.hint == "") != (fail.Hint(err) == "") {

@@ -45,10 +45,10 @@ func (c Config) Diagnose(ctx context.Context, endpoint string, err error) error 
 		return c.clocksDiffer(endpoint, err)
 	case c.ServerName != "" && hasReason(explained, notForHost):
 		return fail.WithHint(&endpointError{endpoint, "the server's certificate is not valid for " + c.ServerName, err},
-			"use a certificate that names the domain of the SRV records, or omit --insecure-discovery=false")
+			"use a certificate that is valid for the SRV discovery domain, or omit --insecure-discovery=false")
 	case hasReason(explained, notAccepted) && !c.certificateForClients():
 		return fail.WithHint(&endpointError{endpoint, "the client certificate is not valid for client authentication", err},
-			"it needs the extended key usage clientAuth")
+			"the certificate needs the extended key usage clientAuth")
 	}
 	return explained
 }

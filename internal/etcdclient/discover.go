@@ -53,5 +53,5 @@ func recordsOf(domain, service string) string {
 	record := func(scheme string) string {
 		return "_" + srv.GetSRVService("etcd-client", service, scheme) + "._tcp." + domain
 	}
-	return fmt.Sprintf("the SRV records of the members are %s for https://, and %s for http://", record("https"), record("http"))
+	return fmt.Sprintf("the members must be listed in the SRV records %s for https://, and %s for http://", record("https"), record("http"))
 }

@@ -19,39 +19,40 @@ const (
 // notAccepted is the reason if the server does not say why it refuses a client
 // certificate; see [Config.Diagnose].
 const (
-	notAccepted     = "the server refuses this client certificate"
-	notAcceptedHint = "it must be signed by the CA that etcd trusts for clients (--trusted-ca-file)"
+	notAccepted     = "the server rejected this client certificate"
+	notAcceptedHint = "the certificate must be signed by the CA that etcd trusts for clients (--trusted-ca-file)"
 )
 
 const wrongPassword = "wrong user name or password"
 
-const notForHost = "the server's certificate is not for this host"
+const notForHost = "the server's certificate does not match the endpoint's host"
 
 // etcd uses gRPC, which needs HTTP/2. Some proxies support only HTTP/1.1.
 const (
 	noHTTP2     = "the server does not support HTTP/2, which etcd uses"
-	noHTTP2Hint = "if it is a proxy, make it forward TCP connections, or give the client URL of a member"
+	noHTTP2Hint = "if the endpoint is a proxy, configure it for TCP passthrough, or use a member's client URL"
 )
 
 // explanations turn a fragment of a transport error into a reason and a hint.
 var explanations = []struct{ fragment, reason, hint string }{
 	{"connection refused", "connection refused", "is etcd running and listening there? If it is down, start it; restore a backup only if its data is lost"},
 	{"no such host", "no such host", "check the host name in the endpoint"},
-	{"signed by unknown authority", "the server's certificate is signed by a CA that is not trusted here", "give the CA of etcd's server certificates; kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt"},
-	{"cannot validate certificate", notForHost, "use a host name or address that the certificate names"},
-	{"certificate is valid for", notForHost, "use a host name or address that the certificate names"},
-	{"certificate is not valid for any names", notForHost, "use a host name or address that the certificate names"},
+	{"signed by unknown authority", "the server's certificate is signed by a CA that is not trusted here",
+		"specify the CA that signed etcd's server certificates; kubeadm keeps it in /etc/kubernetes/pki/etcd/ca.crt"},
+	{"cannot validate certificate", notForHost, "use a host name or address that is listed in the certificate"},
+	{"certificate is valid for", notForHost, "use a host name or address that is listed in the certificate"},
+	{"certificate is not valid for any names", notForHost, "use a host name or address that is listed in the certificate"},
 	{"expired certificate", refusedAsExpired, renewHint},
-	{"certificate required", "the server asks for a client certificate", "give a client certificate and its key, signed by etcd's CA"},
+	{"certificate required", "the server requires a client certificate", "specify a client certificate and its key, signed by etcd's CA"},
 	{"bad certificate", notAccepted, notAcceptedHint},
 	{"unknown certificate authority", notAccepted, notAcceptedHint},
 	{"incompatible key usage", "the server's certificate is not valid for server authentication",
-		"it needs the extended key usage serverAuth"},
+		"the certificate needs the extended key usage serverAuth"},
 	{"missing selected ALPN property", noHTTP2, noHTTP2Hint},
 	{"no application protocol", noHTTP2, noHTTP2Hint},
-	{"looked like an HTTP/1.1 header", noHTTP2, noHTTP2Hint + "; if it asks for TLS, use https:// in the endpoint"},
-	{"too many colons in address", "the endpoint is not a valid URL", "write https://HOST:PORT, with brackets around an IPv6 address only"},
-	{"missing port in address", "the endpoint has no port", "write https://HOST:PORT; members serve clients at port 2379 by default"},
+	{"looked like an HTTP/1.1 header", noHTTP2, noHTTP2Hint + "; if the server requires TLS, use https:// in the endpoint"},
+	{"too many colons in address", "the endpoint is not a valid URL", "write https://HOST:PORT; use brackets only around an IPv6 address"},
+	{"missing port in address", "the endpoint has no port", "write https://HOST:PORT; members serve clients on port 2379 by default"},
 	{"first record does not look like a TLS handshake", "the server does not speak TLS", "use http:// in the endpoint"},
 	{"handshake failed: EOF", "the connection was closed during the TLS handshake",
 		"does the server speak TLS? if not, use http:// in the endpoint"},
@@ -62,14 +63,16 @@ var explanations = []struct{ fragment, reason, hint string }{
 	{"error reading server preface", closed, closedHint},
 	{"broken pipe", closed, closedHint},
 	{"connection reset by peer", closed, closedHint},
-	{ErrLoginNeedsQuorum.Error(), "the member has no leader, and without quorum nobody can log in with a password", "omit the user, " +
-		"and use a client certificate whose common name is a user with the role root. Alternatively, stop etcd and copy its data " +
+	{ErrLoginNeedsQuorum.Error(), "the member has no leader, and password logins do not work without quorum", "omit the user, " +
+		"and use a client certificate whose common name is a user with the root role. Alternatively, stop etcd and copy its data " +
 		"directory"},
 	{ErrLearnerLogin.Error(), "the member is a learner, which does not accept password logins",
 		"add the endpoint of a voter, or use a client certificate whose common name is an etcd user"},
-	{"invalid user ID or password", wrongPassword, "check user name and password"},
-	{"user name is empty", "authentication is on and no user was given", "give a user name and a password, or a client certificate whose common name is an etcd user"},
-	{"permission denied", "the user may not do this", "snapshots and hashes need the role root"},
+	{"invalid user ID or password", wrongPassword, "check the user name and password"},
+	{"user name is empty", "etcd authentication is enabled, but no user was specified",
+		"specify a user name and a password, or a client certificate whose common name is an etcd user"},
+	{"permission denied", "the etcd user does not have permission for this operation",
+		"taking snapshots and computing hashes require the root role"},
 	{"invalid auth token", "the login is no longer valid", "try again"},
 }
 
@@ -90,7 +93,8 @@ func Explain(endpoint string, err error) error {
 	}
 	if IsTimeout(err) {
 		return fail.WithHint(&endpointError{endpoint, noAnswer, err},
-			"check the endpoint, and whether a firewall drops packets; if the member is only slow, allow more time or reduce its load")
+			"check the endpoint, and whether a firewall is dropping packets; if the member is just slow, increase the timeout or "+
+				"reduce its load")
 	}
 	if s, ok := status.FromError(err); ok {
 		text, _, _ = strings.Cut(s.Message(), "\n") // a proxy's error page follows

@@ -29,7 +29,7 @@ func withHeader(ctx context.Context, method string, req, reply any, conn *grpc.C
 
 // ErrLoginNeedsQuorum is the error of a login with a password at a member that has no
 // leader: etcd writes each login to its log. A client certificate needs no login.
-var ErrLoginNeedsQuorum = errors.New("a login with a password needs quorum")
+var ErrLoginNeedsQuorum = errors.New("password logins require quorum")
 
 // ErrLearnerLogin is the error of a login with a password at a learner. A token of a login at a voter is valid there; see
 // [Config.Login].

@@ -20,7 +20,7 @@ import (
 // Until then, it already answers other members.
 
 // ErrSearching means that an etcd has not found a majority of the members yet.
-var ErrSearching = errors.New("waits for a majority of the members")
+var ErrSearching = errors.New("is waiting for a majority of the members")
 
 // silenceTimeout is long for one answer of a server that is up, and short for a person who waits.
 const silenceTimeout = time.Second
@@ -70,7 +70,8 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 	}
 	conn, dialErr := (&net.Dialer{Timeout: silenceTimeout}).DialContext(ctx, "tcp", hostOf(endpoint))
 	if proxy := proxyFor(endpoint); dialErr != nil && proxy != nil {
-		return because(endpoint, err, noConnection, "check the address, its host, and the proxy "+proxy.Host+" set in HTTPS_PROXY")
+		return because(endpoint, err, noConnection,
+			"check the address, whether the host is up, and the proxy "+proxy.Host+" set in HTTPS_PROXY")
 	}
 	if dialErr != nil {
 		return because(endpoint, err, noConnection,
@@ -83,7 +84,7 @@ func (c Config) Silence(ctx context.Context, endpoint string, err error) error {
 		}
 	}
 	if serves(ctx, conn, security) {
-		return because(endpoint, err, noAnswer, "the member is up, but slow: allow more time, or reduce its load")
+		return because(endpoint, err, noAnswer, "the member is up, but slow: increase the timeout, or reduce its load")
 	}
 	return c.searching(ctx, endpoint, security, err)
 }
@@ -114,22 +115,22 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 
 // searching returns the error of an etcd that serves no clients yet. It names the members that are missing.
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
-	const start = "start etcd on the hosts of the other members; if a majority starts, nothing is lost\nif they are already running, " +
+	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\nif they are already running, " +
 		"their addresses may have changed: docs/membership.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
 		if p, ok := parsePeriod(askErr.Error()); ok {
 			return because(endpoint, errors.Join(ErrSearching, err),
-				"its etcd cannot reach the other members, because its peer certificate "+p.text, p.hint)
+				"etcd cannot reach the other members, because its peer certificate "+p.text, p.hint)
 		}
 		return because(endpoint, err, noAnswer+": it accepts connections, so it may be an etcd that "+ErrSearching.Error(), start)
 	}
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {
-		return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+", although all members accept connections",
-			"try again in a minute; if the members still do not connect, read the log of etcd")
+		return because(endpoint, err, "etcd is running and "+ErrSearching.Error()+", although all members accept connections",
+			"try again in a minute; if the members still do not connect, check etcd's log")
 	}
-	return because(endpoint, err, "its etcd runs, and "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
+	return because(endpoint, err, "etcd is running, but "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)
 }

@@ -30,7 +30,7 @@ func parsePeriod(text string) (p period, ok bool) {
 		return period{"expired on " + found[3], renewHint}, true
 	}
 	return period{
-		fmt.Sprintf("is not valid before %s, and the clock of this host says %s", found[3], found[1]),
+		fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
 		"compare the clocks of the hosts (date -u); if this clock is right, renew the certificate, because its issuer's clock was ahead",
 	}, true
 }
@@ -85,6 +85,6 @@ func (c Config) clocksDiffer(endpoint string, err error) error {
 	if readErr != nil {
 		return Explain(endpoint, err)
 	}
-	return because(endpoint, err, fmt.Sprintf("the server refuses the client certificate %s as expired, but it is valid from %s to %s",
+	return because(endpoint, err, fmt.Sprintf("the server rejected the client certificate %s as expired, but it is valid from %s to %s",
 		c.Cert, certs[0].NotBefore.Format(time.RFC3339), certs[0].NotAfter.Format(time.RFC3339)), "compare the clocks of both hosts: date -u")
 }

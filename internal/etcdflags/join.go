@@ -52,7 +52,8 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		return s.ownDropIn(), text, nil
 	}
 	if isPackaged(s.Path) {
-		return "", "", fail.WithHint(fail.Unsafef("%s belongs to a package, whose next update would undo the change", s.Path), "copy it to %s, and repeat the command", unitDirs[0])
+		return "", "", fail.WithHint(fail.Unsafef("%s belongs to a package, so the next package update would undo the change",
+			s.Path), "copy it to %s, and repeat the command", unitDirs[0])
 	}
 	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely, because its value is assembled from several places",
 		s.Path, initialCluster),

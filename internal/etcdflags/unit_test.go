@@ -52,9 +52,9 @@ func TestAnUnknownDataDirectoryIsNotTheDefault(t *testing.T) {
 		{" --data-dir=/d $MORE\nEnvironmentFile=/missing", "", "/missing does not exist"},
 		{"\nEnvironmentFile=-/etc", "", "/etc: is not a regular file"},
 		{"\nEnvironmentFile=/e\n-- e --\n# old \\\nETCD_DATA_DIR=/d", "", "ends in a backslash"},
-		{"\nPassEnvironment=ETCD_DATA_DIR", "", "comes from the environment of systemd"},
+		{"\nPassEnvironment=ETCD_DATA_DIR", "", "is inherited from systemd's environment"},
 		{" '--data-dir=/d", "", "a quote is not closed"},
-		{"\n[Install", "", "a section is not closed"},
+		{"\n[Install", "", "a section header has no closing bracket"},
 		{"\nExecStart=/bin/etcd --data-dir=/d", "", "more than one ExecStart="},
 	} {
 		for _, name := range []string{"etcd", "store"} {

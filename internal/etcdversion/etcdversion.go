@@ -27,7 +27,7 @@ func (s Server) Check(storage string) error {
 	if Older(s.Version, firstStrict) || !Older(s.Version, storage) {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("etcd %s cannot start with data of etcd %s", s.Version, minorOf(storage)),
+	return fail.WithHint(fail.Unsafef("etcd %s cannot start with data from etcd %s", s.Version, minorOf(storage)),
 		"change %s to etcd %s or later, or restore a backup from before the upgrade", s.From, minorOf(storage))
 }
 

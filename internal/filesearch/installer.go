@@ -40,7 +40,7 @@ func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted 
 		}
 	}
 	if err := i.Server.Unknown; err != nil {
-		s.Omit("files in the configuration of "+i.Name, err.Error())
+		s.Omit("files referenced by the configuration of "+i.Name, err.Error())
 	}
 	return files, s.Omitted
 }

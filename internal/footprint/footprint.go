@@ -73,6 +73,7 @@ func check(limit, dbSize, keys int64, members int, others int64) error {
 	for Rehearsal(gibibytes, members) < need {
 		gibibytes++
 	}
-	return fail.WithHint(fail.Unsafef("not enough memory for a rehearsal: it needs about %d MiB, and the limit of etcdha is %d MiB", need, limit),
+	return fail.WithHint(fail.Unsafef("not enough memory for a rehearsal: it needs about %d MiB, but etcdha is limited to %d MiB",
+		need, limit),
 		"rehearse with fewer members, or on a host with more memory; in Kubernetes, generate the manifests with --db-size %dGi", gibibytes)
 }

@@ -44,9 +44,11 @@ func TestRehearsalNeedsMemory(t *testing.T) {
 		{"a usual db in the Pod for it", Rehearsal(2, 3), 3 << 29, million, 3, 0, "", ""},
 		{"a db of unknown content in the Pod for it", Rehearsal(6, 3), 6 << 30, 0, 3, 0, "", ""},
 		{"a small db", 384, 20 << 20, 10_000, 3, 0, "", ""},
-		{"a kube-apiserver beside a small db", 384, 20 << 20, 10_000, 3, APIServer, "it needs about 669 MiB, and the limit of etcdha is 384 MiB", "a host with more memory"},
-		{"small keys in the Pod for their size", Rehearsal(1, 1), 700 << 20, 4 * million, 1, 0, "it needs about 1484 MiB, and the limit of etcdha is 416 MiB", "--db-size 6Gi"},
-		{"a large db", 2100, 6 << 30, 0, 3, 0, "it needs about 3712 MiB, and the limit of etcdha is 2100 MiB", "--db-size 6Gi"},
+		{"a kube-apiserver beside a small db", 384, 20 << 20, 10_000, 3, APIServer,
+			"it needs about 669 MiB, but etcdha is limited to 384 MiB", "a host with more memory"},
+		{"small keys in the Pod for their size", Rehearsal(1, 1), 700 << 20, 4 * million, 1, 0,
+			"it needs about 1484 MiB, but etcdha is limited to 416 MiB", "--db-size 6Gi"},
+		{"a large db", 2100, 6 << 30, 0, 3, 0, "it needs about 3712 MiB, but etcdha is limited to 2100 MiB", "--db-size 6Gi"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			err := check(test.limit, test.dbSize, test.keys, test.members, test.others)

@@ -38,11 +38,11 @@ func QuorumHint(how string) string { return "to bring the cluster back with its 
 
 // MemberHint returns the remedy for a member that is down or missing. i must not be nil.
 func (i *Installer) MemberHint() string {
-	hint := "to see why a member fails: " + i.Log + "\n" + i.Members
+	hint := "to see why a member is failing: " + i.Log + "\n" + i.Members
 	if i.Recovery == nil {
 		return hint
 	}
-	return "start " + i.Name + " where it is stopped: " + strings.Join(i.Recovery.Start, " && ") + "\n" + hint
+	return "start " + i.Name + " on each host where it is stopped: " + strings.Join(i.Recovery.Start, " && ") + "\n" + hint
 }
 
 // Remedy returns the remedy for a finding of package membership, by its code. The usual one may have commands that etcdha refuses here.
@@ -58,7 +58,7 @@ func (i *Installer) Remedy(code, usual string) string {
 	case "even-voters", "learner-ready":
 		return i.Members
 	case "alarm-corrupt", "hash-differs", "two-clusters", "other-cluster", "zone-quorum":
-		usual += "\netcdha does not replace or remove a member here; " + i.Members
+		usual += "\netcdha does not replace or remove members in this kind of cluster; " + i.Members
 	}
 	stop := "see " + i.Page
 	if i.Recovery != nil {

@@ -28,11 +28,12 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		WorkDir:       server,
 
 		Log: "journalctl -u " + unit,
-		Members: "members are added and removed with the servers of " + name + ". To remove a server, run kubectl delete node NAME. " +
+		Members: "to change etcd members, add or remove " + name + " servers. To remove a server, run kubectl delete node NAME. " +
 			"To add a server, set server: and token: in " + config,
 		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
-		Renew:     fmt.Sprintf("on one server after the other: systemctl stop %s && %s certificate rotate && systemctl start %[1]s", unit, word),
-		Recovery:  rancherRecovery(name, root, unit, config, joinPort),
+		Renew: fmt.Sprintf("run on one server at a time: systemctl stop %s && %s certificate rotate && systemctl start %[1]s",
+			unit, word),
+		Recovery: rancherRecovery(name, root, unit, config, joinPort),
 	}
 }
 
@@ -66,7 +67,7 @@ func k0s(root, _ string) *Installer {
 		WorkDir:    root,
 
 		Log: "journalctl -u k0scontroller",
-		Members: "members are added and removed with the controllers of k0s. To remove a controller, run k0s etcd leave " +
+		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave " +
 			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
 		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
 		Renew:     "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
@@ -79,7 +80,7 @@ func talos(_, _ string) *Installer {
 		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
 
 		Log:       "talosctl logs etcd",
-		Members:   "members are added and removed with the control-plane nodes of Talos: talosctl etcd members, talosctl reset",
+		Members:   "to change etcd members, add or remove Talos control-plane nodes: talosctl etcd members, talosctl reset",
 		Configure: "with Talos, set flags as cluster.etcd.extraArgs and so on in the machine configuration",
 		Renew:     "Talos renews the certificate: run talosctl reboot on one node at a time",
 	}
@@ -90,9 +91,9 @@ func openShift(_, _ string) *Installer {
 		Name: "OpenShift", Page: "docs/openshift.md", RunsEtcd: true, Mark: "/etc/kubernetes/static-pod-resources/etcd-certs", DataDir: "/var/lib/etcd",
 
 		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
-		Members:   "the etcd operator of OpenShift changes members when you replace a control-plane machine",
+		Members:   "OpenShift's etcd operator changes members when you replace a control-plane machine",
 		Configure: "OpenShift's operators set the flags: oc edit etcd/cluster",
-		Renew:     "the operators of OpenShift renew the certificate: oc get clusteroperators",
+		Renew:     "OpenShift's operators renew the certificate: oc get clusteroperators",
 	}
 }
 
@@ -103,8 +104,8 @@ func kubespray(_, _ string) *Installer {
 		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
 		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, Reissued: ssl + "/node-*.pem",
 
-		Members: "Kubespray writes the members (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd group of " +
-			"its inventory. Update that group too, and set etcd_member_name for each host",
+		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd " +
+			"group in its inventory. Update that group too, and set etcd_member_name for each host",
 		Configure: "with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
 			"kube_kubeadm_apiserver_extra_args and so on",
 		Renew: `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,

@@ -63,7 +63,7 @@ func Files(root string) (files, omitted []string, err error) {
 	host := os.DirFS(root)
 	p, err := staticpod.Read(host, staticpod.Find(host, "kube-apiserver"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, fail.WithHint(fmt.Errorf("this is not a control-plane host of kubeadm: %w", err),
+		return nil, nil, fail.WithHint(fmt.Errorf("this is not a kubeadm control-plane host: %w", err),
 			"list the files individually instead of using %s", Word)
 	}
 	if err != nil {
@@ -118,7 +118,7 @@ func existing(root string, names, named []string) ([]string, error) {
 		case !errors.Is(err, fs.ErrNotExist):
 			failed = append(failed, err)
 		case slices.Contains(named, name):
-			failed = append(failed, fmt.Errorf("kube-apiserver reads a file that is missing here: %w", err))
+			failed = append(failed, fmt.Errorf("kube-apiserver needs a file that is missing on this host: %w", err))
 		case noLink == nil:
 			failed = append(failed, fmt.Errorf("a kubeadm file is a symlink whose target is missing: %w", err))
 		}

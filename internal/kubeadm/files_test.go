@@ -102,7 +102,8 @@ func TestMissingFile(t *testing.T) {
 	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --encryption-provider-config=/srv/enc.yaml]}]}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, _, err := Files(root); err == nil || !strings.Contains(err.Error(), "reads a file that is missing here: stat "+root+"/srv/enc.yaml") {
+	if got, _, err := Files(root); err == nil || !strings.Contains(err.Error(),
+		"needs a file that is missing on this host: stat "+root+"/srv/enc.yaml") {
 		t.Errorf("%q, %v", got, err)
 	}
 	if err := os.WriteFile(root+manifest, []byte("spec: {containers: [{command: [kube-apiserver, --audit-webhook-config-file=/srv/hook.yaml]}]}"), 0o600); err != nil {
@@ -143,7 +144,7 @@ func TestLinkToNowhere(t *testing.T) {
 }
 
 func TestAnotherHost(t *testing.T) {
-	if got, _, err := Files(t.TempDir()); err == nil || !strings.Contains(err.Error(), "not a control-plane host of kubeadm") {
+	if got, _, err := Files(t.TempDir()); err == nil || !strings.Contains(err.Error(), "not a kubeadm control-plane host") {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -60,7 +60,7 @@ const (
 func CheckPath(path string) error {
 	opened := filepath.Join(filepath.Dir(path), prefix+strings.Repeat("0", digits), first)
 	if most := maxPath - (len(opened) - len(filepath.Dir(path))); len(path) > maxPath || len(opened) > maxPath {
-		return fail.WithHint(fail.Usagef("%s is too long for a socket", path),
+		return fail.WithHint(fail.Usagef("%s is too long for a socket path", path),
 			"use a directory of at most %d bytes and a short name, as in %s/run/etcdha/daemon.sock", most, UnixScheme)
 	}
 	return nil
@@ -135,5 +135,5 @@ func free(path string) error {
 			"stop the process that uses it, or choose another path")
 	}
 	_ = c.Close()
-	return fail.WithHint(fail.Usagef("another process already listens at %s", path), "stop that process, or choose another path")
+	return fail.WithHint(fail.Usagef("another process is already listening on %s", path), "stop that process, or choose another path")
 }

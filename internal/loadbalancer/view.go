@@ -135,5 +135,6 @@ const HealthRemedy = "configure the load balancer to check GET /readyz of each a
 
 // CertificateRemedy returns what to do if the certificate of an apiserver is not valid for the host of the load balancer.
 func CertificateRemedy(host string) string {
-	return "add " + host + " to apiServer.certSANs of kubeadm's configuration, remove apiserver.crt and apiserver.key, then: kubeadm init phase certs apiserver --config FILE"
+	return "add " + host + " to apiServer.certSANs in kubeadm's configuration; then remove apiserver.crt and apiserver.key, and run: " +
+		"kubeadm init phase certs apiserver --config FILE"
 }

@@ -40,10 +40,11 @@ func Check(dir string) error {
 			continue
 		}
 		if slices.Contains(inFstab, at) {
-			return fail.WithHint(fmt.Errorf("%s is in %s, and not mounted", at, fstab), "mount it; if its disk is lost, remove that line")
+			return fail.WithHint(fmt.Errorf("%s is listed in %s, but is not mounted", at, fstab),
+				"mount it; if its disk is lost, remove its fstab entry")
 		}
 		if file := unitFile(at); file != "" {
-			return fail.WithHint(fmt.Errorf("%s has the mount unit %s, and is not mounted", at, file),
+			return fail.WithHint(fmt.Errorf("%s has the mount unit %s, but is not mounted", at, file),
 				"start that unit; if its disk is lost, remove or mask the unit")
 		}
 	}

@@ -44,7 +44,7 @@ func settings(src File) (all []setting, err error) {
 		switch {
 		case line == "" || !utf8.ValidString(line):
 		case line[0] == '[' && !strings.HasSuffix(line, "]"):
-			err = cmp.Or(err, badUnit(src, first, errors.New("a section is not closed")))
+			err = cmp.Or(err, badUnit(src, first, errors.New("a section header has no closing bracket")))
 		case line[0] == '[':
 			section = line[1 : len(line)-1]
 		case ok && name != "" && section != "":

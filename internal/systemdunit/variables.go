@@ -45,7 +45,7 @@ func (s *Service) Variables() (v *Variables, err error) {
 	for _, set := range s.set["PassEnvironment"] {
 		for _, name := range strings.Fields(set.value) {
 			if _, ok := v.Assigned[name]; !ok {
-				v.doubts[name] = name + " comes from the environment of systemd"
+				v.doubts[name] = name + " is inherited from systemd's environment"
 			}
 		}
 	}

@@ -249,7 +249,7 @@ func (c *Cluster) checkReady(ctx context.Context, clients []*clientv3.Client) er
 
 // ErrHost is a problem of this host, not of the data: etcd cannot be run, the disk is
 // full, or a port is in use.
-var ErrHost = errors.New("a problem of this host")
+var ErrHost = errors.New("a problem on this host")
 
 type hostError struct{ error }
 

@@ -41,8 +41,10 @@ func TestAskRealMembers(t *testing.T) {
 		want  []string
 	}{
 		{"another CA's client certificate", []string{ca, "--etcd-certfile=" + strangeCert, "--etcd-keyfile=" + strangeKey},
-			[]string{one + ": the server refuses this client certificate", "hint: it must be signed by the CA that etcd trusts"}},
-		{"no client certificate", []string{ca}, []string{one + ": the server asks for a client certificate", "hint: give a client certificate and its key"}},
+			[]string{one + ": the server rejected this client certificate",
+				"hint: the certificate must be signed by the CA that etcd trusts"}},
+		{"no client certificate", []string{ca}, []string{one + ": the server requires a client certificate",
+			"hint: specify a client certificate and its key"}},
 		{"another CA", []string{"--etcd-cafile=" + strange.File, cert, key}, []string{one + ": the server's certificate is signed by a CA that is not trusted here"}},
 		{"a file that is not there", []string{ca + ".old", cert, key}, []string{one + ": read --etcd-cafile of the apiserver: ", "no such file"}},
 		{"no file is there", []string{ca + ".old", cert + ".old", key + ".old"}, []string{one + ": read --etcd-cafile of the apiserver: "}},

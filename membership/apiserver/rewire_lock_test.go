@@ -76,7 +76,7 @@ func TestTry(t *testing.T) {
 		"":                                 func(*node) {},
 		"10.0.0.5 is withdrawn":            func(n *node) { n.Withdrawn = five[4:] },
 		"no other apiserver is ready":      func(n *node) { n.DownOther = true },
-		"refuses this client":              func(n *node) { n.BadCert = five[3:] },
+		"rejected this client":             func(n *node) { n.BadCert = five[3:] },
 		"the lock was taken in cluster c7": func(n *node) { n.LockedIn = 0xc7 },
 		"has changed since it was read":    func(n *node) { n.rewrite(five[:4]) },
 	} {

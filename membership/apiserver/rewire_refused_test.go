@@ -21,7 +21,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 		otherKind bool
 	}{
 		"a new server refuses the certificate": {func(n *node, _ *Site) { n.BadCert = five[3:4] },
-			"the apiserver cannot use one of the new etcd servers: https://10.0.0.4:2379: the server refuses this client certificate",
+			"the apiserver cannot use one of the new etcd servers: https://10.0.0.4:2379: the server rejected this client certificate",
 			"", false},
 		"a new server is a learner": {func(n *node, _ *Site) { n.Learners = five[4:] },
 			"the apiserver cannot use one of the new etcd servers: https://10.0.0.5:2379 is a learner", "", false},

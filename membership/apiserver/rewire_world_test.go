@@ -165,7 +165,7 @@ func (n *node) Addresses() ([]string, error) { return []string{"192.0.2.10"}, ni
 func (n *node) Ask(_ context.Context, server string) (Server, error) {
 	switch id, ok := n.Clusters[server]; {
 	case slices.Contains(n.BadCert, server):
-		return Server{}, errors.New(server + ": the server refuses this client certificate")
+		return Server{}, errors.New(server + ": the server rejected this client certificate")
 	case !ok:
 		return Server{}, errors.New(server + ": connection refused")
 	default:

@@ -7,7 +7,7 @@ import (
 )
 
 func TestPlanComparesVersions(t *testing.T) {
-	const refusal = "etcd 3.6.5 cannot start with data of etcd 3.7"
+	const refusal = "etcd 3.6.5 cannot start with data from etcd 3.7"
 	for name, c := range map[string]struct {
 		hosts, servers, storage string
 		goesBack                bool

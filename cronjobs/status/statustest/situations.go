@@ -124,7 +124,7 @@ var Situations = []Situation{
 		c.Troubles = append([]status.Trouble{{Time: Now.Add(-11 * time.Minute), What: "emergency",
 			Err: "m1 reports no leader for 60 s: its state was saved", Hint: "bring members back until a majority runs"}}, c.Troubles...)
 	}},
-	{"cut off", status.Danger, "m1 has had no leader for 12 minutes, and its data are not saved yet", func(c *status.Cluster) {
+	{"cut off", status.Danger, "m1 has had no leader for 12 minutes, and its data has not been backed up yet", func(c *status.Cluster) {
 		c.Emergency = &status.Emergency{Member: "m1", Since: Now.Add(-12 * time.Minute)}
 	}},
 	{"two clusters", status.Danger, "https://10.0.0.13:2379 is of another cluster", func(c *status.Cluster) {
@@ -136,7 +136,7 @@ var Situations = []Situation{
 		c.Members, c.Margin, c.Revision = Members(1), 0, 812
 		c.Lost = &status.Lost{Members: "m1", Revision: 812, Backup: newest.ID, Store: "s3", Had: newest.Revision}
 	}},
-	{"suspicious", status.Warning, "the newest backup in s3 is suspicious and not used", func(c *status.Cluster) {
+	{"suspicious", status.Warning, "the newest backup in s3 is suspicious and is skipped", func(c *status.Cluster) {
 		eachStore(c, func(s *status.Store) {
 			s.Backups[len(s.Backups)-1].Suspicious = "has 74 keys and revision 900,000; 20260731T130000Z-r899000-9f3a had 31,204 and revision 899,000"
 		})
@@ -150,7 +150,10 @@ var Situations = []Situation{
 		eachStore(c, func(s *status.Store) { s.Read = c.Observed })
 	}},
 	{"store stale", status.Warning, "the store s3 was last read 20 minutes ago", func(c *status.Cluster) { c.Stores[0].Read = Now.Add(-20 * time.Minute) }},
-	{"store never read", status.Danger, "the store local was not read yet", func(c *status.Cluster) { c.Stores[1].Read, c.Stores[1].Backups = time.Time{}, nil }},
+	{"store never read", status.Danger, "store local has not been read yet", func(c *status.Cluster) {
+		c.Stores[1].Read,
+			c.Stores[1].Backups = time.Time{}, nil
+	}},
 	{"store new", status.Safe, "can restore to 21 minutes ago", func(c *status.Cluster) { c.Stores[1].Backups, c.Since = nil, Now.Add(-30*time.Minute) }},
 	{"nothing taken yet", status.Warning, "there is no backup yet", func(c *status.Cluster) {
 		c.Since, c.Job(jobname.Snapshot).Last = Now.Add(-30*time.Minute), nil
@@ -170,10 +173,10 @@ var Situations = []Situation{
 		c.Job(jobname.VerifySample).Last.Finished = Now.Add(-2 * time.Hour)
 		failed(c.Job(jobname.VerifySample), status.KindVerification, "m2 is damaged", "")
 	}},
-	{"foreign snapshots stopped", status.Danger, "the snapshots have stopped", func(c *status.Cluster) {
+	{"foreign snapshots stopped", status.Danger, "the other backup tool has stopped taking snapshots", func(c *status.Cluster) {
 		j := c.Job(jobname.VerifySample)
 		j.Name, j.Last.Job = jobname.VerifyForeign, jobname.VerifyForeign
-		failed(j, status.KindVerification, "the snapshots have stopped", "")
+		failed(j, status.KindVerification, "the other backup tool has stopped taking snapshots", "")
 	}},
 	{"verification interrupted", status.Warning, "verify failed", func(c *status.Cluster) {
 		failed(c.Job(jobname.Verify), "deadline", "the deadline of 24h has passed", "")
@@ -182,7 +185,8 @@ var Situations = []Situation{
 	{"tampering", status.Danger, "in the store s3, 2 locked backups were deleted", func(c *status.Cluster) {
 		c.Stores[0].Tampering = status.Tampering{Searched: true, Backups: 2, What: "2 locked backups were deleted"}
 	}},
-	{"credentials expire", status.Warning, "the credentials of the store s3 expire in 5 days", func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
+	{"credentials expire", status.Warning, "the credentials for store s3 expire in 5 days",
+		func(c *status.Cluster) { c.Stores[0].Expires = Now.Add(5 * day) }},
 	{"store behind", status.Danger, "the newest backups are not in the store local", func(c *status.Cluster) { c.Stores[1].Backups = c.Stores[1].Backups[:20] }},
 	{"unread entry", status.Warning, "1 entry in the store s3 cannot be read", func(c *status.Cluster) { c.Stores[0].Unread = 1 }},
 	{"all stores down", status.Danger, "no store can be read", func(c *status.Cluster) {
@@ -194,16 +198,16 @@ var Situations = []Situation{
 	{"certificate near", status.Warning, `the certificate "server of m1" expires in 20 days`, func(c *status.Cluster) { c.Certificates[1].Expires = Now.Add(20 * day) }},
 	{"certificate nearer", status.Danger, `the certificate "client" expires in 3 days`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(3 * day) }},
 	{"certificate expired", status.Danger, `the certificate "client" has expired 5 hours ago`, func(c *status.Cluster) { c.Certificates[0].Expires = Now.Add(-5 * time.Hour) }},
-	{"near quota", status.Warning, "the db of m3 uses 85 % of its quota",
+	{"near quota", status.Warning, "the db on m3 uses 85 % of its quota",
 		func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 85 / 100 }},
-	{"at quota", status.Danger, "the db of m3 uses 97 % of its quota",
+	{"at quota", status.Danger, "the db on m3 uses 97 % of its quota",
 		func(c *status.Cluster) { c.Members[2].DBSize = c.Members[2].Quota * 97 / 100 }},
 	{"alarm", status.Danger, "there is an alarm: NOSPACE on m1", func(c *status.Cluster) { c.Alarms = []string{"NOSPACE on m1"} }},
 	{"job failing", status.Warning, "prune failed 10 hours ago: list s3: access denied", func(c *status.Cluster) {
 		failed(c.Job(jobname.Prune), "store", "list s3: access denied", "the key needs s3:ListBucket")
 	}},
 	{"audit failed", status.Warning, "audit failed 7 hours ago: kubelet on worker-2 uses https://10.0.0.11:6443", auditFailed},
-	{"nobody active", status.Danger, "no instance runs the jobs", func(c *status.Cluster) {
+	{"nobody active", status.Danger, "no daemon is running this cluster's jobs", func(c *status.Cluster) {
 		c.Active, c.Here, c.Inactive = "", false, Now.Add(-3*time.Minute)
 	}},
 	{"handover", status.Safe, "can restore to 21 minutes ago", func(c *status.Cluster) {
@@ -215,22 +219,24 @@ var Situations = []Situation{
 		captured(c)
 		standby(c)
 	}},
-	{"capture behind", status.Warning, "the capture in the store s3 is 9 minutes behind: store revisions", func(c *status.Cluster) {
+	{"capture behind", status.Warning, "the change log in store s3 is 9 minutes behind: store revisions", func(c *status.Cluster) {
 		captured(c)
 		capturedUntil(c, Now.Add(-9*time.Minute))
 		c.Captures[0].Err = "store revisions 48212007 to 48212031: 503 Slow Down"
 	}},
-	{"capture of another behind", status.Warning, "the capture in the store s3 is 5 minutes behind", func(c *status.Cluster) {
+	{"capture of another behind", status.Warning, "the change log in store s3 is 5 minutes behind", func(c *status.Cluster) {
 		captured(c)
 		capturedUntil(c, Now.Add(-9*time.Minute))
 		standby(c)
 	}},
-	{"capture refused", status.Warning, "changes are not captured in the store s3: s3://backups/etcd locks its objects", func(c *status.Cluster) {
-		captured(c)
-		c.Stores[0].Log.Period, c.Stores[0].History = status.Period{}, History(c.Stores[0].Backups)
-		c.Captures[0] = status.Capture{Store: "s3", Refused: true, Hint: "capture to a second store without a lock, which gets the backups as well",
-			Err: "s3://backups/etcd locks its objects without keeping versions, so that segments could not be merged"}
-	}},
+	{"capture refused", status.Warning, "changes are not captured in store s3: s3://backups/etcd locks its objects",
+		func(c *status.Cluster) {
+			captured(c)
+			c.Stores[0].Log.Period, c.Stores[0].History = status.Period{}, History(c.Stores[0].Backups)
+			c.Captures[0] = status.Capture{Store: "s3", Refused: true,
+				Hint: "capture to a second store without a lock, which gets the backups as well",
+				Err:  "s3://backups/etcd locks its objects without keeping versions, so that segments could not be merged"}
+		}},
 	{"capture with a hole", status.Safe, "can restore to 1 second ago", captureWithAHole},
 	{"changes damaged", status.Warning, "changes in the store s3 are damaged", func(c *status.Cluster) {
 		captureWithAHole(c)

@@ -49,11 +49,11 @@ func TestRefusedUnits(t *testing.T) {
 		"variable of the manager": {
 			files: map[string]string{unitPath: serviceWith("PassEnvironment=A ETCD", "ExecStart=/usr/bin/kube-apiserver --etcd-servers=${ETCD}")},
 
-			reason: "ETCD comes from the environment of systemd",
+			reason: "ETCD is inherited from systemd's environment",
 		},
 		"flags from the manager": {
 			files:  map[string]string{unitPath: serviceWith("PassEnvironment=OPTS", "ExecStart=/usr/bin/kube-apiserver $OPTS")},
-			reason: "--etcd-servers was not found: OPTS comes from the environment of systemd",
+			reason: "--etcd-servers was not found: OPTS is inherited from systemd's environment",
 		},
 		"environment file that is not there": {
 			files:  map[string]string{unitPath: serviceWith("EnvironmentFile=/run/flags", "ExecStart=/usr/bin/kube-apiserver $OPTS")},
@@ -90,7 +90,7 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"section that is open": {
 			files:  map[string]string{unitPath: "[Service\nExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers + "\n"},
-			reason: "kube-apiserver.service:1: is not a valid unit: a section is not closed",
+			reason: "kube-apiserver.service:1: is not a valid unit: a section header has no closing bracket",
 		},
 		"prefix of a later systemd": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=|/usr/bin/kube-apiserver --etcd-servers=" + twoServers)},

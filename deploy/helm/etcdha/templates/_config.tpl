@@ -107,7 +107,7 @@ Of (list path value): refuses secrets in plain text, because the configuration b
 {{- else if kindIs "slice" $value -}}
 {{- range $value -}}{{- include "etcdha.checkLiterals" (list $path .) -}}{{- end -}}
 {{- else if and $value (not (contains "${" (toString $value))) (regexMatch (include "etcdha.secretKeys" .) $path) -}}
-{{- fail (printf "%s is a secret in plain text, and the configuration becomes a ConfigMap; write ${NAME}, or name a file: secrets/NAME/KEY is key KEY of the Secret NAME"
+{{- fail (printf "%s is a secret in plain text, and the configuration becomes a ConfigMap; use a variable, ${NAME}, or a file path: secrets/NAME/KEY refers to key KEY in Secret NAME"
       (trimPrefix "." $path)) -}}
 {{- end -}}
 {{- end -}}

@@ -55,7 +55,7 @@ namespace: {{ $root.Release.Namespace | toYaml }}
 {{/* The repository may have its own tag or digest. */}}
 {{- define "etcdha.image" -}}
 {{- with .Values.image -}}
-{{- $repository := required "image.repository: the image of etcdha is missing" .repository -}}
+{{- $repository := required "image.repository: no etcdha image was specified" .repository -}}
 {{- if kindIs "float64" .tag -}}{{- fail "image.tag is a number, which loses digits such as the 0 of 1.10; put it in quotes" -}}{{- end -}}
 {{- $own := regexFind "[:@][^/]*$" $repository -}}
 {{- if or (and .digest (contains "@" $own)) (and .tag $own (not .digest) (ne $own (printf ":%v" .tag))) -}}
