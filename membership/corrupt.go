@@ -83,7 +83,7 @@ func (o *Observation) doubt(s Step) *Hazard {
 		return nil
 	}
 	return &Hazard{Step: s, Member: s.ID,
-		Text:   "cannot identify the correct data: a CORRUPT alarm is on, and no majority of the voters is known to have the same data",
+		Text:   "cannot identify the correct data: a CORRUPT alarm is active, and etcdha found no majority of voters with the same data",
 		Remedy: o.dataRemedy()}
 }
 
@@ -94,7 +94,7 @@ func (o *Observation) doubtLeader(s Step) *Hazard {
 		return nil
 	}
 	h := &Hazard{Step: s, Member: leader.ID,
-		Text: fmt.Sprintf("a CORRUPT alarm is on, and the data of the leader %s could not be checked: a new member might copy corrupt "+
+		Text: fmt.Sprintf("a CORRUPT alarm is active, and the data on leader %s could not be checked: a new member might copy corrupt "+
 			"data", leader.Label()),
 		Remedy: o.dataRemedy()}
 	if right := o.find(o.sound); right != nil {
@@ -115,7 +115,7 @@ func (o *Observation) corruptFinding(a Alarm) Finding {
 	case o.verdict == nil:
 		f.Text = "members have different data, and must be compared to find the corrupt ones: " + effect + ", which may return wrong data"
 	case len(o.verdict.right) == 0:
-		f.Text = "members have different data, and no majority is known to agree: " + effect + ", which may return wrong data"
+		f.Text = "members have different data, and etcdha found no majority that agrees: " + effect + ", which may return wrong data"
 	case len(wrong) == 0:
 		f.Text = fmt.Sprintf("etcd reported corruption. The voters that were compared agree, but %s could not be compared: %s",
 			labels(unknown, ", "), effect)

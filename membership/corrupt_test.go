@@ -46,10 +46,10 @@ func TestCorruptMembers(t *testing.T) {
 			"start m5, and check again. If you know that its data is corrupt: etcdha member remove m2; " +
 				"etcdha member replace m5 NEW --peer-urls=URL; then etcdha alarm disarm"},
 		{"two that differ", "m1 leader\nm2 corrupt", "2 voters, 2 healthy, quorum 2: can lose none",
-			"members have different data, and no majority is known to agree: *",
+			"members have different data, and etcdha found no majority that agrees: *",
 			"compare the members with an older backup: *"},
 		{"two that differ, and one that could decide", "m1 leader\nm2 corrupt\nm3 stopped", "3 voters, 2 healthy, quorum 2: can lose none",
-			"members have different data, and no majority *",
+			"members have different data, and etcdha found no majority *",
 			"start m3 (its data may break the tie), then compare again: etcdha member status --hash; compare the members *"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -190,13 +190,13 @@ func TestStepsUnderACorruptAlarm(t *testing.T) {
 		{"the wrong leader is replaced", "m1\nm2 leader differs\nm3 blamed", membership.Replace("m2", "m4", []string{url(4)}), "", "m1 m3 m4"},
 		{"whom the alarm names is not removed", "m1\nm2 leader differs\nm3 blamed", membership.Remove("m3"), "remove m3: ", "m1 m2 m3"},
 		{"two that differ: nobody is removed", "m1 leader\nm2 corrupt", membership.Remove("m2"),
-			"remove m2: cannot identify the correct data: a CORRUPT alarm is on, and no majority", "m1 m2"},
+			"remove m2: cannot identify the correct data: a CORRUPT alarm is active, and etcdha found no majority", "m1 m2"},
 		{"also where another one is down", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m2"),
-			"remove m2: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2 m3"},
+			"remove m2: cannot identify the correct data: a CORRUPT alarm is active", "m1 m2 m3"},
 		{"nor is who could decide", "m1 leader\nm2 corrupt\nm3 stopped", membership.Remove("m3"),
-			"remove m3: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2 m3"},
+			"remove m3: cannot identify the correct data: a CORRUPT alarm is active", "m1 m2 m3"},
 		{"nor is anybody filled with what may be wrong", "m1 leader\nm2 corrupt", membership.Add("m4", []string{url(4)}, true),
-			"add m4: cannot identify the correct data: a CORRUPT alarm is on", "m1 m2"},
+			"add m4: cannot identify the correct data: a CORRUPT alarm is active", "m1 m2"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)

@@ -95,7 +95,7 @@ func (d *defrag) all(ctx context.Context) error {
 			return err
 		}
 		if d.lock == nil {
-			d.warn("an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster")
+			d.warn("an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster")
 		}
 		if o, err = d.observe(ctx); err != nil { // under the lock, so that nobody else changes it from here on
 			return err
@@ -153,7 +153,7 @@ func (d *defrag) next(o *Observation) *Member {
 		case len(d.options.Members) > 0 && !slices.Contains(d.options.Members, m.ID):
 		case m.Status != nil && m.Status.FreesLittle(d.options.Free):
 		case !o.able(m.ID):
-			d.warn(fmt.Sprintf("%s is not defragmented: it is not healthy (%s)", m.Label(), o.Health(m)))
+			d.warn(fmt.Sprintf("%s was not defragmented: it is not healthy (%s)", m.Label(), o.Health(m)))
 		case next == nil || next.ID == o.Leader:
 			next = m
 		}

@@ -114,7 +114,7 @@ func TestDefrag(t *testing.T) {
 			"m4 is a learner, and etcd cannot defragment learners, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
 		{"a full db needs no lock", "m1 leader nospace\nm2\nm3",
-			"an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> " +
+			"an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> " +
 				"18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m2, defragment m1", ""},
 		{"somebody is down", "m1 leader\nm2\nm3\nm4\nm5 stopped", "", "",
@@ -122,9 +122,11 @@ func TestDefrag(t *testing.T) {
 		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "",
 			"defragment: m1 is not healthy, so it is not safe to take m3 out of service"},
 		{"one of three is down, and the db is full", "m1 leader nospace\nm2\nm3 stopped",
-			"m3 is not defragmented: it is not healthy (down), without m2 there is no quorum: etcd is unavailable while it is rewritten. " +
+			"m3 was not defragmented: it is not healthy (down), without m2 there is no quorum: etcd is unavailable while it is " +
+				"rewritten. " +
 				"The full db already blocks writes, " +
-				"an alarm is on, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> 18 " +
+				"an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> " +
+				"18 " +
 				"MiB, " +
 				"without m1 there is no quorum: etcd is unavailable while it is rewritten. The full db already blocks writes, m1 led, " +
 				"m1 24 -> 18 MiB",

@@ -39,7 +39,7 @@ func request(ctx context.Context, conn *grpc.ClientConn, step Step) (err error) 
 	case quorum.MoveLeader:
 		_, err = pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: id})
 	default:
-		err = fmt.Errorf("%s does not change the members", step.Kind)
+		err = fmt.Errorf("step %s is not a membership change", step.Kind)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func (c *EtcdClient) explain(ctx context.Context, endpoint string, err error, ro
 		}
 	}
 	if errors.Is(said, rpctypes.ErrPermissionDenied) && role != "" {
-		return fail.WithHint(fmt.Errorf("%s: the user may not do this", endpoint), "%s", role)
+		return fail.WithHint(fmt.Errorf("%s: permission denied for this etcd user", endpoint), "%s", role)
 	}
 	return c.config.Diagnose(ctx, endpoint, err)
 }

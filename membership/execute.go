@@ -151,7 +151,7 @@ func (r *run) prepare(ctx context.Context, plan []Planned) error {
 		return nil
 	}
 	if err := r.Backup(ctx); err != nil {
-		return fmt.Errorf("take a backup before the first step: %w", err)
+		return fmt.Errorf("cannot take a backup before the first step: %w", err)
 	}
 	return nil
 }
@@ -276,7 +276,8 @@ func (r *run) annotate(plan []Planned) {
 			p.Warnings = append(p.Warnings, r.notes...)
 		}
 		if r.PromotesOnOldEtcd && p.Step.Kind == quorum.Promote && r.last.has((*Member).forgetsPromotions) {
-			p.Warnings = append(p.Warnings, "this etcd can forget a promotion: upgrade to "+ReleaseBefore36+" or later before 3.6")
+			p.Warnings = append(p.Warnings,
+				"this etcd version can forget a promotion: upgrade to "+ReleaseBefore36+" or later before upgrading to 3.6")
 		}
 		if err := p.Refused(); err != nil && r.ForceUnsafe != "" {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("UNSAFE, and forced (%s): %v", r.ForceUnsafe, err))

@@ -38,7 +38,7 @@ type StillUsed struct {
 }
 
 func (e *StillUsed) Error() string {
-	return fmt.Sprintf("%s may still be used by the kube-apiservers of %s", strings.Join(e.Members, ", "), strings.Join(e.Hosts, ", "))
+	return fmt.Sprintf("%s may still be used by kube-apiserver on %s", strings.Join(e.Members, ", "), strings.Join(e.Hosts, ", "))
 }
 
 // hint returns what to do if that lasts. The members are withdrawn only while the command runs, so it has to run
@@ -157,7 +157,7 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 	}
 	r.Reporter.Waiting(s, strings.Join(append([]string{used.Error()}, used.Type...), "\n"))
 	if err := r.Sleep(ctx, pause); err != nil {
-		return fmt.Errorf("%s: wait until no kube-apiserver uses it: %w", s, err)
+		return fmt.Errorf("%s: interrupted while waiting for kube-apiservers to stop using the member: %w", s, err)
 	}
 	return nil
 }
@@ -167,10 +167,11 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 // that does not serve them.
 func (r *run) goUntold(s Step) (bool, error) {
 	if r.last.able(s.ID) {
-		return false, fail.WithHint(fail.Unsafef("%s: an alarm is on, so the kube-apiservers that use this member cannot be notified", s),
-			"clear the alarm first: etcdha alarm list shows it")
+		return false,
+			fail.WithHint(fail.Unsafef("%s: an alarm is active, so the kube-apiservers that use this member cannot be notified", s),
+				"clear the alarm first. To see it, run etcdha alarm list")
 	}
-	r.departure.warning = "an alarm is on, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy"
+	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy"
 	return true, nil
 }
 

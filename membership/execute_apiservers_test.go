@@ -98,8 +98,8 @@ func TestApiserversFirst(t *testing.T) {
 	}
 	op.reads(t, `
 		plan: remove m3
-		waiting to remove m3: m3 may still be used by the kube-apiservers of cp-1, cp-2
-		waiting to remove m3: m3 may still be used by the kube-apiservers of cp-2
+		waiting to remove m3: m3 may still be used by kube-apiserver on cp-1, cp-2
+		waiting to remove m3: m3 may still be used by kube-apiserver on cp-2
 		doing remove m3
 		warning: 2 voters can lose none, no more than 1 voter can
 		done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
@@ -178,7 +178,7 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	_, err := op.Run(t.Context(), membership.Remove("m3"))
 	used, is := errors.AsType[*membership.StillUsed](err)
 	if !is || !slices.Equal(used.Hosts, []string{"192.0.2.22"}) || errors.Is(err, fail.ErrUnsafe) ||
-		err.Error() != "remove m3: after 1m0s, m3 may still be used by the kube-apiservers of 192.0.2.22" {
+		err.Error() != "remove m3: after 1m0s, m3 may still be used by kube-apiserver on 192.0.2.22" {
 		t.Errorf("error %v", err)
 	}
 	if hint := fail.Hint(err); hint != "repeat the command, and while it waits, run:\netcdha apiserver rewire --from-members  # on 192.0.2.22" {
@@ -191,9 +191,9 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	op.story = strings.Split(strings.Join(op.story, "\n"), "\n")
 	op.reads(t, `
 		plan: remove m3
-		waiting to remove m3: m3 may still be used by the kube-apiservers of 192.0.2.22, cp-1
+		waiting to remove m3: m3 may still be used by kube-apiserver on 192.0.2.22, cp-1
 		etcdha apiserver rewire --from-members  # on 192.0.2.22
-		waiting to remove m3: m3 may still be used by the kube-apiservers of 192.0.2.22
+		waiting to remove m3: m3 may still be used by kube-apiserver on 192.0.2.22
 		etcdha apiserver rewire --from-members  # on 192.0.2.22`)
 	h.reads(t, "withdraw m3", "readmit m3")
 	clusterIs(t, c, "m1 voter leader, m2 voter, m3 voter")
@@ -217,9 +217,9 @@ func TestLeaderChangesWhileApiserversFollow(t *testing.T) {
 	}
 	op.reads(t, `
 		plan: remove m5, move-leader m1, remove m4
-		waiting to remove m5: m4, m5 may still be used by the kube-apiservers of cp-1
+		waiting to remove m5: m4, m5 may still be used by kube-apiserver on cp-1
 		plan: remove m4, remove m5
-		waiting to remove m4: m4, m5 may still be used by the kube-apiservers of cp-1`)
+		waiting to remove m4: m4, m5 may still be used by kube-apiserver on cp-1`)
 }
 
 // An interrupted wait leaves no mark.

@@ -34,7 +34,7 @@ func TestApiserversUnderAlarm(t *testing.T) {
 			plan: remove m3
 			doing remove m3
 			warning: 2 voters can lose none, no more than 1 voter can
-			warning: an alarm is on, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy
+			warning: an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy
 			done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 		if len(h.log) == 0 || h.log[len(h.log)-1][:7] != "readmit" {
 			t.Errorf("%s: the mark stays: %q", name, h.log)
@@ -85,7 +85,8 @@ func TestLeaderMovesAfterConfirmation(t *testing.T) {
 	op := newOperator(c, c)
 	op.Apiservers, op.Wait = h, time.Minute
 	_, err := op.Run(t.Context(), membership.Remove("m1"))
-	if _, is := errors.AsType[*membership.StillUsed](err); !is || err.Error() != "remove m1: after 1m0s, m1 may still be used by the kube-apiservers of cp-1" {
+	if _, is := errors.AsType[*membership.StillUsed](err); !is || err.Error() != "remove m1: after 1m0s, m1 may still be used by "+
+		"kube-apiserver on cp-1" {
 		t.Errorf("error %v", err)
 	}
 	h.reads(t, "withdraw m1", "readmit m1")

@@ -200,7 +200,8 @@ func TestALostLockIsTakenAnewBeforeAnythingIsDone(t *testing.T) {
 func TestNoLockForAnAlarmThatIsNotSeen(t *testing.T) {
 	c := membershiptest.New(t, threeVoters)
 	_, err := newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.Remove("m3"))
-	if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first: etcdha alarm list shows it" || len(c.Changes()) > 0 {
+	if !errors.Is(err,
+		fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first. To see it, run etcdha alarm list" || len(c.Changes()) > 0 {
 		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
 	}
 	_, err = newOperator(c, &fickle{Operator: c.NewOperator()}).Run(t.Context(), membership.MoveLeader("m3"))

@@ -50,7 +50,7 @@ func (r *run) compare(ctx context.Context, o *Observation) (bool, error) {
 	if o.verdict = r.verdict; r.verdict.covers(o) {
 		return false, nil
 	}
-	r.waiting("a CORRUPT alarm is on: comparing the data of all members")
+	r.waiting("a CORRUPT alarm is active: comparing the data of all members")
 	if _, err := AgreeHash(ctx, r.Client, o); ctx.Err() != nil {
 		return true, err
 	} // after another error, it remains unknown which data are right

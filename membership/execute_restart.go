@@ -52,7 +52,7 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 	plan[0].Refusal, plan[0].Hazard = nil, &Hazard{
 		Step: plan[0].Step, Member: s.ID,
 		Text: fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
-		Remedy: fmt.Sprintf("restart the etcd of %s with %s, and check that it is healthy: etcdha member status; then repeat this "+
+		Remedy: fmt.Sprintf("restart etcd on %s with %s. Check that it is healthy: etcdha member status; then repeat this "+
 			"command to continue",
 			s.Name, peerFlags(s.PeerURLs)),
 	}

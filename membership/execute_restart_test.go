@@ -35,7 +35,8 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 			": "+name+" has new peer URLs, but does not appear to have restarted") {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
-		if hint := fail.Hint(err); !strings.HasPrefix(hint, "restart the etcd of "+name+" with --listen-peer-urls") || !strings.Contains(hint, "then repeat this command") {
+		if hint := fail.Hint(err); !strings.HasPrefix(hint,
+			"restart etcd on "+name+" with --listen-peer-urls") || !strings.Contains(hint, "then repeat this command") {
 			t.Errorf("hint %q", hint)
 		}
 		c.Start(name)

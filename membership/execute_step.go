@@ -76,7 +76,7 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 		}
 		r.Reporter.Waiting(s, "the change is not visible yet")
 		if err := r.Sleep(ctx, pause); err != nil {
-			return nil, false, fmt.Errorf("wait for the effect of %s: %w", s, err)
+			return nil, false, fmt.Errorf("interrupted while waiting for step %q to take effect: %w", s, err)
 		}
 	}
 }

@@ -180,7 +180,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),
-			"remove m3: an alarm is on, so the cluster lock cannot be taken", "clear the alarm first: etcdha alarm list shows it",
+			"remove m3: an alarm is on, so the cluster lock cannot be taken", "clear the alarm first. To see it, run etcdha alarm list",
 		},
 		{"m1 leader", membership.Remove("m1"), "remove m1: it is the only voter", ""},
 		{

@@ -28,7 +28,7 @@ func TestTheServerSoonSeesEnoughMembers(t *testing.T) {
 		plan: remove m3
 		doing remove m3
 		warning: 2 voters can lose none, no more than 1 voter can
-		waiting to remove m3: https://192.0.2.1:2379: the server does not see enough healthy members yet
+		waiting to remove m3: https://192.0.2.1:2379: etcd does not see enough healthy members yet
 		done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 	if took := c.Now().Sub(began); took < 5*time.Second || took > 7*time.Second {
 		t.Errorf("it took %s", took)
@@ -124,7 +124,9 @@ func TestNothingIsDoneWithoutApprovalOrBackup(t *testing.T) {
 	no := errors.New("no")
 	for name, set := range map[string]func(*membership.Executor){
 		"no": func(e *membership.Executor) { e.Approve = func([]membership.Planned) error { return no } },
-		"take a backup before the first step: no": func(e *membership.Executor) { e.Backup = func(context.Context) error { return no } },
+		"cannot take a backup before the first step: no": func(e *membership.Executor) {
+			e.Backup = func(context.Context) error { return no }
+		},
 	} {
 		c := membershiptest.New(t, threeVoters)
 		op := newOperator(c, c)

@@ -134,7 +134,7 @@ func TestAnAlarmStopsTheStepThatNeedsALock(t *testing.T) {
 		want := []string{"remove m3", "add m4", "promote m4", "add m5", "promote m5"}
 		if disarmed {
 			want = append(want, "remove m2")
-		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first: etcdha alarm list shows it" {
+		} else if !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) != "clear the alarm first. To see it, run etcdha alarm list" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 		if !slices.Equal(c.Changes(), want) || disarmed && err != nil {

@@ -72,11 +72,11 @@ func findQuorum(o *Observation) []Finding {
 		return nil
 	case count.Tolerates() < 0:
 		return []Finding{{Severity: Warning, Code: "quorum-not-seen",
-			Text: fmt.Sprintf("there is quorum, but only %d of %d voters look healthy from this host (quorum is %d)", count.Able,
+			Text: fmt.Sprintf("the cluster has quorum, but only %d of %d voters look healthy from this host (quorum is %d)", count.Able,
 				count.Voters, count.Quorum()),
-			Remedy: "wait until they have caught up, or run " + installer.AskElsewhere}}
+			Remedy: "wait until the other voters have caught up, or run " + installer.AskElsewhere}}
 	case count.Voters == 1:
-		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
+		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: "etcd has only one voter. If it fails, the cluster stops",
 			Remedy: hadOthers + o.oneMore(count), ByChoice: true}}
 	case count.Tolerates() == 0:
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.atLimit(count), Remedy: o.oneMore(count)}}
@@ -142,7 +142,7 @@ func quorumLost(o *Observation) []Finding {
 	})
 	f := Finding{Severity: Critical, Code: "quorum-lost"}
 	if len(left) == 0 {
-		f.Text = "quorum is lost and no member answers"
+		f.Text = "quorum is lost and no member is responding"
 		f.Remedy = installer.QuorumHint(installer.Recover)
 		return []Finding{f}
 	}
@@ -151,12 +151,12 @@ func quorumLost(o *Observation) []Finding {
 		words = append(words, fmt.Sprintf("%s (term %d, index %d)", m.Label(), m.Status.RaftTerm, m.Status.RaftIndex))
 	}
 	f.Member = left[0].Label()
-	f.Text = fmt.Sprintf("quorum is lost: too few of %d voters reach each other. You can recover from these members, newest first: %s. "+
-		"They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
+	f.Text = fmt.Sprintf("quorum is lost: too few of the %d voters can reach each other. You can recover from these members, newest "+
+		"first: %s. They may lack writes that reached only the other members", voters, strings.Join(words, ", "))
 	f.Remedy = "1. back up the surviving members, newest first: etcdha snapshot save FILE --emergency " +
 		"--endpoints=" + left[0].Endpoint + "\n" +
 		"2. " + installer.QuorumHint(installer.Recover) + "\n" +
-		"docs/restore.md has the steps without ssh"
+		"docs/restore.md explains how to restore without ssh"
 	return []Finding{f}
 }
 

@@ -42,16 +42,16 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 	f := Finding{Severity: Critical, Code: "alarm-" + strings.ToLower(string(a.Type)), Member: label}
 	switch {
 	case o.Outlived(a):
-		f.Text = fmt.Sprintf("the %s alarm of %s, a removed member, still blocks writes", a.Type, label)
+		f.Text = fmt.Sprintf("the %s alarm raised by removed member %s is still blocking writes", a.Type, label)
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace && o.hasSpace(a):
 		s := o.Member(a.MemberID).Status
-		f.Text = fmt.Sprintf("the db of %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is "+
+		f.Text = fmt.Sprintf("the db on %s is below its quota again (%s of %s), but the cluster accepts no writes until the alarm is "+
 			"disarmed",
 			label, humanize.IBytes(uint64(s.DBSize)), humanize.IBytes(uint64(s.DBSizeQuota)))
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:
-		f.Text = fmt.Sprintf("the db of %s has reached its quota: the cluster accepts no writes", label)
+		f.Text = fmt.Sprintf("the db on %s has reached its quota: the cluster accepts no writes", label)
 		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\ninstead of compacting and defragmenting, you can raise " +
 			"--quota-backend-bytes"
 	default:

@@ -92,9 +92,9 @@ func (o *Observation) Summary() string {
 	voters += fmt.Sprintf(", quorum %d: ", count.Quorum())
 	switch {
 	case o.HasQuorum && o.Leader != 0:
-		return voters + "there is quorum, but too few members look healthy from this host"
+		return voters + "the cluster has quorum, but too few members look healthy from this host"
 	case o.HasQuorum:
-		return voters + "there is quorum, but the leader is unreachable from this host"
+		return voters + "the cluster has quorum, but the leader is unreachable from this host"
 	case missing > 1:
 		return voters + fmt.Sprintf("quorum is lost, %d more have to come back", missing)
 	case missing == 1:

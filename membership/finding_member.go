@@ -51,7 +51,7 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 	case WrongMember:
 		other, _ := errors.AsType[*OtherMemberError](m.Err)
 		return Finding{Severity: Warning, Code: "wrong-member",
-			Text:   fmt.Sprintf("%s cannot be reached: its client URL %s leads to %s", m.Label(), other.Endpoint, o.labelOf(other)),
+			Text:   fmt.Sprintf("%s cannot be reached: its client URL %s points to %s", m.Label(), other.Endpoint, o.labelOf(other)),
 			Remedy: "pass the member's own address as an endpoint, or run " + installer.AskElsewhere}, true
 	case LeaderUnreachable:
 		return Finding{Severity: Warning, Code: "leader-unreachable",
@@ -61,11 +61,11 @@ func health(o *Observation, m *Member) (f Finding, ok bool) {
 		return down(o, m), true
 	case CutOff:
 		return Finding{Severity: Warning, Code: "member-cut-off",
-			Text:   fmt.Sprintf("%s answers, but cannot reach the leader: it does not count for quorum", m.Label()),
+			Text:   fmt.Sprintf("%s is responding, but cannot reach the leader: it does not count toward quorum", m.Label()),
 			Remedy: installer.CheckPeers + "; " + readLog}, true
 	case Behind:
 		return Finding{Severity: Warning, Code: "member-behind",
-			Text:   fmt.Sprintf("%s is behind by %d entries of the raft log", m.Label(), o.Lag(m)),
+			Text:   fmt.Sprintf("%s is behind by %d raft log entries", m.Label(), o.Lag(m)),
 			Remedy: "check its disk and its load; " + readLog}, true
 	case Healthy:
 		if m.Learner && !o.torn() {
@@ -95,7 +95,7 @@ func down(o *Observation, m *Member) Finding {
 
 func neverStarted(o *Observation, m *Member) Finding {
 	f := Finding{Severity: Notice, Code: "never-started",
-		Text:   fmt.Sprintf("the %s %s was added at %s and its etcd has never run", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
+		Text:   fmt.Sprintf("the %s %s was added with peer URL %s, but has never started", m.role(), m.ID, strings.Join(m.PeerURLs, ",")),
 		Remedy: "start its etcd"}
 	switch {
 	case o.torn():

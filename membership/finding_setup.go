@@ -82,7 +82,7 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "set --advertise-client-urls of " + m.Label() + " to an address that other hosts can reach, and restart it: " +
+				Remedy: "set --advertise-client-urls on " + m.Label() + " to an address that other hosts can reach, and restart it: " +
 					"" + installer.Restart})
 		}
 		if m.movedTo != "" {
@@ -139,9 +139,9 @@ func findClocks(o *Observation) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: Warning, Code: "clock-skew", Member: fast.Label(),
-		Text: fmt.Sprintf("the clock of %s is ahead of the clock of %s by about %s", fast.Label(), slow.Label(),
+		Text: fmt.Sprintf("the clock on %s is ahead of the clock on %s by about %s", fast.Label(), slow.Label(),
 			apart.Round(time.Second)),
-		Remedy: "look at the time synchronisation (NTP) of both hosts: timedatectl status"}}
+		Remedy: "check time synchronization (NTP) on both hosts: timedatectl status"}}
 }
 
 // A large db that is mostly free is worth a defragmentation. At four fifths of the quota, there is still time to
@@ -166,7 +166,7 @@ func findSizes(o *Observation) []Finding {
 		switch {
 		case near:
 			f := Finding{Severity: Warning, Code: "db-near-quota", Member: m.Label(),
-				Text: fmt.Sprintf("the db of %s is %s (quota %s), of which %s are in use", m.Label(), size,
+				Text: fmt.Sprintf("the db on %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
 				Remedy: installer.NearQuota}
 			if free {
@@ -176,7 +176,7 @@ func findSizes(o *Observation) []Finding {
 			found = append(found, f)
 		case free && s.DBSize >= worthSpaceFrom:
 			found = append(found, Finding{Severity: Notice, Code: "db-fragmented", Member: m.Label(),
-				Text:   fmt.Sprintf("the db of %s is %s, of which %s are in use", m.Label(), size, inUse),
+				Text:   fmt.Sprintf("the db on %s is %s, of which %s are in use", m.Label(), size, inUse),
 				Remedy: o.later("etcdha member defrag")})
 		}
 	}

@@ -43,8 +43,8 @@ func findStrangers(o *Observation) []Finding {
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Ghost && o.HasQuorum && !o.torn() {
 			found = append(found, Finding{Severity: Warning, Code: "ghost", Member: m.Label(),
-				Text:   fmt.Sprintf("%s runs at %s and is not a member any more", m.Label(), m.Endpoint),
-				Remedy: "stop its etcd, and remove its URL from the endpoints of clients\n" + stopThere})
+				Text:   fmt.Sprintf("%s is still running at %s, but is no longer a member", m.Label(), m.Endpoint),
+				Remedy: "stop its etcd, and remove its URL from your clients' endpoint lists\n" + stopThere})
 		}
 	}
 	return found
@@ -75,7 +75,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 
 // stopFounder returns how to end the cluster that a member has bootstrapped.
 func (o *Observation) stopFounder(m *Member) string {
-	remedy := fmt.Sprintf("stop the etcd of %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
+	remedy := fmt.Sprintf("stop etcd on %s, and every kube-apiserver that uses it\n%s", m.Label(), stopThere)
 	if o.HasQuorum {
 		remedy += fmt.Sprintf("\nthen, on the host of another member:\netcdha member replace %s %[1]s --peer-urls=%s", shellQuote(m.Label()), strings.Join(m.PeerURLs, ","))
 	}

@@ -51,7 +51,8 @@ func TestFindings(t *testing.T) {
 	}{
 		{"all is well", "m1 leader\nm2\nm3", nil},
 		{"alone", "m1 leader", []string{
-			"warning quorum-at-limit: there is one voter: nothing is left if it fails -> if the cluster had more members before, this " +
+			"warning quorum-at-limit: etcd has only one voter. If it fails, the cluster stops -> if the cluster had more members " +
+				"before, this " +
 				"etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
 				"and find the other members with etcdha audit\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
@@ -66,37 +67,39 @@ func TestFindings(t *testing.T) {
 				"if its host is gone: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
-			"warning member-behind m5: m5 is behind by 1234 entries of the raft log -> check its disk and its load; *",
+			"warning member-behind m5: m5 is behind by 1234 raft log entries -> check its disk and its load; *",
 			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> " +
 				"when the learner has caught up: etcdha member promote NAME\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"the ghost of an add", "m1 leader\nm2\nm3\nm4 learner never-started id=beef", []string{
-			"notice never-started beef: the learner beef was added at https://192.0.2.4:2380 and its etcd has never run -> start its etcd, or etcdha member remove beef",
+			"notice never-started beef: the learner beef was added with peer URL https://192.0.2.4:2380, but has never started -> " +
+				"start its etcd, or etcdha member remove beef",
 		}},
 		{"a voter that never ran", "m1 leader\nm2\nm3 never-started id=beef", []string{
 			"warning quorum-at-limit: etcd member beef is not healthy. One more failure will stop the cluster -> " +
 				"to see the cause, run on its host: etcdha host log etcd",
-			"warning never-started beef: the voter beef was added at https://192.0.2.3:2380 and its etcd has never run, so it counts " +
+			"warning never-started beef: the voter beef was added with peer URL https://192.0.2.3:2380, but has never started, so it " +
+				"counts " +
 				"as a failed voter -> start its etcd, or etcdha member remove beef",
 		}},
 		{"a learner that waits", "m1 leader\nm2\nm3\nm4 learner", []string{
 			"notice learner-ready m4: m4 has caught up, but is still a learner -> etcdha member promote m4",
 		}},
 		{"quorum is lost", "m1 behind=7\nm2 stopped\nm3\nm4 stopped\nm5 stopped", []string{
-			"critical quorum-lost m3: quorum is lost: too few of 5 voters reach each other. You can recover from these members, " +
+			"critical quorum-lost m3: quorum is lost: too few of the 5 voters can reach each other. You can recover from these members, " +
 				"newest first: m3 (term 4, index 100000), m1 (term 4, index 99993). " +
 				"They may lack writes that reached only the other members -> 1. back up the surviving members, newest first: " +
 				"etcdha snapshot save FILE --emergency --endpoints=https://192.0.2.3:2379\n" +
 				"2. to bring the cluster back with its newest data, run on a host of the cluster: etcdha recover\n" +
-				"docs/restore.md has the steps without ssh",
+				"docs/restore.md explains how to restore without ssh",
 			"warning member-down m2: m2 does not answer: https://192.0.2.2:2379: connection refused -> start its etcd", "warning member-down m4: *", "warning member-down m5: *",
 		}},
 		{"quorum is lost, and a db is full", "m1 nospace db=2GiB inuse=1.9GiB\nm2 stopped\nm3 stopped", []string{
 			"critical quorum-lost m1: *",
-			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
+			"critical alarm-nospace m1: the db on m1 has reached its quota: the cluster accepts no writes -> " +
 				"when quorum is back:\netcdha compact && *",
 			"warning member-down m2: *", "warning member-down m3: *",
-			"warning db-near-quota m1: the db of m1 is 2.0 GiB (quota 2.0 GiB), of which 1.9 GiB are in use -> " +
+			"warning db-near-quota m1: the db on m1 is 2.0 GiB (quota 2.0 GiB), of which 1.9 GiB are in use -> " +
 				"when quorum is back:\netcdha compact && *",
 		}},
 		{"two voters", "m1 leader\nm2", []string{
@@ -115,13 +118,13 @@ func TestFindings(t *testing.T) {
 			"critical alarm-corrupt: all voters have the same data, but the CORRUPT alarm still blocks writes -> etcdha alarm disarm",
 		}},
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
-			"critical alarm-nospace m1: the db of m1 has reached its quota: the cluster accepts no writes -> " +
+			"critical alarm-nospace m1: the db on m1 has reached its quota: the cluster accepts no writes -> " +
 				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
 				"instead of compacting and defragmenting, you can raise --quota-backend-bytes",
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{
-			"critical alarm-nospace m1: the db of m1 is below its quota again (24 MiB of 2.0 GiB), but " +
+			"critical alarm-nospace m1: the db on m1 is below its quota again (24 MiB of 2.0 GiB), but " +
 				"the cluster accepts no writes until the alarm is disarmed -> etcdha alarm disarm",
 		}},
 		{"a corrupt member", "m1 leader\nm2 corrupt\nm3", []string{
@@ -129,12 +132,12 @@ func TestFindings(t *testing.T) {
 			"warning quorum-at-limit: *",
 		}},
 		{"a leader that only the others reach", "m1 leader unreachable\nm2\nm3", []string{
-			"warning quorum-not-seen: there is quorum, but only 0 of 3 voters look healthy from this host (quorum is 2) -> *",
+			"warning quorum-not-seen: the cluster has quorum, but only 0 of 3 voters look healthy from this host (quorum is 2) -> *",
 			"warning leader-unreachable m1: m1 is the leader, but is unreachable from this host: https://192.0.2.1:2379: connection refused -> " +
 				"on a host that reaches every member: etcdha member status",
 		}},
 		{"corrupt, and nobody knows who", "m1 leader\nm2 differs\nm3 differs\nx ghost id=0 blamed", []string{
-			"critical alarm-corrupt: members have different data, and no majority is known to agree: *",
+			"critical alarm-corrupt: members have different data, and etcdha found no majority that agrees: *",
 		}},
 		{"zones", "m1 leader zone=a\nm2 zone=a\nm3 zone=b", []string{
 			"warning zone-quorum: if zone a fails, quorum is lost: 3 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed -> " +
@@ -153,7 +156,7 @@ func TestFindings(t *testing.T) {
 				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first",
 		}},
 		{"zombies", "m1 leader version=3.5.25\nm2 version=3.6.16\nm3 version=3.6.16", []string{
-			"warning bug-zombies: m1 (3.5.25): a version which can bring back removed members when it runs together with 3.6 or later -> " +
+			"warning bug-zombies: m1 (3.5.25): a version which can bring back removed members when other members run 3.6 or later -> " +
 				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6",
 		}},
 		{"a learner that an update would make vote", "m1 leader version=3.6.11\nm2\nm3\nm4 learner", []string{
@@ -161,20 +164,20 @@ func TestFindings(t *testing.T) {
 		}},
 		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
 			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
-				"set --advertise-client-urls of m1 to an address that other hosts can reach, and restart it: *",
+				"set --advertise-client-urls on m1 to an address that other hosts can reach, and restart it: *",
 			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address that they can " +
 				"connect to -> *",
 			"warning client-url-loopback m3: *",
 		}},
 		{"all on one host", "m1 leader peer=http://127.0.0.1:1 client=http://127.0.0.1:2\nm2 peer=http://127.0.0.1:3 client=http://127.0.0.1:4\nm3 peer=http://127.0.0.1:5 client=http://localhost:6", nil},
 		{"clocks", "m1 leader clock=-4s\nm2 clock=300ms\nm3 clock=-100ms", []string{
-			"warning clock-skew m2: the clock of m2 is ahead of the clock of m1 by about 4s -> " +
-				"look at the time synchronisation (NTP) of both hosts: timedatectl status",
+			"warning clock-skew m2: the clock on m2 is ahead of the clock on m1 by about 4s -> " +
+				"check time synchronization (NTP) on both hosts: timedatectl status",
 		}},
 		{"clocks that may be right", "m1 leader clock=-900ms\nm2 clock=900ms\nm3", nil},
 		{"near the quota", "m1 leader db=1.9GiB inuse=1.8GiB\nm2 db=1.9GiB inuse=300MiB\nm3", []string{
-			"warning db-near-quota m1: the db of m1 is 1.9 GiB (quota 2.0 GiB), of which 1.8 GiB are in use -> etcdha compact && *",
-			"warning db-near-quota m2: the db of m2 is 1.9 GiB (quota 2.0 GiB), of which 300 MiB are in use -> etcdha member defrag",
+			"warning db-near-quota m1: the db on m1 is 1.9 GiB (quota 2.0 GiB), of which 1.8 GiB are in use -> etcdha compact && *",
+			"warning db-near-quota m2: the db on m2 is 1.9 GiB (quota 2.0 GiB), of which 300 MiB are in use -> etcdha member defrag",
 		}},
 		{"a member with etcd's quota", "m1 leader quota=8GiB\nm2 quota=8GiB\nm3 quota=2GiB", []string{
 			"warning settings-differ m3: m3 has --quota-backend-bytes=2147483648, " +
@@ -188,7 +191,7 @@ func TestFindings(t *testing.T) {
 		{"settings that are not seen", "m1 leader flag=--heartbeat-interval=200\nm2 configured\nm3 flag=--heartbeat-interval=200", nil},
 		{"the quota of 3.5 is not known", "m1 leader version=3.5.35 db=1.9GiB inuse=1.8GiB\nm2\nm3", nil},
 		{"mostly free", "m1 leader db=900MiB inuse=200MiB\nm2 db=90MiB inuse=20MiB\nm3", []string{
-			"notice db-fragmented m1: the db of m1 is 900 MiB, of which 200 MiB are in use -> etcdha member defrag",
+			"notice db-fragmented m1: the db on m1 is 900 MiB, of which 200 MiB are in use -> etcdha member defrag",
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -237,8 +240,8 @@ func TestGhost(t *testing.T) {
 		t.Errorf("%d members count, want 3", got)
 	}
 	got := membership.Findings(o)
-	want := fmt.Sprintf("warning ghost %s: %[1]s runs at https://192.0.2.44:2379 and is not a member any more -> "+
-		"stop its etcd, and remove its URL from the endpoints of clients\non its host: etcdha host stop etcd", o.Members[3].Label())
+	want := fmt.Sprintf("warning ghost %s: %[1]s is still running at https://192.0.2.44:2379, but is no longer a member -> "+
+		"stop its etcd, and remove its URL from your clients' endpoint lists\non its host: etcdha host stop etcd", o.Members[3].Label())
 	if len(got) != 1 || inLine(got[0]) != want {
 		t.Errorf("findings:\n%s\nwant:\n%s", inWords(got), want)
 	}
@@ -319,7 +322,7 @@ func TestSummaryWithoutALeader(t *testing.T) {
 		"m1\nm2 stopped\nm3 stopped":             "3 voters, 1 answers, quorum 2: quorum is lost, 1 more has to come back",
 		"m1\nm2 stopped\nm3 stopped\nm4 stopped": "4 voters, 1 answers, quorum 3: quorum is lost, 2 more have to come back",
 		"m1 cut\nm2 cut\nm3 stopped":             "3 voters, 2 answer, quorum 2: quorum is lost, because there is no leader",
-		"m1 leader unreachable\nm2\nm3": "3 voters, 2 answer, quorum 2: there is quorum, but the leader is unreachable from " +
+		"m1 leader unreachable\nm2\nm3": "3 voters, 2 answer, quorum 2: the cluster has quorum, but the leader is unreachable from " +
 			"this host",
 	} {
 		if got := lookFrom(t, membershiptest.New(t, cluster)).Summary(); got != want {

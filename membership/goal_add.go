@@ -36,7 +36,7 @@ func (a addition) settle(o *Observation) (decider, error) {
 	if m == nil || m.Learner || m.Name != a.name || m.Status != nil || !o.HasQuorum {
 		return a, nil
 	}
-	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but does not answer", a.name),
+	return nil, fail.WithHint(fail.Usagef("member %s is already a voter, but is not responding", a.name),
 		"start its etcd; if its data is lost: %s", a.replace())
 }
 

@@ -135,7 +135,7 @@ func (t transfer) settle(o *Observation) (decider, error) {
 	m, err := o.named(t.who)
 	if t.who == Best {
 		if m = o.healthiest(anyone); m == nil {
-			return nil, fail.Unsafef("no other voter is able to lead")
+			return nil, fail.Unsafef("no other voter can become the leader")
 		}
 		err = nil
 	}

@@ -102,7 +102,7 @@ func TestAdd(t *testing.T) {
 		},
 		{
 			name: "it has lost its disk", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Add("m2", []string{url(2)}, false),
-			wantErr: "member m2 is already a voter, but does not answer | start its etcd; if its data is lost: etcdha member replace " +
+			wantErr: "member m2 is already a voter, but is not responding | start its etcd; if its data is lost: etcdha member replace " +
 				"m2 m2 --peer-urls=https://192.0.2.2:2380",
 		},
 		{name: "a learner that is down", cluster: threeVoters + "\nm4 learner stopped", goal: m4},
@@ -168,7 +168,7 @@ func TestTheHealthiestVoterLeads(t *testing.T) {
 		},
 	})
 	o := observe(t, membershiptest.New(t, "m1 leader\nm2 learner"))
-	if _, err := best.Steps(o); !errors.Is(err, fail.ErrUnsafe) || err.Error() != "no other voter is able to lead" {
+	if _, err := best.Steps(o); !errors.Is(err, fail.ErrUnsafe) || err.Error() != "no other voter can become the leader" {
 		t.Errorf("moving the leader to nobody: %v", err)
 	}
 }

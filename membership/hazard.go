@@ -76,7 +76,7 @@ var bugs = []bug{
 		hits: func(_ *Observation, step Step) bool {
 			return step.Kind == quorum.AddLearner || step.Kind == quorum.Promote
 		},
-		text:   "which can bring back removed members when it runs together with 3.6 or later",
+		text:   "which can bring back removed members when other members run 3.6 or later",
 		remedy: "upgrade every member to etcd " + ReleaseBefore36 + " or later before upgrading to 3.6",
 	},
 	{

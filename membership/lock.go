@@ -151,8 +151,8 @@ func (l *etcdLock) once(ctx context.Context, endpoint string, request func(conte
 }
 
 // lockRole is the hint for a user without permission for the lock's key.
-const lockRole = `the etcd user needs write access to the lock below etcdha/: ` +
-	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. Membership changes also need the role root`
+const lockRole = `the etcd user needs write access to the lock keys under etcdha/: ` +
+	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. Membership changes also need the root role`
 
 func (l *etcdLock) grant(ctx context.Context, conn *grpc.ClientConn) error {
 	begin := l.client.now() // before the request, because the server counts from a later moment

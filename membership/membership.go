@@ -150,13 +150,13 @@ type Client interface {
 
 // Errors that a [Client] returns.
 var (
-	ErrUnhealthy  = errors.New("the server does not see enough healthy members yet") // passes
-	ErrNotStarted = errors.New("too few members have started")                       // in the server's eyes
+	ErrUnhealthy  = errors.New("etcd does not see enough healthy members yet") // passes
+	ErrNotStarted = errors.New("too few members have started")                 // in the server's eyes
 	ErrNotFound   = errors.New("no such member")
-	ErrExists     = errors.New("a member has these peer URLs already")
-	ErrNotLearner = errors.New("not a learner any more")
+	ErrExists     = errors.New("another member already has these peer URLs")
+	ErrNotLearner = errors.New("the member is no longer a learner")
 	ErrNotReady   = errors.New("the learner has not caught up") // in the leader's eyes
-	ErrLearners   = errors.New("there is a learner already")
+	ErrLearners   = errors.New("the cluster already has a learner")
 	ErrNotLeader  = errors.New("not the leader")
 	ErrAlarmed    = errors.New("an alarm forbids writes") // NOSPACE or CORRUPT: no leases, no locks
 	ErrLockLost   = errors.New("the lock may have been lost")

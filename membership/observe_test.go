@@ -212,7 +212,7 @@ func TestEndpointLeadsToAnotherMember(t *testing.T) {
 	if got, want := seen(o), fmt.Sprintf("m1 leader able, m2 able, m3 (member %s answers there)", c.ID("m1")); got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
-	want := "m3 cannot be reached: its client URL https://192.0.2.3:2379 leads to m1"
+	want := "m3 cannot be reached: its client URL https://192.0.2.3:2379 points to m1"
 	if got := texts(membership.Findings(o), "wrong-member"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)
 	}

@@ -81,7 +81,7 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			heal m4 0: 3/3 3/3 3/3
 			promote m4 0: 3/3 3/3 4/4
 			remove m3 deadbeef00000003: 4/4 4/4 3/3
-			  remove m3: an alarm is on, so the cluster lock cannot be taken; clear the alarm first: etcdha alarm list shows it`,
+			  remove m3: an alarm is on, so the cluster lock cannot be taken; clear the alarm first. To see it, run etcdha alarm list`,
 		},
 		{
 			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004", membership.Update("m4", []string{url(9)}), `

@@ -85,7 +85,8 @@ func TestAudit(t *testing.T) {
 		return w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }})
 	}
 	_, err := run()
-	if !errors.Is(err, fail.ErrFindings) || !strings.HasPrefix(err.Error(), "there is one voter: nothing is left if it fails (and ") || !strings.Contains(fail.Hint(err), "etcdha member add") {
+	if !errors.Is(err, fail.ErrFindings) || !strings.HasPrefix(err.Error(),
+		"etcd has only one voter. If it fails, the cluster stops (and ") || !strings.Contains(fail.Hint(err), "etcdha member add") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	verdicts := make(map[string]string)

@@ -210,7 +210,7 @@ func TestNoMajorityHoldsTheSameData(t *testing.T) {
 	untilCorrupt(t, c.Client)
 	for _, m := range c.Members {
 		_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags(), "member", "remove", m.Name, "--apiservers=none")...)
-		if code != 11 || !strings.Contains(stderr, "no majority of the voters is known to have the same data") {
+		if code != 11 || !strings.Contains(stderr, "found no majority of voters with the same data") {
 			t.Errorf("remove %s: exit %d\n%s", m.Name, code, stderr)
 		}
 	}

@@ -18,7 +18,7 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	c.node("cp1").destroy()
 	w1, w2, w3 := all[0], all[1], all[2]
 	w1.eventually("etcdctl put kept yes" + asMember)
-	w1.prints(memberJoin, 0, "w1 is a member, and has its data")
+	w1.prints(memberJoin, 0, "w1 is already a member and has its data")
 
 	c.logf("the leader loses its disk, and then a follower. The command is killed twice")
 	for _, role := range []int{0, 1} {
@@ -40,11 +40,11 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	for _, n := range all {
 		n.must("etcdha host stop etcd; sed -i s/initial-cluster-state=new/initial-cluster-state=existing/ /etc/kubernetes/etcd.yaml")
 	}
-	w1.prints(memberJoin+" --wait=20s", 0, "etcd has its data")
+	w1.prints(memberJoin+" --wait=20s", 0, "this host has etcd data")
 
 	c.logf("a host loses its disk while the others are stopped")
 	c.cutPower(all[:1], w1)
-	w1.prints(memberJoin+" --wait=6s", 1, "this host has no data")
+	w1.prints(memberJoin+" --wait=6s", 1, "this host has no etcd data")
 	atOnce(memberJoin, w2, w3)
 	w1.must(memberJoin)
 	c.keepTheKey(all)
@@ -69,7 +69,7 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	asStaticPod(founder, "new", founder) // as kubeadm upgrade writes it
 	c.cutPower([]*node{founder}, founder)
 	founder.eventually("test -e /var/lib/etcd/member/wal")
-	others[0].prints(memberJoin+" --endpoints="+clientURLs(founder, others[0], others[1]), 0, "is a member, and has its data")
+	others[0].prints(memberJoin+" --endpoints="+clientURLs(founder, others[0], others[1]), 0, "is already a member and has its data")
 	founder.prints(memberJoin+" --wait=10s --endpoints="+clientURLs(others...), 11, "--set-aside")
 	founder.must(memberJoin + " --set-aside --endpoints=" + clientURLs(others...))
 	c.keepTheKey(all)
@@ -77,7 +77,7 @@ func TestHostsJoinByOneLine(t *testing.T) {
 	c.logf("all disks are lost")
 	c.cutPower(all, all...)
 	for _, n := range all {
-		n.prints(memberJoin+" --wait=6s", 1, "this host has no data")
+		n.prints(memberJoin+" --wait=6s", 1, "this host has no etcd data")
 	}
 }
 

@@ -132,7 +132,7 @@ func TestKubesprayEvents(t *testing.T) {
 	before, events := last.must(main), " --endpoints=https://"+first.address+":2383"
 	last.prints("etcdha member guard --yes"+events, 0, "/etc/etcd-events.env", "each run of Kubespray")
 	last.must("systemctl stop etcd-events; rm -r /var/lib/etcd-events/member")
-	last.prints("etcdha member join"+events+",https://127.0.0.1:2379", 11, "several etcds")
+	last.prints("etcdha member join"+events+",https://127.0.0.1:2379", 11, "several etcd instances")
 	last.prints("etcdha member join --set-aside --data-dir=/var/lib/etcd"+events, 2, "/var/lib/etcd belongs to")
 	last.prints("etcdha member join"+events, 0, "etcd_access_addresses", "3 voters, 3 healthy")
 	if after := last.must(main); after != before {

@@ -54,7 +54,7 @@ etcdha snapshot save --store=` + store)
 	cp1.prints("etcdha host restart etcd apiserver", 11, scheduler+" is not a valid manifest")
 	cp1.write(dropIn, "[Service]\nExecStart=\nExecStart=/bin/false\n")
 	cp1.must("cp good.yaml " + scheduler + "; systemctl daemon-reload")
-	cp1.prints("etcdha host restart etcd", 11, "kubelet does not start")
+	cp1.prints("etcdha host restart etcd", 11, "kubelet is failing to start")
 	if now := cp1.must("rm " + dropIn + "; systemctl daemon-reload; systemctl restart kubelet; " + processOf("etcd-cp1")); now != etcd {
 		t.Errorf("etcd was process %s, and is %s", etcd, now)
 	}

@@ -103,7 +103,7 @@ func (r *rewiring) isTakenBack() {
 
 // isKilled kills the command at each stage, and repeats it. TestKilledAnywhere of membership/apiserver kills it after every change of a file.
 func (r *rewiring) isKilled() {
-	for i, stages := range [][]string{{"ask the servers", "locked", "waiting: process"}, {"not ready"}, {"ready after"}} {
+	for i, stages := range [][]string{{"check the etcd servers", "locked", "waiting: process"}, {"not ready"}, {"ready after"}} {
 		servers := r.members[:2+i%2]
 		for _, stage := range stages {
 			r.cp1.killAt(stage, rewireTo(servers...))

@@ -28,8 +28,9 @@ func TestUnitsStopAndStart(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
 	n := c.boot("w1")
-	n.prints("etcdha host start etcd", 2, "no manifest and no unit of etcd")
-	n.prints("etcdha host stop etcd apiserver", 0, "no manifest and no unit of etcd", "no manifest and no unit of kube-apiserver")
+	n.prints("etcdha host start etcd", 2, "no static pod manifest or systemd unit for etcd")
+	n.prints("etcdha host stop etcd apiserver", 0, "no static pod manifest or systemd unit for etcd",
+		"no static pod manifest or systemd unit for kube-apiserver")
 	n.write("/etc/systemd/system/etcd.service", etcdUnit)
 	n.write("/etc/systemd/system/kube-apiserver.service", deafUnit)
 	n.must("etcdha host start etcd apiserver; etcdctl --command-timeout=1m put kept yes")

@@ -39,7 +39,7 @@ func (c copies) outside(manifests ...string) error {
 	}
 	dir, err := resolved(c.dir)
 	if err != nil {
-		return fmt.Errorf("find the directory for backup copies: %w", err)
+		return fmt.Errorf("cannot find the directory for backup copies: %w", err)
 	}
 	for _, m := range manifests {
 		m, err := resolved(m)

@@ -79,7 +79,7 @@ func (d *dialer) config() (etcdclient.Config, error) {
 		}
 	}
 	if (cert == "") != (key == "") {
-		return etcdclient.Config{}, errors.New("the apiserver has only one of --etcd-certfile and --etcd-keyfile")
+		return etcdclient.Config{}, errors.New("the apiserver has only one of --etcd-certfile and --etcd-keyfile, but needs both")
 	}
 	return etcdclient.Config{CACert: ca, Cert: cert, Key: key, DialTimeout: d.timeout, CommandTimeout: d.timeout}, nil
 }

@@ -50,7 +50,7 @@ func Announced(f *etcdservers.File, host Host) ([]string, error) {
 	}
 	addresses, err := host.Addresses()
 	if err != nil {
-		return nil, fmt.Errorf("list the addresses of this host: %w", err)
+		return nil, fmt.Errorf("cannot list this host's addresses: %w", err)
 	}
 	return addresses, nil
 }
@@ -61,7 +61,7 @@ func Announced(f *etcdservers.File, host Host) ([]string, error) {
 func OwnAddresses(f *etcdservers.File, host Host) ([]string, error) {
 	own, err := host.Addresses()
 	if err != nil {
-		return nil, fmt.Errorf("list the addresses of this host: %w", err)
+		return nil, fmt.Errorf("cannot list this host's addresses: %w", err)
 	}
 	announced, err := Announced(f, host)
 	if err != nil {

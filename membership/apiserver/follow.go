@@ -113,7 +113,7 @@ func NewFollower(o FollowOptions) *Follower {
 // Run follows the members until ctx ends, and then returns nil. It logs each failure,
 // shows it in metrics and health, and tries again.
 func (f *Follower) Run(ctx context.Context) error {
-	f.Log.Info("following the members of etcd", "file", f.File, "period", f.Period, "settle", f.Settle)
+	f.Log.Info("watching etcd for membership changes", "file", f.File, "period", f.Period, "settle", f.Settle)
 	for ctx.Err() == nil {
 		err := f.look(ctx)
 		if ctx.Err() != nil {

@@ -18,5 +18,5 @@ func (blindHost) Addresses() ([]string, error) { return addresses() }
 
 // APIServers implements [Host].
 func (blindHost) APIServers(context.Context) ([]Process, error) {
-	return nil, errors.New("reading the processes of kube-apiserver requires Linux")
+	return nil, errors.New("inspecting kube-apiserver processes requires Linux")
 }

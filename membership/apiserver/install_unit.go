@@ -19,7 +19,7 @@ func (a *Agent) Unit() ([]byte, error) {
 		return nil, err
 	}
 	if !path.IsAbs(a.Binary) {
-		return nil, fail.Usagef("a unit needs the absolute path of etcdha, got %q", a.Binary)
+		return nil, fail.Usagef("a systemd unit needs the absolute path of etcdha, got %q", a.Binary)
 	}
 	for _, text := range append(a.command(a.Binary), a.Copies) {
 		if strings.ContainsAny(text, "\n\r\x00") {

@@ -69,8 +69,9 @@ func (c copies) record() (r record, ok bool, err error) {
 		err = fmt.Errorf("it belongs to %q", r.File)
 	}
 	if err != nil {
-		return record{}, false, fail.WithHint(fmt.Errorf("read the record of an interrupted change, %s: %w", c.journal(), err),
-			"check that kube-apiserver is ready and has the right server list, then remove the record")
+		return record{}, false, fail.WithHint(fmt.Errorf("cannot read journal file %s, left by an interrupted change: %w",
+			c.journal(), err),
+			"check that kube-apiserver is ready and has the right server list, then delete the journal file")
 	}
 	return r, true, nil
 }
@@ -83,7 +84,7 @@ func (c copies) forget() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("remove the record of the change: %w", err)
+		return fmt.Errorf("cannot delete the journal file for this change: %w", err)
 	}
 	return atomicfile.SyncDir(c.dir)
 }

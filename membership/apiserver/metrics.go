@@ -29,20 +29,24 @@ func newMetrics() *metrics {
 	gauge := func(name, help string) prometheus.Gauge {
 		return auto.NewGauge(prometheus.GaugeOpts{Namespace: "etcdha", Subsystem: "apiserver", Name: name, Help: help})
 	}
-	m.inStep = gauge("in_step", "1 if the list in the apiserver's file matches the members of etcd, 0 if it does not, if the apiserver still runs with another list, or if that is unknown.")
-	m.refused = gauge("refused", "1 while the list stays although the members require another one, such as when the own member of a stacked apiserver is withdrawn: an operator has to decide.")
-	m.servers = gauge("servers", "Number of servers in the list of the apiserver's file.")
-	m.pending = gauge("pending_seconds", "How long the members have required another list than the file has, without interruption; 0 if they do not.")
-	m.observed = gauge("last_observation_timestamp_seconds", "When the members of etcd were last seen, in seconds since 1970.")
-	m.rewired = gauge("last_rewire_timestamp_seconds", "When the apiserver was last seen ready with a new list, in seconds since 1970; 0 if not since the start of the agent.")
-	m.reported = gauge("last_report_timestamp_seconds", "When it was last reported to etcd which servers the apiserver runs with, in seconds since 1970; 0 if not since the start of the agent.")
+	m.inStep = gauge("in_step",
+		"1 if the apiserver's configured and running server lists are known to match the etcd members, otherwise 0.")
+	m.refused = gauge("refused", "1 while the agent refuses to update an outdated server list and an operator must act, for example "+
+		"when a stacked apiserver's local member is being removed.")
+	m.servers = gauge("servers", "Number of etcd servers listed in the apiserver's file.")
+	m.pending = gauge("pending_seconds", "How long the server list in the apiserver's file has been out of date; 0 if it is up to date.")
+	m.observed = gauge("last_observation_timestamp_seconds", "When the agent last read the etcd member list, in seconds since 1970.")
+	m.rewired = gauge("last_rewire_timestamp_seconds", "When the apiserver last became ready with a new server list, in seconds since "+
+		"1970; 0 if this has not happened since the agent started.")
+	m.reported = gauge("last_report_timestamp_seconds", "When the agent last reported the apiserver's server list to etcd, in seconds "+
+		"since 1970; 0 if this has not happened since the agent started.")
 	m.rewires = auto.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "etcdha", Subsystem: "apiserver", Name: "rewires_total",
-		Help: "Attempts to give the apiserver another list, by result: done, or failed.",
+		Help: "Attempts to change the apiserver's server list, by result: done or failed.",
 	}, []string{"result"})
 	m.configFailures = auto.NewCounter(prometheus.CounterOpts{
 		Namespace: "etcdha", Subsystem: "apiserver", Name: "config_update_failures_total",
-		Help: "Failed attempts to write the list to kubeadm's configuration in the cluster.",
+		Help: "Failed attempts to write the server list to kubeadm's configuration in the cluster.",
 	})
 	for _, result := range []string{resultDone, resultFailed} {
 		m.rewires.WithLabelValues(result) // so that the first one is an increase

@@ -56,7 +56,8 @@ func replace(path string, data []byte) error {
 // hintImmutable adds a hint to "operation not permitted".
 func hintImmutable(err error) error {
 	if errors.Is(err, syscall.EPERM) {
-		return fail.WithHint(err, "lsattr shows whether the file or its directory is immutable; chattr -i clears the attribute")
+		return fail.WithHint(err,
+			"check with lsattr whether the file or its directory is immutable. If so, clear the attribute with chattr -i")
 	}
 	return err
 }

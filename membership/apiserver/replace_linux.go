@@ -19,7 +19,7 @@ var ofContent = []string{"security.ima", "security.evm"}
 func keepExtended(f *os.File, path string) error {
 	names, err := extended(path)
 	if err != nil {
-		return fmt.Errorf("list the extended attributes of %s: %w", path, err)
+		return fmt.Errorf("cannot list the extended attributes of %s: %w", path, err)
 	}
 	for _, name := range names {
 		if slices.Contains(ofContent, name) {

@@ -71,7 +71,7 @@ var ErrChanged = errors.New("the file has changed since it was read")
 
 // ErrTakenBack marks a failure after the file was written. The old file was restored,
 // or restoring it failed too. The apiserver may have restarted.
-var ErrTakenBack = errors.New("the change was taken back")
+var ErrTakenBack = errors.New("the change was rolled back")
 
 // Rewire writes another list to the file, and returns when a new process with that
 // list is ready. f is the file as it was approved; if it has changed since, the error
@@ -189,7 +189,7 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 			return old.Servers, nil
 		}
 	}
-	return nil, fail.Usagef("%s has no copy of %s with a different server list", c.Copies, f.Path)
+	return nil, fail.Usagef("directory %s has no copy of %s with a different server list", c.Copies, f.Path)
 }
 
 // Resume completes a change whose Rewire was killed. If the apiserver is ready with the

@@ -52,7 +52,7 @@ func (c *rewrite) putBack() error {
 		return err
 	}
 	if sum(old) != c.record.Old {
-		return fmt.Errorf("the copy %s has changed since it was written", filepath.Join(c.Copies, c.record.Copy))
+		return fmt.Errorf("backup copy %s has changed since it was written", filepath.Join(c.Copies, c.record.Copy))
 	}
 	return replace(c.path, old)
 }
@@ -159,7 +159,7 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 		return err
 	}
 	if !slices.ContainsFunc(answers, func(a answer) bool { return checkAnswer(a) == nil }) {
-		err := fail.WithHint(fmt.Errorf("no server of the old list answers: %w", checkAnswer(answers[0])),
+		err := fail.WithHint(fmt.Errorf("none of the old etcd servers is responding: %w", checkAnswer(answers[0])),
 			"%s was not changed. Rewire the apiserver with a working server list", c.path)
 		return errors.Join(err, c.forget())
 	}

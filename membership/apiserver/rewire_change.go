@@ -105,7 +105,7 @@ func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
 	if err := c.unchanged(); err != nil {
 		return err
 	}
-	c.Reporter.Doing("ask the servers with the apiserver's own certificate")
+	c.Reporter.Doing("check the etcd servers with the apiserver's certificate")
 	answers, err := c.askServers(ctx)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (c *rewrite) make(ctx context.Context) error {
 		return errors.Join(cause, c.forget())
 	}
 	if lost := c.lock.Held(0); lost != nil { // the old file has to come back all the same
-		cause = fmt.Errorf("%w; meanwhile %w, so another apiserver may restart as well", cause, lost)
+		cause = fmt.Errorf("%w; meanwhile %w, so another apiserver may restart at the same time", cause, lost)
 	}
 	if err := c.restore(ctx); err != nil {
 		return fail.As(ErrTakenBack, fmt.Errorf("%w; restoring the old file also failed: %w", cause, err))

@@ -34,7 +34,7 @@ func (a answers) unproven(present []string) string {
 	if slices.ContainsFunc(a.all, func(a answer) bool { return a.err == nil && containsServer(present, a.server) }) {
 		return ""
 	}
-	return "; no server of the old list answers, so the old and new servers may belong to different clusters"
+	return "; none of the old etcd servers is responding, so the old and new servers may belong to different clusters"
 }
 
 // permitted returns an error unless the change may be made now.
@@ -67,7 +67,8 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		return fmt.Errorf("observe the members: %w", err)
 	}
 	if m.ClusterID != a.clusterID {
-		return fail.Unsafef("the lock was taken in cluster %s, but the servers belong to %s", formatID(m.ClusterID), formatID(a.clusterID))
+		return fail.Unsafef("the lock was taken in cluster %s, but the servers belong to cluster %s", formatID(m.ClusterID),
+			formatID(a.clusterID))
 	}
 	for _, added := range a.all {
 		if containsServer(c.file.Servers, added.server) {
@@ -76,7 +77,8 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		i := slices.IndexFunc(m.Members, func(m Member) bool { return m.ID == added.MemberID })
 		switch {
 		case i >= 0 && m.Members[i].Withdrawn:
-			return fail.WithHint(fail.Unsafef("%s is withdrawn", m.Members[i].Label()), "it is about to be removed: omit %s", added.server)
+			return fail.WithHint(fail.Unsafef("%s is withdrawn", m.Members[i].Label()), "that member is about to be removed: omit %s",
+				added.server)
 		case i >= 0 && m.Members[i].Learner:
 			return fail.Unsafef("%s is a learner", m.Members[i].Label())
 		}
@@ -107,7 +109,7 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 		id = cmp.Or(id, a.ClusterID)
 	}
 	if id == 0 {
-		return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("none of the servers answers: %w", all[0].err))
+		return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("none of the etcd servers is responding: %w", all[0].err))
 	}
 	return answers{clusterID: id, all: all}, sameHistory(all)
 }
@@ -181,7 +183,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case own != nil && !errors.Is(own, ErrNotReady):
-		return fail.As(fail.ErrUnsafe, fmt.Errorf("check whether this apiserver is ready: %w", own))
+		return fail.As(fail.ErrUnsafe, fmt.Errorf("cannot check whether this apiserver is ready: %w", own))
 	case own != nil && c.Restart == nil:
 		c.Restart = c.Revive
 	}
@@ -236,6 +238,7 @@ func (c *rewrite) visible(ctx context.Context, ready bool) error {
 	if err != nil || len(processes) > 0 || !ready {
 		return err
 	}
-	return fail.WithHint(fail.Unsafef("kube-apiserver answers at %s, but no process with the flags of %s is visible here", c.Own, c.file.Path),
+	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches %s", c.Own,
+		c.file.Path),
 		"in a container, etcdha needs access to the host's processes (hostPID)")
 }

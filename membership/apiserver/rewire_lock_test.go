@@ -22,7 +22,7 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 		kind    error
 	}{
 		"the lock is that of another etcd": {func(n *node, _ *Site) { n.LockedIn = 0xc7 },
-			"the lock was taken in cluster c7, but the servers belong to c1", fail.ErrUnsafe},
+			"the lock was taken in cluster c7, but the servers belong to cluster c1", fail.ErrUnsafe},
 		"an addition was withdrawn": {func(n *node, _ *Site) { n.Withdrawn = five[4:] },
 			"10.0.0.5 is withdrawn", fail.ErrUnsafe},
 		"another list is right by now": {func(_ *node, s *Site) {

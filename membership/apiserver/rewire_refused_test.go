@@ -37,7 +37,7 @@ func TestRefusedBeforeAnythingIsDone(t *testing.T) {
 		"no other apiserver is ready": {func(n *node, _ *Site) { n.DownOther = true },
 			"no other apiserver is ready: 192.0.2.11:6443: connection refused", "repair another apiserver", false},
 		"the process is not to be seen": {func(_ *node, s *Site) { s.Host = noProcesses{} },
-			"no process with the flags of", "hostPID", false},
+			"cannot see a process that matches", "hostPID", false},
 		"it does not say whether it is ready": {func(n *node, s *Site) {
 			n.DownOther = true
 			s.Prober = probes(func(string) error { return errNotAllowed })
@@ -154,7 +154,8 @@ func TestKeptServerMayBeDown(t *testing.T) {
 	}
 	n.wantServing(five)
 	clear(n.Clusters)
-	if err := n.site().Rewire(t.Context(), n.file(), three); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "none of the servers answers: https://10.0.0.1:2379: connection refused") {
+	if err := n.site().Rewire(t.Context(), n.file(), three); !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(),
+		"none of the etcd servers is responding: https://10.0.0.1:2379: connection refused") {
 		t.Errorf("none is up: %v", err)
 	}
 	n.wantServing(five)

@@ -67,7 +67,8 @@ func TestResumeKeepsListIfOldServersAreDead(t *testing.T) {
 			restarts := 0
 			s.Restart = func(context.Context) error { restarts++; return nil }
 			err := s.Resume(t.Context(), n.file())
-			if err == nil || !strings.Contains(err.Error(), "no server of the old list answers: https://10.0.0.1:2379: connection refused") || fail.Hint(err) == "" {
+			if err == nil || !strings.Contains(err.Error(),
+				"none of the old etcd servers is responding: https://10.0.0.1:2379: connection refused") || fail.Hint(err) == "" {
 				t.Errorf("%v (hint: %s)", err, fail.Hint(err))
 			}
 			n.wantFile(c.list)

@@ -46,7 +46,7 @@ func TestServing(t *testing.T) {
 		{"it serves", [][]Process{{own}, {own}}, nil, ""},
 		{"another apiserver on the same host", [][]Process{{own, other}, {other, own}}, nil, ""},
 		{"none", [][]Process{{other}}, nil, "kube-apiserver is not running with the expected server list yet"},
-		{"the old one still ends", [][]Process{{own, old}}, nil, "process 2 still runs with another list"},
+		{"the old one still ends", [][]Process{{own, old}}, nil, "process 2 is still running with a different --etcd-servers list"},
 		{"two with the same list", [][]Process{{own, next}, {own, next}}, nil, ""},
 		{"not ready", [][]Process{{own}, {own}}, errors.New("etcd failed"), "etcd failed"},
 		{"restarted while it was asked", [][]Process{{own}, {next}}, nil, "process 1 has ended"},
@@ -59,7 +59,7 @@ func TestServing(t *testing.T) {
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("Serving: %v, want %q", err, c.want)
 			}
-			if old := strings.HasSuffix(c.want, "another list"); errors.Is(err, ErrOldList) != old {
+			if old := strings.HasSuffix(c.want, "a different --etcd-servers list"); errors.Is(err, ErrOldList) != old {
 				t.Errorf("%v is an ErrOldList: %t", err, !old)
 			}
 		})

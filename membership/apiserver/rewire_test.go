@@ -27,9 +27,10 @@ func TestRewire(t *testing.T) {
 		t.Errorf("%d restarts, locked by %q", n.Restarts, n.Locked)
 	}
 	wantStages(t, n.stages,
-		"ask the servers", "= they belong to cluster c1", "wait for the lock", "= locked", "look for another", "= 192.0.2.11:6443 is ready",
+		"check the etcd servers", "= they belong to cluster c1", "wait for the lock", "= locked", "look for another",
+		"= 192.0.2.11:6443 is ready",
 		"keep a copy", "= "+n.copies(), "write "+n.path(), "= written", "wait for kube-apiserver with "+strings.Join(five, ","), "= ready after ")
-	wantStages(t, n.waits, "process 4712 still runs with another list", "127.0.0.1:6443 is not ready: etcd failed")
+	wantStages(t, n.waits, "process 4712 is still running with a different --etcd-servers list", "127.0.0.1:6443 is not ready: etcd failed")
 
 	// The copy is the old file, readable only by its owner.
 	copies, err := filepath.Glob(filepath.Join(n.copies(), "*Z"))
@@ -78,7 +79,8 @@ func TestChangedWithoutRestart(t *testing.T) {
 	s := n.site()
 	for _, err := range []error{s.Rewire(t.Context(), f, five), s.Try(t.Context(), f, five)} {
 		if !errors.Is(err,
-			ErrOldList) || err.Error() != unit+" already lists these servers, but process 4712 still runs with another list" ||
+			ErrOldList) || err.Error() != unit+" already lists these servers, but process 4712 is still running with a different "+
+			"--etcd-servers list" ||
 			!strings.HasSuffix(fail.Hint(err), "systemctl restart kube-apiserver.service") {
 			t.Errorf("%v (hint: %s)", err, fail.Hint(err))
 		}

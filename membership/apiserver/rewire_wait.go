@@ -106,7 +106,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 	for _, p := range processes {
 		switch old := slices.Contains(g.old, p.identity()); {
 		case !SameServers(serversOf(p), g.servers):
-			return p, fmt.Sprintf("process %d still runs with another list", p.PID)
+			return p, fmt.Sprintf("process %d is still running with a different --etcd-servers list", p.PID)
 		case old && g.staying.IsZero():
 			return p, fmt.Sprintf("the old process %d is still running", p.PID)
 		case old && g.staying.After(c.Now()):

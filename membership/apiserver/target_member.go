@@ -205,9 +205,10 @@ func (t target) local() (m *Member, server string, err error) {
 	}
 	switch {
 	case len(here) == 0:
-		return nil, "", goExternal(fail.Unsafef("no member of etcd runs on this host"))
+		return nil, "", goExternal(fail.Unsafef("no etcd member is running on this host"))
 	case len(here) > 1:
-		return nil, "", fail.WithHint(fail.Unsafef("several members of etcd run on this host, %s and %s", here[0].Label(), here[1].Label()),
+		return nil, "", fail.WithHint(fail.Unsafef("several etcd members are running on this host: %s and %s", here[0].Label(),
+			here[1].Label()),
 			"choose one with --etcd-servers")
 	case ineligible(here[0]) != "":
 		return here[0], "", nil
@@ -230,5 +231,5 @@ func onLoopback(s server) string {
 }
 
 func goExternal(err error) error {
-	return fail.WithHint(err, "--topology external makes the apiserver use the other members")
+	return fail.WithHint(err, "pass --topology external to make the apiserver use the other members")
 }

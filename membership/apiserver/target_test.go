@@ -93,15 +93,16 @@ func TestChoose(t *testing.T) {
 		{"stacked, and withdrawn", []string{here}, "", members(3, on(1, withdrawn)), false, nil, "",
 			"m1, the member on this host, is withdrawn for removal"},
 		{"stacked, and a learner", []string{here}, "", members(3, on(1, learner)), false, nil, "", "m1, the member on this host, is a learner"},
-		{"stacked, and gone", []string{here}, "", members(3)[1:], false, nil, "", "no member of etcd runs on this host"},
+		{"stacked, and gone", []string{here}, "", members(3)[1:], false, nil, "", "no etcd member is running on this host"},
 		{"to external", []string{here}, External, members(3), false, at(1, 2, 3), "", ""},
 		{"to external, without its own", []string{here}, External, members(3)[1:], false, at(2, 3), here + " does not belong to any member", ""},
 		{"to stacked", at(3, 1, 2), Stacked, members(3), false, []string{here}, "", ""},
 		{"to stacked, with another port", at(2), Stacked, members(2, on(1, withURLs("https://10.0.0.1:12379"))), false, []string{"https://127.0.0.1:12379"}, "", ""},
 		{"to stacked, IPv6", at(2), Stacked, members(2, on(1, withURLs("https://[fd00::1]:2379"))), false, []string{"https://[::1]:2379"}, "", ""},
 		{"to stacked, and unhealthy", at(1, 2), Stacked, members(2, on(1, down)), false, nil, "", "m1, the member on this host, is not healthy: connection refused"},
-		{"to stacked, and none is here", at(2, 3), Stacked, members(3)[1:], false, nil, "", "no member of etcd runs on this host"},
-		{"to stacked, and there are two", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379"))), false, nil, "", "several members of etcd run on this host, m1 and m2"},
+		{"to stacked, and none is here", at(2, 3), Stacked, members(3)[1:], false, nil, "", "no etcd member is running on this host"},
+		{"to stacked, and there are two", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379"))), false, nil, "",
+			"several etcd members are running on this host: m1 and m2"},
 		{"to stacked, while one is replaced on its host", at(2, 3), Stacked, members(3, on(2, withURLs("https://10.0.0.1:22379")), on(2, withdrawn)), false, []string{here}, "https://10.0.0.2:2379 does not belong to any member", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -111,7 +112,8 @@ func TestChoose(t *testing.T) {
 				if !errors.Is(err, fail.ErrUnsafe) || !strings.HasPrefix(err.Error(), c.refused) || got.Servers != nil {
 					t.Errorf("%v, %v; want %s", got, err, c.refused)
 				}
-				if stays := strings.Contains(c.refused, "this host, is w") || strings.HasPrefix(c.refused, "no member"); stays && !strings.Contains(fail.Hint(err), "--topology external") {
+				if stays := strings.Contains(c.refused, "this host, is w") || strings.HasPrefix(c.refused,
+					"no etcd member"); stays && !strings.Contains(fail.Hint(err), "--topology external") {
 					t.Errorf("hint: %s", fail.Hint(err))
 				}
 				return

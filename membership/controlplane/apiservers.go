@@ -81,13 +81,13 @@ func (a *Apiservers) endpoints(ctx context.Context) ([]apiserver.Endpoint, error
 	switch {
 	case errors.Is(err, fail.ErrUnsafe):
 		return nil, fail.WithHint(err,
-			"--apiservers none skips this check. Then verify by hand that no apiserver uses a member that you remove")
+			"to skip this check, pass --apiservers none. You must then make sure that no apiserver is using a member before you remove it")
 	case err != nil, len(endpoints) > 0, a.noneTold:
 		return endpoints, err
 	}
 	a.noneTold = true
 	if kept, err := a.Registry.Kubernetes(ctx); err == nil && kept {
-		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver is known: not waiting for any apiserver")
+		a.Tell("this etcd stores Kubernetes objects, but no kube-apiserver was found: continuing without waiting for apiservers")
 	}
 	return nil, nil
 }
@@ -103,7 +103,7 @@ func (a *Apiservers) mark(ctx context.Context, members []membership.Listed) ([]a
 		a.marked[quorum.ID(m.ID)] = true // also if the answer is lost
 	}
 	if err := a.Registry.Withdraw(ctx, missing...); err != nil {
-		return nil, fmt.Errorf("mark members that are to be removed: %w", err)
+		return nil, fmt.Errorf("cannot mark members for removal: %w", err)
 	}
 	return a.marks(ctx, members)
 }
@@ -123,7 +123,7 @@ func (a *Apiservers) unmarked(members []membership.Listed, marks []apiserver.Wit
 func (a *Apiservers) marks(ctx context.Context, members []membership.Listed) ([]apiserver.Withdrawal, error) {
 	all, _, err := a.Registry.Withdrawals(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read which members are withdrawn: %w", err)
+		return nil, fmt.Errorf("cannot read which members are marked for removal: %w", err)
 	}
 	var marks []apiserver.Withdrawal
 	for _, m := range members {
@@ -186,6 +186,6 @@ func (a *Apiservers) Forget(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		a.Tell(fmt.Sprintf("the reports of %s could not be deleted: %v", strings.Join(a.Excused, ", "), err))
+		a.Tell(fmt.Sprintf("cannot delete the server lists reported by %s: %v", strings.Join(a.Excused, ", "), err))
 	}
 }

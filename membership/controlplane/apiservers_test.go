@@ -185,7 +185,7 @@ func TestAnEtcdWithoutApiservers(t *testing.T) {
 			t.Errorf("%v, marks %+v", err, r.marks)
 		}
 	}
-	if len(*told) != 1 || !strings.Contains((*told)[0], "no kube-apiserver is known") {
+	if len(*told) != 1 || !strings.Contains((*told)[0], "no kube-apiserver was found") {
 		t.Errorf("told %q", *told)
 	}
 }
@@ -205,7 +205,8 @@ func TestFindWithdrawn(t *testing.T) {
 	_ = r.Withdraw(t.Context(), apiserver.Withdrawal{ID: 3, Who: "alice", Since: began}, apiserver.Withdrawal{ID: 9, Who: "bob"})
 	o := &membership.Observation{HasQuorum: true, Members: []membership.Member{{Listed: m3}}}
 	found := controlplane.FindWithdrawn(t.Context(), r, o)
-	if len(found) != 1 || found[0].Text != "m3 was withdrawn from kube-apiservers by alice at 2026-03-01T12:00:00Z" {
+	if len(found) != 1 || found[0].Text != "m3 was marked for removal by alice at 2026-03-01T12:00:00Z, "+
+		"which tells kube-apiservers to stop using it" {
 		t.Errorf("%+v", found)
 	}
 	if o.HasQuorum = false; len(controlplane.FindWithdrawn(t.Context(), r, o)) > 0 {

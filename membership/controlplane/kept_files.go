@@ -34,7 +34,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 	if slices.ContainsFunc(names, installer.IsWord) {
 		setup := etcdflags.OfHost("/")
 		if own := setup.Owner().Cluster; setup.IsManaged() && own != 0 && own != clusterID {
-			return fail.WithHint(fail.Usagef("the files of this host belong to the etcd cluster %x, but the backup is from cluster "+
+			return fail.WithHint(fail.Usagef("this host's files belong to etcd cluster %x, but the backup is from cluster "+
 				"%x", own, clusterID), keptHint)
 		}
 	}
@@ -61,7 +61,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			silent = append(silent, err)
 			continue
 		}
-		return fail.WithHint(fail.Usagef("the files of this host belong to another cluster: its kube-apiserver uses the etcd cluster "+
+		return fail.WithHint(fail.Usagef("this host's files belong to another cluster: its kube-apiserver uses the etcd cluster "+
 			"%x at %s, but the backup is from cluster %x",
 			answer.ClusterID, server, clusterID), keptHint)
 	}
@@ -70,7 +70,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			return nil
 		}
 	}
-	return fail.WithHint(fmt.Errorf("cannot check that the files of this host belong to the cluster, because the local "+
+	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster, because the local "+
 		"kube-apiserver's etcd servers are unreachable: %w", errors.Join(silent...)), keptHint)
 }
 

@@ -15,7 +15,7 @@ import (
 func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation, hasNewAddress bool) {
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil && hasNewAddress {
-		a.Tell("The server lists of the kube-apiservers were not checked: " + err.Error())
+		a.Tell("The kube-apiservers' server lists were not checked: " + err.Error())
 	}
 	for _, e := range endpoints {
 		var fault string
@@ -24,7 +24,7 @@ func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation
 		case r != nil && (r.Topology == apiserver.Stacked || r.Followed(a.Now())):
 		case r != nil && r.ClusterID == o.ClusterID:
 			if missing := missingVoters(r, o); len(missing) > 0 {
-				fault = "has an outdated server list, without " + strings.Join(missing, ", ")
+				fault = "has an outdated server list that is missing " + strings.Join(missing, ", ")
 			}
 		case hasNewAddress:
 			fault = "has not reported its server list, which may be outdated"

@@ -24,7 +24,7 @@ func TestOutdatedListsAreNamed(t *testing.T) {
 	lines := []string{
 		"The kube-apiserver of unknown has not reported its server list, which may be outdated:",
 		"  etcdha apiserver rewire --from-members  # on unknown",
-		"The kube-apiserver of behind has an outdated server list, without m2:",
+		"The kube-apiserver of behind has an outdated server list that is missing m2:",
 		"  etcdha apiserver rewire --from-members  # on behind",
 	}
 	for hasNewAddress, want := range map[bool][]string{true: lines, false: lines[2:]} {

@@ -146,12 +146,12 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if err != nil || apiserver.SameServers(kept.Servers, r.Choice.Servers) {
 		return nil // the agent does not change this list
 	}
-	return fail.WithHint(fail.Unsafef("the agent of this host would change the list back to %s", strings.Join(kept.Servers, ",")),
+	return fail.WithHint(fail.Unsafef("the agent on this host would change the server list back to %s", strings.Join(kept.Servers, ",")),
 		"stop the agent first: systemctl stop etcdha-follow, or move its manifest away")
 }
 
 // ErrAwaited means that a removal waits for a report that could not be written.
-var ErrAwaited = errors.New("the removal of a member is waiting for this apiserver's report")
+var ErrAwaited = errors.New("a member removal is waiting for this apiserver's server list report")
 
 // Report writes to etcd which members the apiserver uses. f is its file as it is now. Report reads the members
 // first, because the report confirms the withdrawals up to that moment.
@@ -197,7 +197,7 @@ func (r *Rewiring) lastReport(ctx context.Context) (*apiserver.Report, error) {
 	}
 	endpoints, err := r.Etcd.Registry.Endpoints(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the last report of this apiserver: %w", err)
+		return nil, fmt.Errorf("cannot read the server list that this apiserver last reported: %w", err)
 	}
 	return apiserver.ReportOf(endpoints, host, r.File), nil
 }

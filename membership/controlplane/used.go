@@ -140,7 +140,7 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 		}
 		found = append(found, membership.Finding{
 			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
-			Text: fmt.Sprintf("%s was withdrawn from kube-apiservers by %s at %s", m.Label(), mark.Who,
+			Text: fmt.Sprintf("%s was marked for removal by %s at %s, which tells kube-apiservers to stop using it", m.Label(), mark.Who,
 				mark.Since.UTC().Format(time.RFC3339)),
 			Remedy: "if that removal has stopped, resume it: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, " +
 				"interrupt the removal while it waits",

@@ -20,7 +20,7 @@ var LookupHost = net.DefaultResolver.LookupHost
 func Addresses() (own []string, err error) {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
-		return nil, fmt.Errorf("list addresses of this host: %w", err)
+		return nil, fmt.Errorf("cannot list this host's addresses: %w", err)
 	}
 	for _, a := range addresses {
 		own = append(own, strings.Split(a.String(), "/")[0])
@@ -63,7 +63,7 @@ func PeerURLLike(other string) ([]string, error) {
 	}
 	route, err := net.Dial("udp", u.Host) // sends nothing
 	if err != nil {
-		return nil, fail.WithHint(fmt.Errorf("find the address of this host: %w", err), "give --peer-urls")
+		return nil, fail.WithHint(fmt.Errorf("cannot determine this host's address: %w", err), "give --peer-urls")
 	}
 	defer route.Close()
 	address, _, err := net.SplitHostPort(route.LocalAddr().String())

@@ -32,7 +32,7 @@ func CheckNewMember(ctx context.Context, setup *etcdflags.Setup, peerURL string)
 	}
 	err := handshake(ctx, client, strings.TrimPrefix(peerURL, "https://"))
 	if _, is := errors.AsType[x509.UnknownAuthorityError](err); is {
-		return fail.WithHint(fmt.Errorf("%s is not the CA of the member at %s", client.CACert, peerURL), certificateHint)
+		return fail.WithHint(fmt.Errorf("%s is not the CA used by the member at %s", client.CACert, peerURL), certificateHint)
 	}
 	if alert, is := errors.AsType[*net.OpError](err); is && alert.Op == "remote error" { // as crypto/tls reports an alert
 		return fail.WithHint(fmt.Errorf("the member at %s refuses %s: %w", peerURL, client.Cert, alert), certificateHint)
@@ -58,7 +58,7 @@ func handshake(ctx context.Context, client etcdclient.Config, address string) er
 	return err
 }
 
-const certificateHint = "install certificates for this host from the CA of the cluster, and repeat the command"
+const certificateHint = "install certificates for this host that are signed by the cluster's CA, and repeat the command"
 
 // tlsFiles returns the files on this host for the flags with a prefix. A file whose path is not known is "".
 func tlsFiles(setup *etcdflags.Setup, prefix string) etcdclient.Config {

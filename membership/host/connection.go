@@ -32,7 +32,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	if source == "" {
 		return
 	}
-	log.Info("using the etcd connection settings of this host", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
+	log.Info("using this host's etcd connection settings", "from", source, "endpoints", strings.Join(found.Endpoints, ","),
 		"cert", found.Cert)
 	config.Endpoints, config.CACert, config.Cert, config.Key = found.Endpoints, found.CACert, found.Cert, found.Key
 	own := slices.IndexFunc(found.Endpoints, IsLocal)
@@ -47,7 +47,7 @@ func Connection(ctx context.Context, log *slog.Logger, config *etcdclient.Config
 	others := slices.DeleteFunc(slices.Concat(found.Endpoints, membersIn(ctx, log)), IsLocal)
 	slices.Sort(others)
 	if others = slices.Compact(others); len(others) > 0 {
-		log.Warn("the etcd on this host does not answer: using the other members", "error", err, "endpoints", strings.Join(others, ","))
+		log.Warn("etcd on this host is not responding: using the other members", "error", err, "endpoints", strings.Join(others, ","))
 		config.Endpoints = append(others, config.Endpoints...)
 	}
 }

@@ -119,7 +119,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 			continue
 		}
 		if !s.exists {
-			return fail.WithHint(fail.Usagef("this host has no manifest and no unit of %s", p.Name),
+			return fail.WithHint(fail.Usagef("this host has no static pod manifest or systemd unit for %s", p.Name),
 				"run the command as root on a host that runs %s", p.Name)
 		}
 		again, err := p.manager.enable(ctx, c)

@@ -49,9 +49,9 @@ func (c *Control) lock(ctx context.Context) (unlock func(), err error) {
 		case !errors.Is(err, unix.EWOULDBLOCK):
 			return nil, fail.WithHint(err, "run it as root")
 		case c.Now().Sub(began) >= c.Wait:
-			return nil, fail.Unsafef("after %s, another etcdha is still stopping or starting programs on this host", c.Wait)
+			return nil, fail.Unsafef("after %s, another etcdha process is still stopping or starting programs on this host", c.Wait)
 		}
-		c.Waiting("another etcdha is stopping or starting programs on this host")
+		c.Waiting("another etcdha process is stopping or starting programs on this host")
 		if err := timer.Sleep(ctx, pollInterval); err != nil {
 			return nil, err
 		}
@@ -74,7 +74,7 @@ func (c *Control) tryKubelet(ctx context.Context, programs []*Program) error {
 	if properties(ctx, "kubelet")["ActiveState"] == "active" {
 		return nil
 	}
-	err := fmt.Errorf("nothing was stopped, because kubelet does not start; its log ends with:\n  %s", strings.Join(journal(ctx,
+	err := fmt.Errorf("nothing was stopped, because kubelet is failing to start; its log ends with:\n  %s", strings.Join(journal(ctx,
 		"kubelet", kubeletLines), "\n  "))
 	return fail.As(fail.ErrUnsafe, err)
 }

@@ -35,7 +35,7 @@ func ReadDB(ctx context.Context, log *slog.Logger, name string) DB {
 		return found, err
 	})
 	if err != nil {
-		log.Debug("the db of the etcd on this host cannot be read", "file", name, "error", err)
+		log.Debug("cannot read the etcd db on this host", "file", name, "error", err)
 		return DB{}
 	}
 	return read

@@ -55,14 +55,14 @@ func Decide(s Seen) Decision {
 	}
 	switch {
 	case s.Data:
-		return Decision{Action: Start, Why: "etcd has its data, but no cluster answers"}
+		return Decision{Action: Start, Why: "this host has etcd data, but the cluster is not responding"}
 	case o == nil:
-		return Decision{Action: Wait, Why: "this host has no data, and no other member answers"}
+		return Decision{Action: Wait, Why: "this host has no etcd data, and no other member is responding"}
 	}
 	if m := at(o, s.PeerURLs); m != nil && m.Status != nil {
 		return mistaken(m)
 	}
-	return Decision{Action: Wait, Why: "this host has no data, and the cluster has no quorum: " + o.Summary()}
+	return Decision{Action: Wait, Why: "this host has no etcd data, and the cluster has no quorum: " + o.Summary()}
 }
 
 func mistaken(m *membership.Member) Decision {
@@ -89,21 +89,21 @@ func withData(s Seen) Decision {
 		if m.Learner {
 			return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
 		}
-		return Decision{Action: Nothing, Why: m.Label() + " is a member, and has its data"}
+		return Decision{Action: Nothing, Why: m.Label() + " is already a member and has its data"}
 	case s.isAhead():
 		return Decision{Action: Start,
-			Why: "etcd has its data, which may be newer than the cluster of " + o.Listed()[0].Label() + ": " +
-				"was that cluster bootstrapped on an empty disk?"}
+			Why: "this host has etcd data that may be newer than the data on member " + o.Listed()[0].Label() + ": " +
+				"was that member's cluster bootstrapped on an empty disk?"}
 	case !own:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to member %x, which was removed", s.Owner.Member)}
 	case hasBootstrapped(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
-		return Decision{Action: Refuse, Why: "belong to a new cluster, which its etcd has bootstrapped on an empty disk"}
+		return Decision{Action: Refuse, Why: "belong to a new cluster, which this host's etcd bootstrapped on an empty disk"}
 	case m.Learner:
 		return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
 	}
-	return Decision{Action: Start, Serves: true, Why: "etcd has its data, and does not run"}
+	return Decision{Action: Start, Serves: true, Why: "this host has etcd data, but etcd is not running"}
 }
 
 // isAhead reports whether the data can be newer than the cluster that answers. One with the ids of the old cluster and a single member may

@@ -32,11 +32,11 @@ func TestDecide(t *testing.T) {
 		want    host.Action
 		why     string
 	}{
-		{"m1 leader\nm2\nm3", own, host.Nothing, "m3 is a member, and has its data"},
-		{"m1 leader\nm2\nm3 stopped", own, host.Start, "does not run"},
+		{"m1 leader\nm2\nm3", own, host.Nothing, "m3 is already a member and has its data"},
+		{"m1 leader\nm2\nm3 stopped", own, host.Start, "is not running"},
 		{"m1 leader\nm2\nm3 learner", own, host.Join, "m3 does not vote yet"},
-		{"", own, host.Start, "no cluster answers"}, // all hosts boot together
-		{"m1\nm2 stopped\nm3 stopped", own, host.Start, "no cluster answers"},
+		{"", own, host.Start, "the cluster is not responding"}, // all hosts boot together
+		{"m1\nm2 stopped\nm3 stopped", own, host.Start, "the cluster is not responding"},
 
 		{"m1 leader\nm2\nm3 stopped", empty, host.Remove, "m3 has lost its data"},
 		{"m1 leader\nm2\nm3 learner stopped", empty, host.Remove, "m3 has lost its data"},
@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 		{"m1 leader\nm2", empty, host.Join, "it is not a member yet"},
 		{"m1 leader\nm2\nm3", empty, host.Mistaken, "m3 is running"},
 		{"m1\nm2 stopped\nm3 stopped", empty, host.Wait, "no quorum: 3 voters, 1 answers"},
-		{"", empty, host.Wait, "no other member answers"},
+		{"", empty, host.Wait, "no other member is responding"},
 
 		{"m1 leader\nm2\nm3 stopped", foreign, host.Refuse, "belong to another cluster, bad"},
 		{"m1 leader\nm2", removed, host.Refuse, "belong to member dead, which was removed"},
@@ -85,13 +85,13 @@ func TestDecideWithTheDB(t *testing.T) {
 	}{
 		{"m1 leader\nm2\nm3", "m3", 90_001, 3, host.Nothing, "has its data"}, // written since the others were asked
 		{"m1 leader\nm2\nm3 learner", "m3", 90_001, 3, host.Join, "does not vote yet"},
-		{"m1 leader\nm2\nm3 stopped", "m3", 80_000, 3, host.Start, "does not run"},
+		{"m1 leader\nm2\nm3 stopped", "m3", 80_000, 3, host.Start, "is not running"},
 		{"m1 leader\nm2\nm3 stopped", "m3", 2000, 1, host.Refuse, "bootstrapped on an empty disk"},
 
-		{"m1 leader", removed, 90_001, 3, host.Start, "may be newer than the cluster of m1"},
-		{"m1 leader", removed, 80_000, 3, host.Start, "may be newer than the cluster of m1"}, // which has grown
+		{"m1 leader", removed, 90_001, 3, host.Start, "may be newer than the data on member m1"},
+		{"m1 leader", removed, 80_000, 3, host.Start, "may be newer than the data on member m1"}, // which has grown
 		{"m1 leader\nm2", removed, 80_000, 3, host.Refuse, "which was removed"},
-		{"m1 leader", foreign, 90_001, 3, host.Start, "may be newer than the cluster of m1"},
+		{"m1 leader", foreign, 90_001, 3, host.Start, "may be newer than the data on member m1"},
 		{"m1 leader", foreign, 80_000, 3, host.Refuse, "belong to another cluster"}, // restored on one host
 		{"m1 leader\nm2\nm3 stopped", foreign, 2000, 1, host.Refuse, "belong to another cluster"},
 	} {

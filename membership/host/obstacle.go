@@ -53,13 +53,14 @@ func checkRoom(dir, user string, need uint64) error {
 	}
 	switch free := roomFor(user, &disk); { // a file system without a limit has a total of 0
 	case errors.Is(unix.Access(dir, unix.W_OK), unix.EROFS):
-		return fail.WithHint(fmt.Errorf("the disk of %s is read-only", dir),
+		return fail.WithHint(fmt.Errorf("the disk that holds %s is read-only", dir),
 			"see dmesg, remount the disk read-write, and repeat the command")
 	case disk.Blocks > 0 && free < need:
-		return fail.WithHint(fmt.Errorf("the disk of %s is full: %s free", dir, humanize.IBytes(free)),
-			"free space on that disk, and repeat the command")
+		return fail.WithHint(fmt.Errorf("the disk that holds %s is full: %s free", dir, humanize.IBytes(free)),
+			"free up space on that disk, and repeat the command")
 	case disk.Files > 0 && disk.Ffree == 0:
-		return fail.WithHint(fmt.Errorf("the disk of %s has no free inodes", dir), "delete unused files on that disk, and repeat the command")
+		return fail.WithHint(fmt.Errorf("the disk that holds %s has no free inodes", dir),
+			"delete unused files on that disk, and repeat the command")
 	}
 	return nil
 }

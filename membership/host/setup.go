@@ -109,7 +109,7 @@ func SetupFor(endpoints []string) (*etcdflags.Setup, error) {
 	}
 	all = slices.DeleteFunc(all, func(s *etcdflags.Setup) bool { return !listensLike(s, endpoints) })
 	if len(all) != 1 {
-		return nil, fail.WithHint(fail.Unsafef("this host has several etcds, and the endpoint ports do not show which one to use"),
+		return nil, fail.WithHint(fail.Unsafef("this host has several etcd instances, and the endpoint ports do not show which one to use"),
 			"pass the client URLs of only one cluster")
 	}
 	return all[0], nil

@@ -23,7 +23,7 @@ func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) 
 	if err := systemctl(ctx, "disable", string(u)); err != nil {
 		return false, err
 	}
-	c.Did("systemd no longer starts " + string(u) + " at boot")
+	c.Did("systemd will no longer start " + string(u) + " at boot")
 	return false, nil
 }
 

@@ -145,7 +145,8 @@ func TestRefusesListThatAgentWouldRevert(t *testing.T) {
 	w.reported(time.Now().Add(-time.Hour))
 	for _, more := range []string{"--yes", "--dry-run"} {
 		_, _, err := w.run("rewire", "--etcd-servers", two, more)
-		w.wantError(err, fail.ErrUnsafe, "the agent of this host would change the list back to "+strings.Join(w.servers, ","), "stop the agent first")
+		w.wantError(err, fail.ErrUnsafe, "the agent on this host would change the server list back to "+strings.Join(w.servers, ","),
+			"stop the agent first")
 	}
 	w.reported(time.Now().Add(-3 * time.Hour)) // older than the reports of a running agent
 	if _, _, err := w.run("rewire", "--etcd-servers", two, "--dry-run"); err != nil {
@@ -167,5 +168,6 @@ func TestReportFails(t *testing.T) {
 	}
 	_, _, err = w.run("rewire", "--etcd-servers", all)
 	w.wantError(err, controlplane.ErrAwaited,
-		"waiting for this apiserver's report, which could not be written: kube-apiserver is not running with the expected server list yet")
+		"waiting for this apiserver's server list report, which could not be written: kube-apiserver is not running with the expected "+
+			"server list yet")
 }

@@ -128,7 +128,7 @@ func (f *File) With(servers []string) ([]byte, error) {
 		}
 		why = cmp.Or(why, err)
 	}
-	why = cmp.Or(why, errors.New("it is composed from several places, or contains escapes"))
+	why = cmp.Or(why, errors.New("it is built from several values, or contains escape sequences"))
 	return nil, f.refuse(0, "the server list cannot be changed safely: "+why.Error(), "edit the file by hand")
 }
 

@@ -101,11 +101,11 @@ var owners = []owner{
 		path:    regexp.MustCompile(`^/nix/store/`),
 		content: regexp.MustCompile(`(?m)^(ExecStart|Environment)=.*/nix/store/`),
 		reason:  "is built by NixOS",
-		instead: "change services.kubernetes.apiserver.etcd.servers in the configuration of NixOS, and rebuild",
+		instead: "change services.kubernetes.apiserver.etcd.servers in the NixOS configuration, and rebuild",
 	}, {
 		path:    regexp.MustCompile(`/(var/lib|etc)/rancher/rke2/|/rke2-(server|agent)\.(service|env)$`),
 		content: regexp.MustCompile(`(?m)^ExecStart=\S*/rke2\b|^RKE2_[A-Z_]+=|rancher/hardened-kubernetes|/var/lib/rancher/rke2\b`),
-		reason:  "belongs to RKE2, which writes the manifests of its control plane itself",
+		reason:  "belongs to RKE2, which writes its control-plane manifests itself",
 		instead: "add or remove RKE2 server nodes to change the etcd members. Each apiserver uses its local member. The settings are " +
 			"in /etc/rancher/rke2/config.yaml",
 	}, {
@@ -123,29 +123,29 @@ var owners = []owner{
 		path:    regexp.MustCompile(`/var/snap/microk8s/|/snap\.microk8s\.[^/]*$`),
 		content: regexp.MustCompile(`/var/snap/microk8s/|\$\{?SNAP_(DATA|COMMON)\b`),
 		reason:  "belongs to MicroK8s",
-		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then `microk8s stop` and `microk8s start`. With the " +
+		instead: "change /var/snap/microk8s/current/args/kube-apiserver by hand, then run `microk8s stop` and `microk8s start`. With the " +
 			"default datastore (dqlite), add and remove nodes with `microk8s join` and `microk8s remove-node`",
 	}, {
 		path:    regexp.MustCompile(`/var/lib/k0s/|/etc/k0s/|/k0s(controller|worker)\.service$`),
 		content: regexp.MustCompile(`(?m)\bapiVersion["']?:\s*["']?[a-z0-9.]*k0sproject\.io/|^ExecStart=\S*/k0s\b`),
 		reason:  "belongs to k0s, which starts kube-apiserver itself",
-		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the configuration of k0s and restart " +
+		instead: "for an external etcd, change spec.storage.etcd.externalCluster.endpoints in the k0s configuration and restart " +
 			"k0s. For the built-in etcd, add or remove controllers (`k0s etcd leave`)",
 	}, {
 		content: regexp.MustCompile(`(?m)^version: *["']?v1alpha1\b|"version"\s*:\s*"v1alpha1"`),
 		also:    regexp.MustCompile(`(?m)^(machine|cluster):|"(machine|cluster)"\s*:`),
-		reason:  "is a machine configuration of Talos, which sets the server list itself",
+		reason:  "is a Talos machine configuration, and Talos sets the server list itself",
 		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
 			"members`, `talosctl reset`)",
 	}, {
 		content: topKey(`cluster`),
 		also:    regexp.MustCompile(`(?m)^ +apiServer:`),
-		reason:  "is a patch for a machine configuration of Talos, which sets the server list itself",
+		reason:  "is a patch for a Talos machine configuration, and Talos sets the server list itself",
 		instead: "remove the server list from the patch, and let Talos manage the list. To change the etcd members, add or remove " +
 			"control plane nodes (`talosctl etcd members`, `talosctl reset`)",
 	}, {
 		content: regexp.MustCompile(`\btalos\.dev/config-version\b`),
-		reason:  "belongs to Talos, which writes the manifests of its control plane itself",
+		reason:  "belongs to Talos, which writes its control-plane manifests itself",
 		instead: "let Talos manage the server list. To change the etcd members, add or remove control plane nodes (`talosctl etcd " +
 			"members`, `talosctl reset`)",
 	}, {
@@ -157,7 +157,7 @@ var owners = []owner{
 	}, {
 		content: regexp.MustCompile(`\bapiVersion["']?: *["']?kops\.k8s\.io/|\bdns\.alpha\.kubernetes\.io/(internal|external)\b|` +
 			`/\.?kube-apiserver-healthcheck\b|--etcd-cafile=/srv/kubernetes/kube-apiserver/`), // also without DNS records
-		reason:  "belongs to kOps, which writes the manifests of its nodes at every boot",
+		reason:  "belongs to kOps, which rewrites each node's manifests at every boot",
 		instead: "change the cluster with `kops edit cluster`, `kops update cluster --yes` and `kops rolling-update cluster --yes`",
 	}, {
 		content: apiGroup(`gardener\.cloud`),

@@ -160,7 +160,8 @@ func (c *configuration) readEndpoints() error {
 		c.copies = 2
 	}
 	if len(c.passages(probe)) == 0 {
-		return c.refuse("endpoints", ExternalEndpoints+" has an alias, a comment in its brackets, or an item that shares its line", instead)
+		return c.refuse("endpoints", ExternalEndpoints+" cannot be edited: it has an alias, a comment inside [...], or an item that is "+
+			"not on its own line", instead)
 	}
 	return nil
 }

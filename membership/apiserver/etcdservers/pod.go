@@ -89,9 +89,9 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 		return with[0], nil
 	case len(with) == 1:
 		return nil, src.refuse(line, fmt.Sprintf("container %s runs %s, not kube-apiserver", with[0].Name, with[0].words[0]),
-			"pass the manifest of kube-apiserver")
+			"pass the kube-apiserver manifest")
 	case mentionsFlag(src.data):
-		return nil, src.refuse(0, FlagName+" is not in the command of a container", "add the flag to the command, or edit the file by hand")
+		return nil, src.refuse(0, FlagName+" is not in any container's command", "add the flag to the command, or edit the file by hand")
 	}
 	return nil, fmt.Errorf("%s: %w", src.path, ErrNotFound)
 }

@@ -44,7 +44,8 @@ func TestManifestsThatAreRefused(t *testing.T) {
 		{"a list of Pods", "apiVersion: v1\nkind: PodList\nitems:\n- kind: Pod\n  spec: {containers: [{command: [kube-apiserver, --etcd-servers=https://a:2379]}]}\n", "is a PodList"},
 		{"the second document", "apiVersion: v1\nkind: Service\n---\n" + pod("command: [kube-apiserver, --etcd-servers=https://a:2379]"), "kubelet reads only the first one"},
 		{"two of them", pod("command: [kube-apiserver, --etcd-servers=https://a:2379]") + "  - name: second\n    command: [kube-apiserver, --etcd-servers=https://a:2379]\n", "several containers"},
-		{"an init container", strings.Replace(pod("command: [kube-apiserver, --etcd-servers=https://a:2379]"), "containers:", "initContainers:", 1), "not in the command of a container"},
+		{"an init container", strings.Replace(pod("command: [kube-apiserver, --etcd-servers=https://a:2379]"), "containers:",
+			"initContainers:", 1), "not in any container's command"},
 		{"another server", strings.Replace(pod("command: [/wardle, --etcd-servers=https://a:2379]"), "name: kube-apiserver\n    command", "name: wardle\n    command", 1), "runs /wardle, not kube-apiserver"},
 		{"a variable from elsewhere", pod("env:\n- name: SERVERS\n  valueFrom: {configMapKeyRef: {name: c, key: k}}\ncommand: [kube-apiserver, --etcd-servers=$(SERVERS)]"), "the variable SERVERS, which is set outside"},
 		{"a variable that came to be from elsewhere", pod("env:\n- {name: S, value: 'https://a:2379'}\n- {name: S, valueFrom: {}}\ncommand: [kube-apiserver, --etcd-servers=$(S)]"), "set outside"},
@@ -65,10 +66,10 @@ func TestManifestsThatAreRefused(t *testing.T) {
 		{"variables in other quotes", shell(`kube-apiserver --etcd-servers=$"https://a:2379"`), "are not supported"},
 		{"lines of another system", pod(`command: [sh, -c, "kube-apiserver \r\n --etcd-servers=https://a:2379"]`), "Windows line endings"},
 		{"a variable of several words", pod("env:\n- {name: S, value: 'https://a:2379 --v=2'}\ncommand: [sh, -c, 'kube-apiserver --etcd-servers=$S']"), "several words"},
-		{"nothing but exec", shell("exec # --etcd-servers="), "runs no program"},
+		{"nothing but exec", shell("exec # --etcd-servers="), "does not run a program"},
 		{"a command that is a mapping", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, {a: b}]"), "cannot unmarshal object into Go struct field"},
 		{"a variable that is a mapping", pod("env:\n- {name: S, value: {a: b}}\ncommand: [kube-apiserver, --etcd-servers=https://a:2379]"), "cannot unmarshal object into Go struct field"},
-		{"only a comment", pod("command: [kube-apiserver] # --etcd-servers=https://a:2379"), "not in the command"},
+		{"only a comment", pod("command: [kube-apiserver] # --etcd-servers=https://a:2379"), "not in any container's command"},
 		{"a variable of a shell", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, '--advertise-address=${IP}']"),
 			"kubelet does not expand ${IP}"},
 		{"a URL behind the list", pod("command: [sh, -c, 'kube-apiserver --etcd-servers=https://a:2379, https://b:2379 --v=2']"),
@@ -107,11 +108,15 @@ func TestChangesThatAreRefused(t *testing.T) {
 			"the edit would change more than the server list"},
 		{"merged", "apiVersion: v1\nkind: Pod\nx: &x\n  command: [kube-apiserver, --etcd-servers=https://a:2379]\nspec:\n  " +
 			"containers:\n  - <<: *x\n    name: a\n", "the edit would change more than the server list"},
-		{"a URL of two parts", pod("env:\n- {name: HOST, value: a}\ncommand: [kube-apiserver, --etcd-servers=https://$(HOST):2379]"), "several places"},
+		{"a URL of two parts", pod("env:\n- {name: HOST, value: a}\ncommand: [kube-apiserver, --etcd-servers=https://$(HOST):2379]"),
+			"several values"},
 		{"a variable that is used twice", pod("env:\n- {name: S, value: 'https://a:2379'}\ncommand: [kube-apiserver, --etcd-servers=$(S), --external-hostname=$(S)]"), "another part of the command line"},
-		{"half of it in quotes", pod("command: [sh, -c, 'kube-apiserver --etcd-servers=https://a:2379,\"https://b:2379\"']"), "several places"},
-		{"an empty variable in it", pod("env:\n- {name: NONE, value: ''}\ncommand: [sh, -c, 'kube-apiserver --etcd-servers=https://a$(NONE):2379']"), "several places"},
-		{"parts behind a shell", pod("env:\n- {name: HOST, value: a}\ncommand: [sh, -c, 'kube-apiserver --etcd-servers=https://$(HOST):2379']"), "several places"},
+		{"half of it in quotes", pod("command: [sh, -c, 'kube-apiserver --etcd-servers=https://a:2379,\"https://b:2379\"']"),
+			"several values"},
+		{"an empty variable in it", pod("env:\n- {name: NONE, value: ''}\ncommand: [sh, -c, 'kube-apiserver " +
+			"--etcd-servers=https://a$(NONE):2379']"), "several values"},
+		{"parts behind a shell", pod("env:\n- {name: HOST, value: a}\ncommand: [sh, -c, 'kube-apiserver " +
+			"--etcd-servers=https://$(HOST):2379']"), "several values"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			f := mustRead(t, "kube-apiserver.yaml", []byte(test.data))

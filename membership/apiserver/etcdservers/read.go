@@ -47,7 +47,7 @@ func Read(fsys fs.FS, name string) (*File, error) {
 		return f, nil
 	}
 	if systemdunit.IsDropIn(name) {
-		return nil, src.refuse(0, "does not contain the list of "+cmp.Or(f.Unit, "its unit"), "give "+f.Path)
+		return nil, src.refuse(0, "does not contain the server list for "+cmp.Or(f.Unit, "its unit"), "give "+f.Path)
 	}
 	if err := foreign(&f.source); err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (s *source) hidden(err error) error {
 		return err
 	}
 	if line := s.lineWith(mention); line > 0 {
-		return s.refuse(line, "mentions the etcd servers in a place that has no effect",
+		return s.refuse(line, "mentions the etcd servers, but not in a setting that kube-apiserver uses",
 			"pass the manifest, unit or environment file that starts kube-apiserver, or edit this file by hand")
 	}
 	return err

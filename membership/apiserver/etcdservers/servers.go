@@ -68,9 +68,9 @@ func flaw(server string) string {
 	case strings.TrimRight(u.Path, "/") != "":
 		return "it has a path"
 	case strings.HasSuffix(u.Host, ":"):
-		return "the port after its colon is missing"
+		return "the port number is missing after the colon"
 	case !isHost(u.Host, u.Hostname()):
-		return "its host is neither a name nor an address"
+		return "its host is not a valid hostname or IP address"
 	}
 	if port := u.Port(); port != "" {
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {

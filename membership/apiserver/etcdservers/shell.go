@@ -65,7 +65,7 @@ func readCommandLine(script string, env environment) ([]string, error) {
 		words = words[1:]
 	}
 	if len(words) == 0 {
-		return nil, errors.New("the shell command runs no program")
+		return nil, errors.New("the shell command does not run a program")
 	}
 	return words, nil
 }

@@ -104,7 +104,7 @@ func TestRefusedUnits(t *testing.T) {
 		"drop-in without the list": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers), unitPath + ".d/a.conf": "[Service]\nLimitNOFILE=1\n"},
 			read:   unitPath + ".d/a.conf",
-			reason: "does not contain the list of kube-apiserver.service",
+			reason: "does not contain the server list for kube-apiserver.service",
 		},
 		"drop-in that another one hides": {
 			files: map[string]string{
@@ -143,7 +143,7 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"list that is forgotten": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers="+twoServers, "ExecStart=")},
-			reason: "kube-apiserver.service:5: mentions the etcd servers in a place that has no effect",
+			reason: "kube-apiserver.service:5: mentions the etcd servers, but not in a setting that kube-apiserver uses",
 		},
 		"list in another section": {
 			files:  map[string]string{unitPath: "[Install]\nExecStart=/usr/bin/kube-apiserver --etcd-servers=" + twoServers + "\n"},
@@ -151,7 +151,7 @@ func TestRefusedUnits(t *testing.T) {
 		},
 		"another program": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/flanneld --etcd-servers=" + twoServers)},
-			reason: "kube-apiserver.service:5: runs /usr/bin/flanneld with --etcd-servers, but not kube-apiserver",
+			reason: "kube-apiserver.service:5: runs /usr/bin/flanneld with --etcd-servers, but that program is not kube-apiserver",
 		},
 		"script of a shell": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/bin/bash /opt/run.sh --log=/var/log/kube-apiserver --etcd-servers=" + twoServers)},

@@ -95,7 +95,7 @@ func (s service) inCommand(c systemdunit.Command) (*File, error) {
 	}
 	wrapper, args, runs := unwrap(all)
 	if !runs && !runsAPIServer([]string{c.Program}) {
-		return nil, refuse("runs "+c.Program+" with "+FlagName+", but not kube-apiserver",
+		return nil, refuse("runs "+c.Program+" with "+FlagName+", but that program is not kube-apiserver",
 			"edit the server list by hand in the file that starts kube-apiserver")
 	}
 	if len(Split(value)) == 0 {

@@ -57,7 +57,7 @@ func parseYAML(text string) ([]any, error) {
 			err = json.Unmarshal(data, &value)
 		}
 		if err != nil && strings.Contains(text, `\/`) && isJSON(text) { // the parser does not know it
-			return nil, errors.New(`has escaped slashes, which JSON allows but does not require`)
+			return nil, errors.New(`has escaped slashes, which etcdha cannot parse: replace \/ with /`)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("is not valid YAML: %w", err)
