@@ -108,7 +108,7 @@ func TestDefrag(t *testing.T) {
 	}{
 		{"the leader comes last", "m1 leader\nm2 latency=9ms\nm3", "m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
 			"defragment m2, defragment m3, move-leader m3, defragment m1", ""},
-		{"one that is alone", "m1", "m1 is the only voter: etcd is unavailable while it is rewritten, m1 24 -> 18 MiB",
+		{"one that is alone", "m1", "m1 is the only voter: etcd will be unavailable while it is rewritten, m1 24 -> 18 MiB",
 			"defragment m1", ""},
 		{"a learner is left out", "m1 leader\nm2\nm3\nm4 learner",
 			"m4 is a learner, and etcd cannot defragment learners, m2 24 -> 18 MiB, m3 24 -> 18 MiB, m1 led, m1 24 -> 18 MiB",
@@ -122,18 +122,17 @@ func TestDefrag(t *testing.T) {
 		{"it is down itself", "m1 stopped\nm2 leader\nm3", "", "",
 			"defragment: m1 is not healthy, so it is not safe to take m3 out of service"},
 		{"one of three is down, and the db is full", "m1 leader nospace\nm2\nm3 stopped",
-			"m3 was not defragmented: it is not healthy (down), without m2 there is no quorum: etcd is unavailable while it is " +
-				"rewritten. " +
-				"The full db already blocks writes, " +
-				"an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, m2 24 -> " +
-				"18 " +
-				"MiB, " +
-				"without m1 there is no quorum: etcd is unavailable while it is rewritten. The full db already blocks writes, m1 led, " +
+			"m3 was not defragmented: it is not healthy (down), without m2 there is no quorum: etcd will be unavailable while that " +
+				"member is rewritten. A NOSPACE alarm is already blocking writes, " +
+				"an alarm is active, so the cluster lock cannot be taken: make sure that nobody else is changing the cluster, " +
+				"m2 24 -> 18 MiB, " +
+				"without m1 there is no quorum: etcd will be unavailable while that member is rewritten. A NOSPACE alarm is already " +
+				"blocking writes, m1 led, " +
 				"m1 24 -> 18 MiB",
 			"defragment m2, move-leader m2, defragment m1", ""},
 		{"two cannot miss one", "m1 leader\nm2", "", "", "defragment: without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "",
-			"defragment: no leader answers, so it is not safe to take a member out of service"},
+			"defragment: no leader is responding, so it is not safe to take a member out of service"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cluster := membershiptest.New(t, c.cluster)

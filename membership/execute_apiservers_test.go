@@ -101,7 +101,7 @@ func TestApiserversFirst(t *testing.T) {
 		waiting to remove m3: m3 may still be used by kube-apiserver on cp-1, cp-2
 		waiting to remove m3: m3 may still be used by kube-apiserver on cp-2
 		doing remove m3
-		warning: 2 voters can lose none, no more than 1 voter can
+		warning: 2 voters can lose none, the same fault tolerance as 1 voter
 		done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 	h.reads(t, "withdraw m3", "readmit m3")
 }

@@ -33,7 +33,7 @@ func TestApiserversUnderAlarm(t *testing.T) {
 		op.reads(t, `
 			plan: remove m3
 			doing remove m3
-			warning: 2 voters can lose none, no more than 1 voter can
+			warning: 2 voters can lose none, the same fault tolerance as 1 voter
 			warning: an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy
 			done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 		if len(h.log) == 0 || h.log[len(h.log)-1][:7] != "readmit" {

@@ -122,7 +122,7 @@ func TestAnAlarmKeepsNoCureOut(t *testing.T) {
 		{"m1 leader\nm2\nm3 corrupt", membership.Replace("m3", "m4", []string{url(4)}), ""},
 		{"m1 leader corrupt\nm2\nm3", membership.Replace("m1", "m4", []string{url(4)}), ""},
 		{"m1 leader nospace\nm2\nm3", membership.MoveLeader("m3"), ""},
-		{"m1 leader nospace\nm2\nm3", membership.Remove("m3"), "remove m3: an alarm is on, so the cluster lock cannot be taken"},
+		{"m1 leader nospace\nm2\nm3", membership.Remove("m3"), "remove m3: cannot take the cluster lock while an etcd alarm is active"},
 	} {
 		c := membershiptest.New(t, s.cluster)
 		c.StartsAfter = time.Second

@@ -88,7 +88,7 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader")}
 	c.AfterChange = func(int, membership.Step) error { client.there = []string{hostOfM1}; return nil }
 	_, err := newOperator(c, client).Run(t.Context(), membership.Add("m2", []string{url(2)}, true))
-	want := "observe cluster: " + hostOfM1 + " belongs to another cluster, beef, and no member of cdf818194e3a8c32 answers"
+	want := "observe cluster: " + hostOfM1 + " belongs to another cluster, beef, and no member of cluster cdf818194e3a8c32 is responding"
 	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != want || fail.Hint(err) == "" {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -115,7 +115,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 		op.ForceUnsafe = force
 		_, err := op.Run(t.Context(), membership.Remove("m3"))
 		want := hostOfM1 + " and https://192.0.2.2:2379 belong to two clusters with the same id: " +
-			"https://192.0.2.2:2379 has another member list, m2 is in it; m3 is in it"
+			"https://192.0.2.2:2379 has a different member list, m2 is in it; m3 is in it"
 		if err == nil || err.Error() != want || !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || len(c.Changes())+len(client.other.Changes()) > 0 {
 			t.Errorf("error %v\nwant  %s", err, want)
 		}

@@ -155,7 +155,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
-			"remove m3: no leader answers, so none of 4 voters is known to be active (quorum is 3)",
+			"remove m3: no leader answers, so the state of the 4 voters is unknown (quorum is 3)",
 			"see which members you can recover from: etcdha member status",
 		},
 		{
@@ -180,7 +180,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1 leader nospace\nm2\nm3", membership.Remove("m3"),
-			"remove m3: an alarm is on, so the cluster lock cannot be taken", "clear the alarm first. To see it, run etcdha alarm list",
+			"remove m3: cannot take the cluster lock while an etcd alarm is active", "clear the alarm first. To see it, run etcdha alarm list",
 		},
 		{"m1 leader", membership.Remove("m1"), "remove m1: it is the only voter", ""},
 		{
@@ -225,7 +225,7 @@ func TestForcedAndLost(t *testing.T) {
 		plan: promote m2
 		waiting to promote m2: promote m2: it does not answer
 		doing promote m2
-		warning: 2 voters can lose none, no more than 1 voter can
+		warning: 2 voters can lose none, the same fault tolerance as 1 voter
 		warning: UNSAFE, and forced (a test of what happens): promote m2: it does not answer
 		waiting to promote m2: a leader that answers
 		waiting to promote m2: etcd acknowledged the change, but the change is not visible`)

@@ -57,7 +57,8 @@ func TestFindings(t *testing.T) {
 				"and find the other members with etcdha audit\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
 		{"four voters", "m1 leader\nm2\nm3\nm4", []string{
-			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> etcdha member add NAME --peer-urls=URL --wait 10m\nor remove a voter: etcdha member remove NAME",
+			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> etcdha member add NAME --peer-urls=URL " +
+				"--wait 10m\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
 			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " +
@@ -68,7 +69,7 @@ func TestFindings(t *testing.T) {
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
 			"warning member-behind m5: m5 is behind by 1234 raft log entries -> check its disk and its load; *",
-			"notice even-voters: 4 voters can lose 1, no more than 3 voters can -> " +
+			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> " +
 				"when the learner has caught up: etcdha member promote NAME\nor remove a voter: etcdha member remove NAME",
 		}},
 		{"the ghost of an add", "m1 leader\nm2\nm3\nm4 learner never-started id=beef", []string{
@@ -180,13 +181,14 @@ func TestFindings(t *testing.T) {
 			"warning db-near-quota m2: the db on m2 is 1.9 GiB (quota 2.0 GiB), of which 300 MiB are in use -> etcdha member defrag",
 		}},
 		{"a member with etcd's quota", "m1 leader quota=8GiB\nm2 quota=8GiB\nm3 quota=2GiB", []string{
-			"warning settings-differ m3: m3 has --quota-backend-bytes=2147483648, " +
-				"and other members have --quota-backend-bytes=8589934592: all writes stop when the lowest quota is reached" +
-				" -> restart the etcd of m3 with --quota-backend-bytes=8589934592; on its host: etcdha host restart etcd",
+			"warning settings-differ m3: m3 is running with --quota-backend-bytes=2147483648, but other members use " +
+				"--quota-backend-bytes=8589934592: all writes stop when the lowest quota is reached" +
+				" -> restart member m3 with --quota-backend-bytes=8589934592; on its host: etcdha host restart etcd",
 		}},
 		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\nm2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
-			"warning settings-differ m2: m2 has --heartbeat-interval=100 --auto-compaction-retention=0, and other members have --heartbeat-interval=200 --auto-compaction-retention=8" +
-				" -> restart the etcd of m2 with --heartbeat-interval=200 --auto-compaction-retention=8; *",
+			"warning settings-differ m2: m2 is running with --heartbeat-interval=100 --auto-compaction-retention=0, but other members " +
+				"use --heartbeat-interval=200 --auto-compaction-retention=8" +
+				" -> restart member m2 with --heartbeat-interval=200 --auto-compaction-retention=8; *",
 		}},
 		{"settings that are not seen", "m1 leader flag=--heartbeat-interval=200\nm2 configured\nm3 flag=--heartbeat-interval=200", nil},
 		{"the quota of 3.5 is not known", "m1 leader version=3.5.35 db=1.9GiB inuse=1.8GiB\nm2\nm3", nil},

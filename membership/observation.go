@@ -138,7 +138,7 @@ type CutOffError struct {
 }
 
 func (e *CutOffError) Error() string {
-	return fmt.Sprintf("%s: is cut off from the leader", e.Endpoint)
+	return fmt.Sprintf("%s: the member is cut off from the leader", e.Endpoint)
 }
 
 func (e *CutOffError) Unwrap() error { return e.Err }

@@ -127,7 +127,8 @@ func (l *look) askSeeds(ctx context.Context) error {
 		return nil
 	case len(l.foreign) > 0:
 		f := l.foreign[0]
-		return fail.WithHint(fail.Unsafef("%s belongs to another cluster, %x, and no member of %x answers", f.Endpoint, f.ClusterID,
+		return fail.WithHint(fail.Unsafef("%s belongs to another cluster, %x, and no member of cluster %x is responding", f.Endpoint,
+			f.ClusterID,
 			l.clusterID),
 			"stop any etcd that bootstrapped a cluster of its own, and pass the endpoints of running members")
 	}

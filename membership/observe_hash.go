@@ -50,8 +50,8 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),
-						Text: fmt.Sprintf("%s was skipped: %s may still be computing its hash, and applies no writes until it "+
-							"finishes", next.Label(), m.Label())})
+						Text: fmt.Sprintf("%s was skipped to avoid stalling a second member: %s may still be computing its hash, which "+
+							"pauses its writes", next.Label(), m.Label())})
 				}
 				break
 			}
@@ -84,7 +84,8 @@ func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision i
 	}
 	h, err := r.Hash(ctx, m.Endpoint, 0)
 	if err == nil && h.Revision != m.Status.Revision {
-		err = fmt.Errorf("%s: has advanced to revision %d, so the alarm was cleared in the meantime", m.Endpoint, h.Revision)
+		err = fmt.Errorf("%s: the member has advanced to revision %d, so the alarm must have been cleared during the check",
+			m.Endpoint, h.Revision)
 	}
 	return h, err
 }
@@ -132,7 +133,7 @@ func (o *Observation) compareHashes(hashes map[Hash][]*Member) []Finding {
 		if len(byCompaction) > 1 {
 			for _, h := range differing {
 				found = append(found, Finding{Severity: Notice, Code: "hash-not-comparable", Member: labels(hashes[h], ","),
-					Text: fmt.Sprintf("the hash of %s is not comparable: its compaction revision, %d, differs from that of the other "+
+					Text: fmt.Sprintf("cannot compare the hash of %s: it was compacted at a different revision (%d) than the other "+
 						"members", labels(hashes[h], " and "), compacted),
 					Remedy: "try again in a minute"})
 			}

@@ -72,7 +72,7 @@ func (l *look) conflict() string {
 		case first == nil:
 			first = a
 		case difference(a.linear, first.linear) != "":
-			return fmt.Sprintf("%s and %s belong to two clusters with the same id: %s has another member list, %s",
+			return fmt.Sprintf("%s and %s belong to two clusters with the same id: %s has a different member list, %s",
 				first.endpoint, a.endpoint, a.endpoint, difference(a.linear, first.linear))
 		}
 	}
@@ -109,7 +109,8 @@ func (l *look) forked(ctx context.Context, before answer) []Finding {
 		return nil
 	}
 	return []Finding{{Severity: Critical, Code: "histories-differ",
-		Text: fmt.Sprintf("members have different data: %s had reached revision %d, and %s", before.endpoint, before.status.Revision, strings.Join(lack, ", ")),
+		Text: fmt.Sprintf("members have different data: %s had reached revision %d, but %s", before.endpoint, before.status.Revision,
+			strings.Join(lack, ", ")),
 		Remedy: "1. back up the member with the newest revision: etcdha snapshot save FILE --emergency " +
 			"--endpoints=" + before.endpoint + "\n" +
 			"2. if a majority has that revision, stop the other members and replace them\n3. if no majority has it, stop every " +

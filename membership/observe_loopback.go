@@ -81,7 +81,8 @@ func (o *Observation) Reported() quorum.State {
 	return s
 }
 
-const localOnlyText = "all members advertise loopback, so only the local member can be queried. The state of the others is inferred " +
+const localOnlyText = "all members advertise loopback addresses, so only the local member can be queried. The state of the others is " +
+	"inferred " +
 	"from its peer connections"
 
 // errLocalOnly refuses a change that needs the state of every member.

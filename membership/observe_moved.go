@@ -83,7 +83,7 @@ const outOfReach = "if the peer URL is unreachable only from this host, repeat t
 
 // moved describes a member that has moved, and what to run.
 func (m *Member) moved() (what, command string) {
-	return fmt.Sprintf("%s runs at %s, but other members look for it at %s, where nobody answers", m.Label(), m.movedTo,
+	return fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 			strings.Join(m.PeerURLs, ",")),
 		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()), shellQuote(strings.Join(m.peerURLsAt(m.movedTo), ",")))
 }

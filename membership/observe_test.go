@@ -72,8 +72,9 @@ func TestObserve(t *testing.T) {
 		{"all is well", "m1\nm2 leader\nm3", "m1 able, m2 leader able, m3 able"},
 		{"one is down", "m1\nm2 leader\nm3 stopped", "m1 able, m2 leader able, m3 (connection refused)"},
 		{"one is paused", "m1\nm2 leader\nm3 paused", "m1 able, m2 leader able, m3 (no answer in time)"},
-		{"one is cut off from the others, not from us", "m1\nm2 leader\nm3 cut", "m1 able, m2 leader able, m3 (is cut off from the leader)"},
-		{"one takes nothing in", "m1\nm2 leader\nm3 behind=5000", "m1 able, m2 leader able, m3 (is cut off from the leader)"},
+		{"one is cut off from the others, not from us", "m1\nm2 leader\nm3 cut",
+			"m1 able, m2 leader able, m3 (the member is cut off from the leader)"},
+		{"one takes nothing in", "m1\nm2 leader\nm3 behind=5000", "m1 able, m2 leader able, m3 (the member is cut off from the leader)"},
 		{"a learner takes nothing in", "m1\nm2 leader\nm3\nm4 learner behind=5000", "m1 able, m2 leader able, m3 able, m4 learner"},
 		{"a learner that has caught up", "m1 leader\nm2\nm3\nm4 learner", "m1 leader able, m2 able, m3 able, m4 learner able"},
 		{"a corrupt one", "m1 leader\nm2 corrupt\nm3", "m1 leader able, m2, m3 able"},
@@ -94,7 +95,7 @@ func TestObserve(t *testing.T) {
 // list, even one that is cut off.
 func TestOneEndpointLeadsToAll(t *testing.T) {
 	c := membershiptest.New(t, "m1 cut\nm2 leader\nm3\nm4\nm5 stopped")
-	want := "m1 (is cut off from the leader), m2 leader able, m3 able, m4 able, m5 (connection refused)"
+	want := "m1 (the member is cut off from the leader), m2 leader able, m3 able, m4 able, m5 (connection refused)"
 	for _, endpoint := range c.Endpoints()[:4] {
 		if got := seen(lookFrom(t, c, endpoint)); got != want {
 			t.Errorf("from %s: %s\nwant: %s", endpoint, got, want)
@@ -108,7 +109,7 @@ func TestOutdatedList(t *testing.T) {
 	c.Partition("m4")
 	change(t, c, remove(c, "m3"))
 	o := lookFrom(t, c, c.Endpoints()[2]) // m4's
-	if got, want := seen(o), "m1 leader able, m2 able, m4 (is cut off from the leader)"; got != want {
+	if got, want := seen(o), "m1 leader able, m2 able, m4 (the member is cut off from the leader)"; got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
 	if got := texts(membership.Findings(o), "lists-differ"); !slices.Equal(got, []string{"m4 has another member list: m3 is in it"}) {
@@ -269,7 +270,8 @@ func TestMembersJoinedWithoutData(t *testing.T) {
 		t.Fatal(err)
 	}
 	found := membership.Findings(o)
-	want := "members have different data: https://192.0.2.1:2379 had reached revision 90000, and https://192.0.2.2:2379 has revision 1, https://192.0.2.3:2379 has revision 1"
+	want := "members have different data: https://192.0.2.1:2379 had reached revision 90000, but https://192.0.2.2:2379 has revision " +
+		"1, https://192.0.2.3:2379 has revision 1"
 	if got := texts(found, "histories-differ"); !slices.Equal(got, []string{want}) {
 		t.Errorf("findings: %q", got)
 	}

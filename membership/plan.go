@@ -96,7 +96,7 @@ func noLock(o *Observation, s Step) error {
 	if !o.State().NeedsLock(s.Step) {
 		return nil
 	}
-	return fmt.Errorf("%s: an alarm is on, so the cluster lock cannot be taken", s)
+	return fmt.Errorf("%s: cannot take the cluster lock while an etcd alarm is active", s)
 }
 
 // decider is a goal that returns one step at a time. A plan results from calling next repeatedly, each time with the

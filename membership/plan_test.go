@@ -39,21 +39,21 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"an even end has its cost", "m1 leader\nm2\nm3 id=deadbeef00000003", membership.Remove("m3"), `
 			remove m3 deadbeef00000003: 3/3 2/2 2/2
-			  2 voters can lose none, no more than 1 voter can`,
+			  2 voters can lose none, the same fault tolerance as 1 voter`,
 		},
 		{
 			"an update may lose the member", "m1 leader\nm2\nm3 id=deadbeef00000003", membership.Update("m3", []string{url(9)}), `
 			update m3 deadbeef00000003: 3/3 2/3 3/3
-			  the new peer URLs are not tested: restart the etcd of m3 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+			  the new peer URLs have not been tested: restart member m3 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
 				`https://192.0.2.9:2380, then check: etcdha member status`,
 		},
 		{
 			"several members move", "m1 leader id=deadbeef00000001\nm2 id=deadbeef00000002\nm3", reach(t, "m1 11, m2 12, m3 3"), `
 			update m1 deadbeef00000001: 3/3 2/3 3/3
-			  the new peer URLs are not tested: restart the etcd of m1 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
-				`https://192.0.2.11:2380, then check: etcdha member status; the next step is refused until it has restarted
+			  the new peer URLs have not been tested: restart member m1 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+				`https://192.0.2.11:2380, then check: etcdha member status; the next step cannot run until the member has restarted
 			update m2 deadbeef00000002: 3/3 2/3 3/3
-			  the new peer URLs are not tested: restart the etcd of m2 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+			  the new peer URLs have not been tested: restart member m2 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
 				`https://192.0.2.12:2380, then check: etcdha member status`,
 		},
 		{
@@ -62,18 +62,18 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			  add a learner: the voter m3 does not answer; first: start m3; if it is gone for good: etcdha member remove m3
 			heal m4 0: 2/3 2/3 2/3
 			promote m4 0: 2/3 2/3 3/4
-			  4 voters can lose 1, no more than 3 voters can`,
+			  4 voters can lose 1, the same fault tolerance as 3 voters`,
 		},
 		{
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
-			  add a learner: no leader answers, so none of 3 voters is known to be active (quorum is 2); ` +
+			  add a learner: no leader answers, so the state of the 3 voters is unknown (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
-			  promote m4: no leader answers, so none of 3 voters is known to be active (quorum is 2); ` +
+			  promote m4: no leader answers, so the state of the 3 voters is unknown (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
-			  4 voters can lose 1, no more than 3 voters can`,
+			  4 voters can lose 1, the same fault tolerance as 3 voters`,
 		},
 		{
 			"an alarm keeps the lock away", "m1 leader nospace\nm2\nm3 id=deadbeef00000003", membership.Replace("m3", "m4", []string{url(4)}), `
@@ -81,14 +81,14 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			heal m4 0: 3/3 3/3 3/3
 			promote m4 0: 3/3 3/3 4/4
 			remove m3 deadbeef00000003: 4/4 4/4 3/3
-			  remove m3: an alarm is on, so the cluster lock cannot be taken; clear the alarm first. To see it, run etcdha alarm list`,
+			  remove m3: cannot take the cluster lock while an etcd alarm is active; clear the alarm first. To see it, run etcdha alarm list`,
 		},
 		{
 			"a bug of a version", "m1 leader version=3.6.11\nm2 version=3.6.11\nm3 version=3.6.11\nm4 learner version=3.6.11 id=deadbeef00000004", membership.Update("m4", []string{url(9)}), `
 			update m4 deadbeef00000004: 3/3 3/3 3/3
 			  update m4: m1 runs etcd 3.6.11, which turns a learner into a voter when its peer URLs are updated; ` +
 				`remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first
-			  the new peer URLs are not tested: restart the etcd of m4 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
+			  the new peer URLs have not been tested: restart member m4 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
 				`https://192.0.2.9:2380, then check: etcdha member status`,
 		},
 	} {

@@ -85,10 +85,10 @@ func warnings(p Planned, last bool) []string {
 		out = append(out, cost)
 	}
 	if p.Step.Kind == quorum.Update {
-		warning := fmt.Sprintf("the new peer URLs are not tested: restart the etcd of %s with %s, then check: etcdha member status",
+		warning := fmt.Sprintf("the new peer URLs have not been tested: restart member %s with %s, then check: etcdha member status",
 			p.Step.Name, peerFlags(p.Step.PeerURLs))
 		if p.restart && !last {
-			warning += "; the next step is refused until it has restarted"
+			warning += "; the next step cannot run until the member has restarted"
 		}
 		out = append(out, warning)
 	}

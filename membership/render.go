@@ -200,7 +200,7 @@ func (n StartedMember) notSeen() string {
 	if len(n.unseen) == 0 {
 		return ""
 	}
-	return "# Not seen on the other members: " + strings.Join(n.unseen,
+	return "# Could not read these flags from the other members: " + strings.Join(n.unseen,
 		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 

@@ -24,14 +24,14 @@ const metricsPort = "2381"
 // (cmd/kubeadm/app/phases/etcd of Kubernetes), which `kubeadm upgrade` expects.
 func (n StartedMember) staticPod() (string, error) {
 	if len(n.ClientURLs) == 0 || n.Version == "" {
-		return "", fmt.Errorf("render the static pod of %s: the leader did not report its version or client URLs", n.Name)
+		return "", fmt.Errorf("cannot generate the static pod for member %s: the leader did not report its version or client URLs", n.Name)
 	}
 	if !path.IsAbs(n.DataDir) {
-		return "", fmt.Errorf("render the static pod of %s: the path of its data directory %s is relative", n.Name, n.DataDir)
+		return "", fmt.Errorf("cannot generate the static pod for member %s: data directory %s must be an absolute path", n.Name, n.DataDir)
 	}
 	if n.WALDir != "" && path.Dir(n.WALDir) == "/" {
-		return "", fmt.Errorf("render the static pod of %s: etcd must write to the parent of its WAL directory %s, but a pod cannot "+
-			"mount that parent", n.Name, n.WALDir)
+		return "", fmt.Errorf("cannot generate the static pod for member %s: WAL directory %s must not be directly under /, because "+
+			"the pod has to mount its parent", n.Name, n.WALDir)
 	}
 	var volumes, mounts []object
 	for _, d := range n.directories() {
@@ -46,7 +46,7 @@ func (n StartedMember) staticPod() (string, error) {
 		"volumes":    volumes,
 	})
 	if err != nil {
-		return "", fmt.Errorf("render the static pod of %s: %w", n.Name, err)
+		return "", fmt.Errorf("cannot generate the static pod for member %s: %w", n.Name, err)
 	}
 	return n.commented() + "# Compare the image and any custom flags with the manifest of another member.\n" + string(text), nil
 }

@@ -92,7 +92,8 @@ func TestANewMemberHasTheSettingsOfTheOthers(t *testing.T) {
 		"m1 leader" + alike + "\nm2" + alike + "\nm3 stopped": "--quota-backend-bytes=8589934592 --election-timeout=5000",
 		"m1 leader version=3.5.35 flag=--quota-backend-bytes=4294967296 flag=--max-request-bytes=10485760": "--quota-backend-bytes=4294967296 --max-request-bytes=10485760",
 		"m1 leader quota=2GiB": "",
-		"m1 leader configured": "# Not seen on the other members: --heartbeat-interval --election-timeout --auto-compaction-mode --auto-compaction-retention --max-request-bytes --max-txn-ops --auth-token",
+		"m1 leader configured": "# Could not read these flags from the other members: --heartbeat-interval --election-timeout " +
+			"--auto-compaction-mode --auto-compaction-retention --max-request-bytes --max-txn-ops --auth-token",
 	} {
 		o := observe(t, membershiptest.New(t, cluster+"\nm4 learner never-started id=deadbeef00000004"))
 		n := membership.NewMember(o, 0xdeadbeef00000004, "m4")
@@ -109,7 +110,7 @@ func TestANewMemberHasTheSettingsOfTheOthers(t *testing.T) {
 					t.Errorf("%s\nno %s in\n%s", cluster, part, text)
 				}
 			}
-			if strings.Contains(text, "# Not seen") != strings.HasPrefix(want, "#") {
+			if strings.Contains(text, "# Could not read") != strings.HasPrefix(want, "#") {
 				t.Errorf("%s\nwhat was seen is wrong in\n%s", cluster, text)
 			}
 		}

@@ -28,7 +28,7 @@ type RestartOptions struct {
 }
 
 // ErrTakenBack means that a member did not become healthy after a change, which was undone.
-var ErrTakenBack = errors.New("the change was taken back")
+var ErrTakenBack = errors.New("the change was rolled back")
 
 // Restart lets a member restart while the others serve, and waits until it is healthy again. If that takes too long, it undoes the
 // change, and waits again; the error is then an [ErrTakenBack]. When ctx ends, the change stays.
@@ -57,9 +57,9 @@ func Restart(ctx context.Context, o RestartOptions) error {
 		return errors.Join(err, undone)
 	}
 	if again := r.back(ctx, ended); again != nil {
-		return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was taken back, and %w", err, again))
+		return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was rolled back, but %w", err, again))
 	}
-	return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was taken back, and the member is healthy again", err))
+	return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was rolled back, and the member is healthy again", err))
 }
 
 // restart is one call of Restart. It is the [Reporter] of its own run, to report what it waits for.
@@ -100,7 +100,7 @@ func (r *restart) allow(ctx context.Context) error {
 func (r *restart) back(ctx context.Context, ended int) error {
 	label := r.last.Label(r.options.Member)
 	for began := r.Now(); ; {
-		why := "its etcd has not been started again yet"
+		why := "its etcd has not restarted yet"
 		if process := r.options.Process(); process != 0 && process != ended {
 			o, err := r.observe(ctx)
 			if err == nil && o.able(r.options.Member) {
@@ -121,7 +121,7 @@ func (r *restart) back(ctx context.Context, ended int) error {
 }
 
 // errNoLeader is the error of whatever stops a member for a while.
-var errNoLeader = fail.WithHint(fail.Unsafef("no leader answers, so it is not safe to take a member out of service"),
+var errNoLeader = fail.WithHint(fail.Unsafef("no leader is responding, so it is not safe to take a member out of service"),
 	"see the state of each member: etcdha member status")
 
 // CheckRestart returns an unsafe error unless a member is healthy, and the cluster can do without it for a while. The warning is "", or
@@ -132,7 +132,7 @@ func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
 	case o.Leader == 0:
 		return "", errNoLeader
 	case len(o.Alarms) > 0:
-		return "", fail.WithHint(fail.Unsafef("an alarm is on, so the cluster lock cannot be taken"), "etcdha alarm list")
+		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "etcdha alarm list")
 	case m == nil || !o.able(id):
 		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(id), o.missing(m)), "etcdha member status")
 	}
@@ -155,9 +155,10 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 	case left.Tolerates() >= 0:
 		return "", nil
 	case left.Voters == 1:
-		return fmt.Sprintf("%s is the only voter: etcd is unavailable while it %s", m.Label(), does), nil
+		return fmt.Sprintf("%s is the only voter: etcd will be unavailable while it %s", m.Label(), does), nil
 	case o.Alarmed(NoSpace):
-		return fmt.Sprintf("without %s there is no quorum: etcd is unavailable while it %s. The full db already blocks writes",
+		return fmt.Sprintf("without %s there is no quorum: etcd will be unavailable while that member %s. A NOSPACE alarm is already "+
+			"blocking writes",
 			m.Label(), does), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("without %s there is no quorum: %s", m.Label(), left),

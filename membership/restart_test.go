@@ -62,7 +62,8 @@ func TestRestart(t *testing.T) {
 		if took := r.Now().Sub(began); took < 20*time.Second || took > 40*time.Second {
 			t.Errorf("%q: it took %s", cluster, took)
 		}
-		if told := strings.Join(r.told, ", "); !strings.HasPrefix(told, "changed, its etcd has not been started again yet") || strings.Contains(told, "undone") {
+		if told := strings.Join(r.told, ", "); !strings.HasPrefix(told,
+			"changed, its etcd has not restarted yet") || strings.Contains(told, "undone") {
 			t.Errorf("%q: told %s", cluster, told)
 		}
 	}
@@ -72,7 +73,7 @@ func TestRestart(t *testing.T) {
 func TestARestartThatFailsIsTakenBack(t *testing.T) {
 	r := &restarted{Cluster: membershiptest.New(t, "m1 leader\nm2\nm3"), name: "m2", breaks: true}
 	err := r.restart(t.Context())
-	const want = "m2 is not healthy after 1m0s: its etcd has not been started again yet; the change was taken back, and the member is " +
+	const want = "m2 is not healthy after 1m0s: its etcd has not restarted yet; the change was rolled back, and the member is " +
 		"healthy again"
 	if !errors.Is(err, membership.ErrTakenBack) || err.Error() != want || r.process != 200 {
 		t.Errorf("%v, process %d", err, r.process)
@@ -101,8 +102,8 @@ func TestRefusedRestarts(t *testing.T) {
 		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so it is not safe to take m2 out of service"},
 		{"m1 leader\nm2", "without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"m1 leader\nm2 stopped\nm3", "m2 is not healthy: https://192.0.2.2:2379: connection refused"},
-		{"m1 stopped\nm2\nm3 stopped", "no leader answers, so it is not safe to take a member out of service"},
-		{"m1 leader nospace\nm2\nm3", "an alarm is on, so the cluster lock cannot be taken"},
+		{"m1 stopped\nm2\nm3 stopped", "no leader is responding, so it is not safe to take a member out of service"},
+		{"m1 leader nospace\nm2\nm3", "cannot take the cluster lock while an etcd alarm is active"},
 	} {
 		r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
 		if err := r.restart(t.Context()); !errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused || fail.Hint(err) == "" || len(r.told) > 1 && r.told[1] == "changed" {

@@ -82,8 +82,9 @@ func findSettings(o *Observation) []Finding {
 			continue
 		}
 		finding := Finding{Severity: Warning, Code: "settings-differ", Member: m.Label(),
-			Text:   fmt.Sprintf("%s has %s, and other members have %s", m.Label(), strings.Join(own, " "), strings.Join(others, " ")),
-			Remedy: fmt.Sprintf("restart the etcd of %s with %s; on its host: %s", m.Label(), strings.Join(others, " "), installer.Restart)}
+			Text: fmt.Sprintf("%s is running with %s, but other members use %s", m.Label(), strings.Join(own, " "),
+				strings.Join(others, " ")),
+			Remedy: fmt.Sprintf("restart member %s with %s; on its host: %s", m.Label(), strings.Join(others, " "), installer.Restart)}
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
 			finding.Text += ": all writes stop when the lowest quota is reached"
 		}

@@ -87,7 +87,7 @@ func (t Target) check() error {
 	case learners == len(t.Members):
 		return fail.Usagef("target: no voter")
 	case learners > 1:
-		return fail.Usagef("target: %d learners, but etcd allows only one", learners)
+		return fail.Usagef("target: %d learners are listed, but etcd allows only one", learners)
 	}
 	return nil
 }

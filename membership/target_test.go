@@ -53,7 +53,7 @@ func TestTargetsThatNoClusterCanBe(t *testing.T) {
 			`target: invalid member name "a\nb": the name must be usable in --initial-cluster (name=URL,name=URL)`},
 		{"members:\n- {name: m1, peerURLs: [https://h1:2380], learner: true}", "target: no voter"},
 		{"members:\n" + m1 + "- {name: a, peerURLs: [https://a:1], learner: true}\n- {name: b, peerURLs: [https://b:1], learner: true}\n",
-			"target: 2 learners, but etcd allows only one"},
+			"target: 2 learners are listed, but etcd allows only one"},
 		{"members:\n- {name: m1, peerURL: https://h1:2380}",
 			`read target: error unmarshaling JSON: while decoding JSON: json: unknown field "peerURL"`},
 		{"members:\n- {name: m1, name: m2, peerURLs: [https://h1:2380]}", "read target: "},

@@ -35,7 +35,7 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 		return nil, nil, fmt.Errorf("write db: %w", err)
 	}
 	if n := db.Missing(); n > 0 {
-		return nil, nil, fail.Verificationf("the snapshot ends %d bytes early", n)
+		return nil, nil, fail.Verificationf("the snapshot is truncated: %d bytes are missing", n)
 	}
 	// Sync while the db is hashed and its pages are checked. The error must not be ignored: the system
 	// reports a failed write to only one sync.
@@ -117,7 +117,7 @@ func (p *plan) inspect(ctx context.Context, db *os.File, size int64, hasDigest b
 	}
 	if err == nil && !hasDigest && !p.SkipHashCheck {
 		err = fail.WithHint(fail.Verificationf("the snapshot has %w, so its integrity cannot be verified", dbfile.ErrNoDigest),
-			"the file's pages and records are intact; if it was copied from a data directory, restore it with --skip-hash-check")
+			"the file's internal structure is intact; if it was copied from a data directory, restore it with --skip-hash-check")
 	}
 	return report, err
 }

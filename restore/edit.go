@@ -160,7 +160,7 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 		}
 	}
 	if hash != e.hash {
-		return nil, fail.Verificationf("HashKV of the changed db at revision %d is %08x, but the cluster had %08x", e.revision, hash,
+		return nil, fail.Verificationf("HashKV of the restored db at revision %d is %08x, but the cluster had %08x", e.revision, hash,
 			e.hash)
 	}
 	return r, nil

@@ -22,7 +22,7 @@ const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host
 // objects from its cache that etcd no longer has.
 func CheckNoAPIServer(ctx context.Context, url string) error {
 	if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
-		return fail.WithHint(fail.Unsafef("a kube-apiserver runs on this host (process %s)", pid), apiserverHint)
+		return fail.WithHint(fail.Unsafef("a kube-apiserver is running on this host (process %s)", pid), apiserverHint)
 	}
 	if url == "" {
 		return nil

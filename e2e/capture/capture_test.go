@@ -239,7 +239,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 		t.Errorf("%s was made from an empty store", fresh)
 	}
 	c.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, fmt.Sprintf("restore the standby at revision %d", last))
-	c.ExpectFailure(2, []string{"restore", "follow", "--data-dir", site}, "is the standby of cluster log, not of default")
+	c.ExpectFailure(2, []string{"restore", "follow", "--data-dir", site}, "holds the standby for cluster log, not for cluster default")
 	standbyHas(t, site, last)
 
 	other := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -253,7 +253,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "but its newest backup is older than the standby")
 
 	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", c.Members[0].DataDir}, "in use by a running etcd")
-	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", c.Members[0].DataDir}, "already has a member")
+	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", c.Members[0].DataDir}, "already contains etcd data")
 	if now := c.Get("now"); now.Value(t, "/a") != "1" {
 		t.Errorf("now has %q", now.Records)
 	}

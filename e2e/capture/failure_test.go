@@ -291,7 +291,8 @@ func TestAStandbyThatDoesNotFit_long(t *testing.T) {
 
 	copied := filepath.Join(t.TempDir(), "data")
 	e2etest.MustRun(t, "cp", "-a", site, copied)
-	c.ExpectFailure(0, []string{"restore", "now", "--data-dir", copied}, "the standby cannot be used: using the backup and the change log")
+	c.ExpectFailure(0, []string{"restore", "now", "--data-dir", copied},
+		"the standby cannot be used: falling back to the backup and the change log")
 	e2etest.StartEtcdha(t, follow...)
 	standbyHas(t, site, last)
 }

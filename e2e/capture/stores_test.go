@@ -49,6 +49,6 @@ func TestEveryStoreIsRead(t *testing.T) {
 	c.Start("--interval=100ms")
 	last = c.Put("/a", "in the other store")
 	standbyHas(t, standby, last)
-	e2etest.ExpectAll(t, follower.Log(), "the standby follows another store")
+	e2etest.ExpectAll(t, follower.Log(), "switching the standby to another store")
 	restores(last, "now")
 }

@@ -260,7 +260,7 @@ func TestRehearsalServesEveryObject(t *testing.T) {
 		if got := r.check("kube-apiserver"); got != "match: "+kubeadmVersion+" serves" || r.check("readyz") != "match: ok" {
 			t.Errorf("the kube-apiserver: %q, and its readiness: %q", got, r.check("readyz"))
 		}
-		served := regexp.MustCompile(`^match: served again by the API: (\d+), `).FindStringSubmatch(r.check("objects"))
+		served := regexp.MustCompile(`^match: served by the API: (\d+), `).FindStringSubmatch(r.check("objects"))
 		if served == nil || served[1] != strconv.Itoa(objects) {
 			t.Errorf("%q, and kubectl has listed %d objects", r.check("objects"), objects)
 		}
@@ -293,7 +293,7 @@ func (k *original) rehearsedWrongly(t *testing.T, store, keys string) {
 		code       int
 		want, hint string
 	}{
-		"without the keys": {nil, 2, "the snapshot has values that kube-apiserver has encrypted, by aescbc:v1:first",
+		"without the keys": {nil, 2, "the snapshot contains values that kube-apiserver encrypted with aescbc:v1:first",
 			"--encryption-config FILE"},
 		"with other keys":      {[]string{"--encryption-provider-config=" + other}, 1, "list secrets: ", "needs the keys from the time of the backup"},
 		"not a kube-apiserver": {[]string{keys, "--kube-apiserver=/bin/false"}, 1, "it has exited", ""},

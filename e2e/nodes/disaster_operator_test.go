@@ -85,9 +85,9 @@ func (d *disaster) follow(r result) {
 		d.dropForeignHosts()
 	case says("cannot reach|hint: .*firewall") && len(d.with(cutOff)) > 0:
 		d.mend(d.with(cutOff)...)
-	case says("not logged in there") && len(d.with(refusing)) > 0:
+	case says("not logged in to that host") && len(d.with(refusing)) > 0:
 		d.mend(d.with(refusing)...)
-	case says("no host answers|no host with a voting member was reached") && len(d.with(off, refusing, foreign)) > 0:
+	case says("no host answers|no host with a voting member is reachable") && len(d.with(off, refusing, foreign)) > 0:
 		d.flags = ""
 		d.mend(d.with(off, refusing, foreign)...)
 	case says("no backup is known") && d.store == "":

@@ -50,7 +50,7 @@ func (n *node) renewsBehindKubeVIP() {
 	request := n.ownKubectl("--kubeconfig=/once.conf --request-timeout=5s get --raw=/api")
 	n.write(manifest, fmt.Sprintf(kubeVIP, lab.Busybox, address, request, strings.TrimSpace(n.must("type -P kubectl"))))
 	n.cluster.until("kube-vip gives up the address", func() error { return n.run("ip route | grep 'unreachable " + address + "'").err() })
-	n.prints("etcdha recover --yes", 0, "renew the certificates", endpoint+" answers, and leads to this cluster")
+	n.prints("etcdha recover --yes", 0, "renew the certificates", endpoint+" is reachable and points to this cluster")
 	n.must("rm " + manifest)
 	n.cluster.until("kube-vip has ended", func() error { return n.run("! pgrep -f 'once[.]conf'").err() })
 }

@@ -29,7 +29,7 @@ etcdha snapshot save --store=` + store)
 	const other = "pgrep -fx 'etcd --data-dir=/tmp/own'"
 	before := cp1.must(other)
 	cp1.must("systemctl stop kubelet; rm -r /var/lib/etcd/member; kill -9 $(" + processOf("etcd-cp1") + ")")
-	cp1.recovers("", "No host has the data")
+	cp1.recovers("", "No host has the cluster's data")
 	c.isWhole(all, "kept")
 	if after := cp1.must(other); after != before {
 		t.Errorf("the etcd of the Pod was process %s, and is %s", before, after)
@@ -69,13 +69,13 @@ etcdha snapshot save --store=` + store)
 	c.cutPower(all)
 	c.until("kubelet has read its manifests", func() error { return cp1.run("journalctl -b -u kubelet | grep -q 'main sync loop'").err() })
 	cp1.must("flock -n /var/lib/etcd/member/snap/db true; ! ls /etc/kubernetes/manifests/*.yaml")
-	cp1.recovers("", "the data of 1 of 1 member are sound")
+	cp1.recovers("", "the data is intact on 1 of 1 member")
 	c.isWhole(all, "kept", "later")
 	c.serves()
 
 	c.logf("manifests are deleted while their containers run")
 	cp1.must("systemctl stop kubelet; rm /etc/kubernetes/manifests/{etcd,kube-apiserver}.yaml; etcdha host stop etcd apiserver")
-	cp1.recovers("", "the data of 1 of 1 member are sound", "kubeadm init phase etcd local")
+	cp1.recovers("", "the data is intact on 1 of 1 member", "kubeadm init phase etcd local")
 	c.isWhole(all, "kept", "later")
 
 	c.logf("a power cut damages the db: the lines of restore.md bring back every write, and so does recover")
@@ -97,7 +97,7 @@ etcdha snapshot save --store=` + store)
 	cp1.must("sed -i 's/ image: .*/&-missing/' " + scheduler)
 	cp1.prints(recoverLine+anyLoss, 1, "get the image ", "pull or import that image")
 	cp1.must("sed -i 's/-missing$//' " + scheduler)
-	cp1.recovers("", "No host has the data")
+	cp1.recovers("", "No host has the cluster's data")
 	c.isWhole(all, "kept", "later")
 	cp1.isGuardedHost()
 	c.serves()
@@ -125,7 +125,7 @@ func guardIsTakenBack(n *node) {
 	guard := n.start("etcdha member guard --yes --wait=20s")
 	n.cluster.until("the manifest has changed", func() error { return n.run("grep -q state=existing " + manifest).err() })
 	n.must("while grep -q state=existing " + manifest + "; do sleep 0.1; done; rm " + stray)
-	if r := guard.wait(); r.code != 1 || !strings.Contains(r.stderr, "the change was taken back") || n.read(manifest) != before {
+	if r := guard.wait(); r.code != 1 || !strings.Contains(r.stderr, "the change was rolled back") || n.read(manifest) != before {
 		n.t.Fatalf("the guard was not taken back: %+v", r)
 	}
 }

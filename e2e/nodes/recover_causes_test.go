@@ -24,7 +24,7 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w1.issue(s.ca, "server", w1.address, x509.ExtKeyUsageServerAuth)
 	w1.recovers("", "with 2 voters")
 	w1.issue(s.ca, "peer", w1.address, x509.ExtKeyUsageServerAuth)
-	w1.prints(line, 1, "runs, but refuses the client", "tls: ")
+	w1.prints(line, 1, "running, but etcdha cannot connect", "tls: ")
 	w1.issue(s.ca, "peer", w1.address)
 
 	s.logf("a certificate of another host, a wrong flag, and a disk that is not mounted")
@@ -39,7 +39,7 @@ func TestRecoverFindsTheCause(t *testing.T) {
 	w2.must("mv /var/lib/etcd /var/disk; mkdir /var/lib/etcd; echo /var/disk /var/lib/etcd none bind,noauto >/etc/fstab")
 	w1.prints(line, 1, "/var/lib/etcd is listed in /etc/fstab, but is not mounted")
 	w2.must("mount /var/lib/etcd")
-	w1.recovers("", "the data of 2 of 2 members are sound")
+	w1.recovers("", "the data is intact on 2 of 2 members")
 	if lost, id := in.lostOn(w2); len(lost) > 0 || id != in.id || w1.must(etcdPID) != before {
 		t.Errorf("the cluster was disturbed, and has lost %v", lost)
 	}
@@ -88,7 +88,8 @@ func TestRecoverARebuiltCluster(t *testing.T) {
 
 	rebuilt := s.install(s.ca, "w1").withKubernetes()
 	w1.must("echo notes >/var/lib/etcd/.bashrc")
-	refusal := w1.prints(recoverLine+anyLoss, 11, "a damaged backup is skipped", "w1 has a cluster with objects of its own", "5 objects, installed ")
+	refusal := w1.prints(recoverLine+anyLoss, 11, "skipping a damaged backup", "w1 holds a different cluster, whose objects",
+		"5 objects, installed ")
 	if _, id := rebuilt.lostOn(w1); id != rebuilt.id {
 		t.Fatal("the cluster was replaced without a request")
 	}

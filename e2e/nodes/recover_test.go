@@ -85,7 +85,8 @@ func (r *recovery) fromTheLog() {
 	away.powerOff()
 	done := recovering.wait()
 	check(r.t, done.err())
-	for _, want := range []string{"No host has the data", "with its changes up to", " --rev " + last + " ", "When " + away.name + " is back:"} {
+	for _, want := range []string{"No host has the cluster's data", "with its changes up to", " --rev " + last + " ",
+		"When " + away.name + " is back:"} {
 		find(r.t, want, done.stdout)
 	}
 	r.comesBack(away)

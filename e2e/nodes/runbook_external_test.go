@@ -107,7 +107,7 @@ func (b *book) goBack() {
 	}
 	n.eventually("kubectl delete configmap kept --ignore-not-found")
 	b.known = strings.NewReplacer("2026-11-20T23:52:11Z", at, "etcdha recover", "etcdha recover --yes")
-	b.typeStep(b.take("The API does not work any more")[0], nil)
+	b.typeStep(b.take("The API no longer works")[0], nil)
 }
 
 // loseHosts moves etcd to new hosts.
@@ -121,7 +121,7 @@ func (b *book) loseHosts() {
 	b.spare[0].runKubeletAlone()
 	b.spare[0].must(`ctr -n k8s.io images tag $(ctr -n k8s.io images ls -q | grep /etcd:) registry.k8s.io/etcd:v$(etcd --version | sed -n 's/etcd Version: //p')`)
 	b.known = strings.NewReplacer("10.0.0.11", b.spare[0].address)
-	steps := b.take("All hosts of etcd are lost")
+	steps := b.take("All etcd hosts are lost")
 	for _, step := range steps[:len(steps)-1] {
 		b.typeStep(step, nil)
 	}

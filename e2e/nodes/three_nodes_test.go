@@ -63,7 +63,7 @@ done`, "/etc/kubernetes/pki/etcd"))
 	cp1.eventually("kubectl --server=https://cp1:6443 --kubeconfig=/etc/kubernetes/super-admin.conf --request-timeout=10s get node cp1")
 	cp3.powerOn() // earlier, it could get the vote of cp1, which has its old id
 	writer.wait()
-	c.boot("w1").recovers("--hosts=cp2", "What is left is on cp3", "3 of 3 healthy") // from a host that is no part of the cluster
+	c.boot("w1").recovers("--hosts=cp2", "The remaining data is on cp3", "3 of 3 healthy") // from a host that is no part of the cluster
 	cp1.must(`[ "$(etcdctl --cacert=/etc/kubernetes/pki/etcd/ca.crt --cert=/etc/kubernetes/pki/etcd/peer.crt --key=/etc/kubernetes/pki/etcd/peer.key \
   get /written --print-value-only)" -ge "$(tail -n 1 /share/acknowledged)" ]`)
 	c.isWhole(all, "kept", "later")

@@ -40,7 +40,8 @@ func TestRehearsalOfEverythingHard_long(t *testing.T) {
 	}
 
 	out := e2etest.MustEtcdha(t, "restore", "rehearse", "latest", "--store", store, "--spool-dir", dir, "--members", "1")
-	for _, want := range []string{"ok    boot", "ok    leases", "1 inherited (NOSPACE), disarmed", "ok    hash", "ok    keys", "ok    write"} {
+	for _, want := range []string{"ok    boot", "ok    leases", "1 inherited from the snapshot (NOSPACE), disarmed", "ok    hash",
+		"ok    keys", "ok    write"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in the output of the rehearsal:\n%s", want, out)
 		}

@@ -33,7 +33,8 @@ func TestDrill_long(t *testing.T) {
 	for i, want := range []string{
 		`^lost follower match ` + requests + `m\d was replaced by m4 in \d+\.\d s$`,
 		`^lost leader match ` + requests + `m\d was started again$`,
-		`^lost majority match no writes for \d+\.\d s, until a new cluster ran with the data of m\d; acknowledged writes that are lost: \d+ of [1-9]\d*$`,
+		`^lost majority match no writes for \d+\.\d s, until the cluster was rebuilt from the data on m\d; ` +
+			`acknowledged writes lost: \d+ of [1-9]\d*$`,
 	} {
 		check := got.Checks[len(got.Checks)-3+i]
 		if line := check.Name + " " + check.Verdict + " " + check.Detail; !regexp.MustCompile(want).MatchString(line) {

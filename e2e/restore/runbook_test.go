@@ -25,7 +25,8 @@ func TestRunbook_long(t *testing.T) {
 	book := e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "restore", "runbook", "--store", store)...)
 	for _, want := range []string{
 		"| m2 | " + c.Members[1].PeerURL + " | " + c.Members[1].ClientURL + " |", "export ETCDHA_STORE=" + store + "\n", "export ETCDCTL_CACERT=",
-		"MEMBER=m3 PEER_URL=" + c.Members[2].PeerURL + "\n", "## A member is lost, and the others serve", "**no backup was ever restored in a rehearsal**",
+		"MEMBER=m3 PEER_URL=" + c.Members[2].PeerURL + "\n", "## A member is lost, but the others are working",
+		"**no backup has ever been restored in a rehearsal**",
 	} {
 		if !strings.Contains(book, want) {
 			t.Errorf("%q is missing in the runbook:\n%s", want, book)
@@ -40,7 +41,7 @@ func TestRunbook_long(t *testing.T) {
 	}
 	out := e2etest.MustRun(t, "env", e2etest.With(variables, e2etest.Tool("etcdha"), "restore", "runbook", "--check", "--store", store, "--spool-dir", spool)...)
 	for _, want := range []string{"member lost", "quorum lost", "data lost"} {
-		if !regexp.MustCompile(`(?m)^  ok    ` + want + ` +\d+ commands; all members served again after \d+\.\d s`).MatchString(out) {
+		if !regexp.MustCompile(`(?m)^  ok    ` + want + ` +\d+ commands; all members were serving again after \d+\.\d s`).MatchString(out) {
 			t.Errorf("no %q in the check:\n%s", want, out)
 		}
 	}

@@ -57,7 +57,8 @@ func TestRestoreToOtherHosts(t *testing.T) {
 		return wait.That(code == 0 && strings.Contains(stdout, "3 of 3 healthy"), "exit %d\n%s%s", code, stdout, stderr)
 	})
 	stdout, _, _ := e2etest.Etcdha(t, check...)
-	for _, want := range []string{"ok    revision", "ok    keys            100, and 100 in the snapshot; 0 writes since", "ok    leases", "ok    alarms          none"} {
+	for _, want := range []string{"ok    revision", "ok    keys            100 now, 100 in the snapshot; 0 writes since the restore",
+		"ok    leases", "ok    alarms          none"} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("%q is missing in the check:\n%s", want, stdout)
 		}

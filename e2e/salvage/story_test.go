@@ -98,7 +98,7 @@ func (c *crash) usesEachSource(t *testing.T) {
 		{disk{dbFile: nil, "snap/0000000000000001.snap.db": c.earlier[0][0][dbFile]}, "", []string{"Used:", `1\.snap\.db`, everyWrite}},
 		{disk{dbFile: slices.Concat(make([]byte, 2*blockSize), d[dbFile][2*blockSize:])}, "", []string{"invalid database", everyWrite}},
 		{disk{dbFile: upper(d[dbFile], logged)}, "", []string{"differs from the raft log", "the WAL: 1 value", everyWrite}},
-		{disk{dbFile: upper(d[dbFile], c.oldest().Value[70:120])}, snapshot, []string{"differs from other copies", everyWrite}},
+		{disk{dbFile: upper(d[dbFile], c.oldest().Value[70:120])}, snapshot, []string{"differ from other copies", everyWrite}},
 		{disk{wal: upper(d[wal], logged)}, "", []string{"walpb: crc mismatch", everyWrite}},
 		{disk{wal: nil}, "", []string{"--wal-dir", `Everything up to revision \d+, at 2026-01-01T\S+, can be recovered`}},
 	} {
@@ -116,7 +116,8 @@ func (c *crash) usesEachSource(t *testing.T) {
 			t.Errorf("%s has changed\n%s\nto\n%s", line, before, after)
 		}
 	}
-	prints(t, 10, "restore salvage "+c.with(t, disk{wal: nil, dbFile: bytes.Repeat([]byte("text\n"), 10_000)}), "text, not an etcd db", "no data are left")
+	prints(t, 10, "restore salvage "+c.with(t, disk{wal: nil, dbFile: bytes.Repeat([]byte("text\n"), 10_000)}),
+		"text, not an etcd db", "no recoverable data was found")
 }
 
 // takesWhatIsLeft has only the snapshot of another cluster, and then one that is older than the WAL.
@@ -204,7 +205,7 @@ func TestSnapshotFromBeforeARestore(t *testing.T) {
 	}
 	withoutDB := t.TempDir()
 	e2etest.MustRun(t, "cp", "-r", dir+"/member/wal", withoutDB)
-	prints(t, 10, "restore salvage --dry-run "+withoutDB+" "+file, "no exact state")
+	prints(t, 10, "restore salvage --dry-run "+withoutDB+" "+file, "cannot recover a complete, consistent state")
 }
 
 // The WAL has lost entries that the db has, and etcd has run again. Its new entries have the same indexes, and were skipped.

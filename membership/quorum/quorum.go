@@ -123,7 +123,7 @@ func (c Count) EvenCost() string {
 	if n := c.Voters - Majority(c.Voters); n > 0 {
 		spare = fmt.Sprint(n)
 	}
-	return fmt.Sprintf("%d voters can lose %s, no more than %s can", c.Voters, spare, plural(c.Voters-1, "voter"))
+	return fmt.Sprintf("%d voters can lose %s, the same fault tolerance as %s", c.Voters, spare, plural(c.Voters-1, "voter"))
 }
 
 func plural(n int, noun string) string {

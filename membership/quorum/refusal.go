@@ -51,9 +51,9 @@ func (r *Refusal) what() string {
 var whys = map[Reason]string{
 	NotAChange:    "it does not change the membership",
 	NoSuchMember:  "there is no such member",
-	NotALearner:   "it is a voter already",
+	NotALearner:   "it is already a voter",
 	NotAVoter:     "it is a learner, which cannot lead",
-	AlreadyLeader: "it is the leader already",
+	AlreadyLeader: "it is already the leader",
 	NoLeader:      "no leader answers",
 	NotStarted:    "its etcd has never started",
 	NotAnswering:  "it does not answer",
@@ -68,7 +68,7 @@ func (r *Refusal) why() string {
 	case NoQuorum:
 		c := r.State.Count()
 		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 { // the others may see one, and have quorum
-			return fmt.Sprintf("no leader answers, so none of %s is known to be active (quorum is %d)", plural(c.Voters, "voter"),
+			return fmt.Sprintf("no leader answers, so the state of the %s is unknown (quorum is %d)", plural(c.Voters, "voter"),
 				c.Quorum())
 		}
 		return fmt.Sprintf("quorum is lost: %d of %s %s, quorum is %d", c.Able+c.Corrupt, plural(c.Voters, "voter"), takePart(c), c.Quorum())

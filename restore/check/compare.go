@@ -51,14 +51,15 @@ const raised = 1_000_000
 
 // compareRevision fails if the revision went back. Watchers of Kubernetes miss changes then.
 func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
-	check := snapshot.Check{Name: "revision", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d, and %d in the snapshot", revision, was.revision)}
+	check := snapshot.Check{Name: "revision", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d now, %d in the snapshot", revision,
+		was.revision)}
 	switch {
 	case revision < was.revision:
 		check.Verdict = snapshot.Mismatch
 		check.Detail += ": this cluster was not restored from it"
 	case was.Kubernetes && revision < max(was.highest, was.revision+raised):
 		check.Verdict = snapshot.Mismatch
-		check.Detail += ": the revision was not bumped, so controllers and kubelets miss changes; restore again with --kubernetes"
+		check.Detail += ": the revision was not bumped, so controllers and kubelets will miss changes; restore again with --kubernetes"
 	}
 	return check
 }
@@ -66,7 +67,8 @@ func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 // compareKeys compares the number of keys. Since the restore, each write can have added or removed one.
 func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 	writes := max(0, is.revision-was.revision) % restore.KubernetesBump
-	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match, Detail: fmt.Sprintf("%d, and %d in the snapshot; %d writes since", is.keys, was.keys, writes)}
+	check := snapshot.Check{Name: "keys", Verdict: snapshot.Match,
+		Detail: fmt.Sprintf("%d now, %d in the snapshot; %d writes since the restore", is.keys, was.keys, writes)}
 	const marker = 1 // a raised revision has a record without a key, which counts in a snapshot
 	if missing := was.keys - is.keys; missing > writes+marker {
 		check.Verdict = snapshot.NotComparable // one request can delete many
@@ -85,7 +87,7 @@ func (was *Snapshot) compareKeys(is *Cluster) snapshot.Check {
 func (was *Snapshot) compareLeases(leases int) snapshot.Check {
 	check := snapshot.Check{Name: "leases", Verdict: snapshot.Match, Detail: fmt.Sprint(leases)}
 	if was.leases != nil {
-		check.Detail += fmt.Sprintf(", and %d in the snapshot", *was.leases)
+		check.Detail += fmt.Sprintf(" now, %d in the snapshot", *was.leases)
 	}
 	return check
 }

@@ -81,7 +81,7 @@ func newClient(ctx context.Context, cluster *throwaway.Cluster, name string, now
 	case <-c.wrote:
 		return c, nil
 	case <-time.After(patience):
-		err = fmt.Errorf("the cluster accepted no write within %s", patience)
+		err = fmt.Errorf("the cluster did not accept any writes within %s", patience)
 	case <-ctx.Done():
 		err = ctx.Err()
 	}
@@ -153,7 +153,7 @@ func (c *client) missing(ctx context.Context, cluster *throwaway.Cluster, certai
 	}
 	for key, revision := range missing {
 		if revision <= certain {
-			return 0, fail.Verificationf("%d of %d acknowledged writes are lost, including %q at revision %d", len(missing),
+			return 0, fail.Verificationf("%d of %d acknowledged writes were lost, including %q at revision %d", len(missing),
 				len(c.acknowledged), key, revision)
 		}
 	}

@@ -50,7 +50,7 @@ func (d *drill) majority(ctx context.Context, c *throwaway.Cluster) (string, err
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("no writes for %.1f s, until a new cluster ran with the data of %s; acknowledged writes that are lost: %d of %d",
+	return fmt.Sprintf("no writes for %.1f s, until the cluster was rebuilt from the data on %s; acknowledged writes lost: %d of %d",
 		down.Seconds(), names(left), missing, len(client.acknowledged)), nil
 }
 

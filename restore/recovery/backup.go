@@ -218,15 +218,15 @@ func (v *View) checkBackup() error {
 			strings.Join(b.Keys, ", "))
 	case v.Revision == 0 && b.Unavailable != "":
 		return fail.WithHint(fmt.Errorf("a backup that is newer than %s is unavailable: %s", b.ID, b.Unavailable),
-			"repeat the command; if the store does not recover, --rev %d skips that backup", b.Log.Revision)
+			"repeat the command; if the store does not recover, add --rev %d to skip that backup", b.Log.Revision)
 	case v.Revision == 0 && b.Log.Damage != "":
-		return fail.WithHint(fail.Verificationf("the changes after backup %s cannot all be restored: %s", b.ID, b.Log.Damage),
-			"the newest verifiable moment is %s: --rev %d", clock(b.Log.Until), b.Log.Revision)
+		return fail.WithHint(fail.Verificationf("some changes after backup %s cannot be restored: %s", b.ID, b.Log.Damage),
+			"to restore the newest verifiable moment (%s), add --rev %d", clock(b.Log.Until), b.Log.Revision)
 	case v.Revision != b.Revision && b.Log.Unread != "":
-		return fail.WithHint(fmt.Errorf("read the changes after backup %s: %s", b.ID, b.Log.Unread),
-			"repeat the command; if the store does not recover, --rev %d restores the backup without the later changes", b.Revision)
+		return fail.WithHint(fmt.Errorf("cannot read the changes after backup %s: %s", b.ID, b.Log.Unread),
+			"repeat the command; if the store does not recover, add --rev %d to restore the backup without the later changes", b.Revision)
 	case v.Revision == 0 && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
-		return fail.WithHint(fail.Unsafef("the changes after backup %s may include a loss of data: %s", b.ID, b.Log.Suspicion),
+		return fail.WithHint(fail.Unsafef("the cluster may have lost data after backup %s: %s", b.ID, b.Log.Suspicion),
 			"choose a moment from --rev %d (the backup) to --rev %d (the last change); "+
 				"etcdha snapshot log shows what happened between them", b.Revision, b.Log.Revision)
 	case v.Revision != 0 && (v.Revision < b.Revision || v.Revision > b.Log.Revision):

@@ -14,12 +14,12 @@ import (
 // complete returns the next step for a cluster that serves. The API comes back first, and then the other members.
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
-		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm blocks writes", h.Etcd.Alarm),
+		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm is blocking writes", h.Etcd.Alarm),
 			"to see how to clear the alarm: etcdha member status")
 	}
 	if bare := filter(s.hosts, (*Host).lacksFiles); 2*len(bare) >= len(s.state.voters()) {
-		return nil, fail.WithHint(fail.Unsafef("etcd serves on %s, but its files are not in %s: if they were deleted, "+
-			"etcd exits within 30 seconds", names(bare), bare[0].Etcd.DataDir),
+		return nil, fail.WithHint(fail.Unsafef("etcd on %s is serving requests, but its files are not in %s: if they were deleted, "+
+			"etcd will exit within 30 seconds", names(bare), bare[0].Etcd.DataDir),
 			"save the data immediately on that host: ETCDHA_STORE= etcdha snapshot save FILE")
 	}
 	if step := v.secure(s); step != nil {
@@ -76,7 +76,7 @@ func (v *View) startEvents(*source) (*Step, error) {
 	for _, h := range v.Hosts {
 		for resource, servers := range h.APIServer.DownOverrides {
 			if voters = len(servers); resource != eventsResource || len(members) == 0 {
-				return nil, fail.WithHint(fmt.Errorf("the kube-apiserver of %s keeps %s in a separate etcd, which is unavailable: %s",
+				return nil, fail.WithHint(fmt.Errorf("kube-apiserver on %s stores %s in a separate etcd, which is unavailable: %s",
 					h.Name, resource, strings.Join(servers, ", ")),
 					"start that etcd, or remove it from --etcd-servers-overrides")
 			}

@@ -20,7 +20,7 @@ type Configured struct {
 
 // Withheld says why a host did not receive the stores.
 func (c *Configured) Withheld() string {
-	return fmt.Sprintf("cannot confirm that the hosts belong to the cluster in %s; if they do, pass --config %[1]s", c.File)
+	return fmt.Sprintf("cannot confirm that the hosts belong to the cluster configured in %s; if they do, pass --config %[1]s", c.File)
 }
 
 // HostsOf returns the hosts of a configured cluster. Addresses decide, because two clusters can have the same ids and the same CA.

@@ -59,7 +59,8 @@ func (p *Plan) Unanswered() error {
 	if len(risks) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept that, add:%s%s", flags, p.beforeReturn())
+	return fail.WithHint(fail.Unsafef("%s", strings.Join(risks, "; ")), "nothing was changed; to accept the risk, add:%s%s", flags,
+		p.beforeReturn())
 }
 
 // beforeReturn says how to use an abandoned host instead. An etcd on an empty disk votes under its old id,
@@ -83,7 +84,7 @@ func (p *Plan) beforeReturn() string {
 // OpenRisks returns the risks that the options do not accept, and the flags to append to a command line that does.
 func (p *Plan) OpenRisks() (risks []string, flags string) {
 	for _, u := range filter(p.Abandoned, func(u *Unreachable) bool { return !p.view.isDeclaredGone(u) }) {
-		risks = append(risks, u.Label()+" was not reached, and may have newer data")
+		risks = append(risks, u.Label()+" is unreachable and may have newer data")
 		flags += " --gone " + text.Quote(u.Label())
 	}
 	accepted := p.view.LoseAfter
@@ -97,7 +98,7 @@ func (p *Plan) OpenRisks() (risks []string, flags string) {
 
 func (m Moment) String() string {
 	if m.Time.Equal(unknownTime) {
-		return fmt.Sprintf("revision %d (its time is not known)", m.Revision)
+		return fmt.Sprintf("revision %d (time unknown)", m.Revision)
 	}
 	return fmt.Sprintf("revision %d (none before %s)", m.Revision, clock(m.Time))
 }

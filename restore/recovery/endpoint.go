@@ -55,9 +55,9 @@ func (e Endpoint) String() string {
 	case EndpointDown:
 		return name + " does not answer: " + e.Reason
 	case EndpointServes:
-		return name + " answers, and leads to this cluster."
+		return name + " is reachable and points to this cluster."
 	case EndpointElsewhere:
-		return name + " does not lead to this cluster: " + e.Reason
+		return name + " does not point to this cluster: " + e.Reason
 	default:
 		return ""
 	}
@@ -110,7 +110,7 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 	if ctx.Err() != nil || !blocks(e) {
 		return ctx.Err()
 	}
-	return fail.WithHint(fmt.Errorf("the cluster serves, but the step %q needs its address. %s", step.Kind, e),
+	return fail.WithHint(fmt.Errorf("the cluster is up, but the step %q needs a working controlPlaneEndpoint. %s", step.Kind, e),
 		"point the controlPlaneEndpoint only at %s, and repeat the command", names(v.readyAPIServers()))
 }
 
@@ -119,7 +119,7 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:
-		why := "Users and nodes do not reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check it"
+		why := "Users and nodes cannot reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check it"
 		return []Task{{Why: why, Command: v.checkAgain()}}
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
 		why := "Only " + names(ready) + " has tried the endpoint, and some load balancers do not let a host reach itself. Check the " +
@@ -134,8 +134,8 @@ func (v *View) EndpointErr(e Endpoint) error {
 	if !e.fails() || v.EndpointTasks(e) != nil {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("the cluster serves, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
-		"the data need no further recovery: point the load balancer or the DNS name only at %s\n"+
+	return fail.WithHint(fmt.Errorf("the cluster is up, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
+		"the data needs no further recovery: point the load balancer or the DNS name only at %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
 			"then check it: %s", names(v.readyAPIServers()), v.checkAgain())
 }

@@ -19,12 +19,13 @@ func (v *View) checkIdentity() error { return cmp.Or(v.checkHosts(), v.CheckStor
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {
 		if a.Etcd.Manager != "" { // a new host of the same cluster does not show that
-			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, and etcdha does not change its cluster", a.Etcd.Manager, a.Name),
+			return fail.WithHint(fail.Unsafef("%s manages etcd on %s, so etcdha will not change this cluster", a.Etcd.Manager, a.Name),
 				"see docs/hosts.md for that installer's recovery procedure")
 		}
 		for _, b := range v.Hosts[i+1:] {
 			if why := v.difference(a, b); why != "" {
-				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters, with %s:\n  %s\n  %s", why, a.identity(), b.identity()),
+				return fail.WithHint(fail.Unsafef("the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, a.identity(),
+					b.identity()),
 					"list the hosts of only one cluster in --hosts\nif a member's address now belongs to the other cluster, add "+
 						"--gone ADDRESS")
 			}
@@ -96,7 +97,8 @@ func (v *View) CheckStore() error {
 	if v.Backup.Content == nil && v.checkBackup() != nil { // its content may show that they belong together
 		return v.checkBackup()
 	}
-	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters, with %s:\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
+	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, h.identity(),
+		v.Backup.identity()),
 		"use the --store and --cluster of these hosts, or use --config /dev/null without a store\nto restore that backup on new hosts, "+
 			"add --target FILE")
 }
@@ -132,7 +134,7 @@ func (v *View) strangerToBackup() (_ *Host, why string) {
 func (v *View) checkRivals(s *source) error {
 	for _, u := range v.Unreachable {
 		if u.serving != nil && !u.serving.Empty && !u.serving.sameHistory(s.state) {
-			return u.refusal("serves another " + u.serving.identity())
+			return u.refusal("is serving another " + u.serving.identity())
 		}
 	}
 	for _, h := range v.Hosts {
@@ -159,15 +161,17 @@ func (v *View) checkRebuiltCAs() error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the rebuilt cluster, but the backup contains the old CAs", names(rebuilt)),
-		"before you retry, save and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
+		"before you retry, back up and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {
-	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(), "--replace "+s.state.Fingerprint()+", while it serves"
+	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(),
+		"--replace "+s.state.Fingerprint()+", while it is running"
 	if s.way == restores {
 		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
-	return fail.WithHint(fail.Unsafef("%s has a cluster with objects of its own, which a recovery would replace:\n  %s\n  %s", rival.Name, rival.identity(), source),
+	return fail.WithHint(fail.Unsafef("%s holds a different cluster, whose objects the recovery would overwrite:\n  %s\n  %s",
+		rival.Name, rival.identity(), source),
 		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
 		rival.state().Fingerprint(), keep)
 }

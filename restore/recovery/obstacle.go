@@ -89,11 +89,13 @@ func (v *View) connected(hosts []*Host) (best []*Host, err error) {
 func (h *Host) checkRoom(size int64) error {
 	const wal = 128 << 20 // its first two files
 	if h.Etcd.WALDir != "" && h.Etcd.WALFree < wal {
-		return fail.WithHint(fmt.Errorf("%s has less than %s free for %s", h.Name, humanize.IBytes(wal), h.Etcd.WALDir), "free space on that disk")
+		return fail.WithHint(fmt.Errorf("%s has less than %s free for %s", h.Name, humanize.IBytes(wal), h.Etcd.WALDir),
+			"free up space on that disk")
 	}
 	if need := size + size/16 + wal; h.Free < need {
-		return fail.WithHint(fmt.Errorf("%s has %s free, and the data need %s", h.Name, humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(need))),
-			"free up space on the disk of %s; earlier recoveries leave old data in member.* directories", h.Etcd.DataDir)
+		return fail.WithHint(fmt.Errorf("%s has %s free on disk, but the data needs %s", h.Name,
+			humanize.IBytes(uint64(h.Free)), humanize.IBytes(uint64(need))),
+			"free up space on the disk that holds %s; earlier recoveries leave old data in member.* directories", h.Etcd.DataDir)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ var ErrNoData = errors.New("no backup is known")
 
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
-		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s, and %w", names(s.hosts), ErrNoData),
+		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s, and %w", names(s.hosts), ErrNoData),
 			"specify the backup store: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
@@ -70,7 +70,7 @@ func (v *View) checkAllSeen() (err error) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
 	for _, u := range filter(v.Unreachable, (*Unreachable).runsEtcd) {
-		err = errors.Join(err, u.refusal("runs"))
+		err = errors.Join(err, u.refusal("is running"))
 	}
 	return err
 }
@@ -117,7 +117,7 @@ func (v *View) restore(s *source) (*Step, error) {
 
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
-		return fail.WithHint(errors.New("the restored data were lost again"),
+		return fail.WithHint(errors.New("the data was restored, but is missing or damaged again"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
 	err := v.checkAllSeen()
@@ -151,7 +151,7 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 			cmp.Or(group[0].BackupErr, "they have older ones")),
 			"a directory store must be on one of the hosts: copy the directory there")
 	}
-	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member was reached"),
+	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member is reachable"),
 		"specify the voters' hosts with --hosts cp1,cp2,cp3, or new hosts with --target FILE"))
 }
 

@@ -40,22 +40,27 @@ func TestSituations(t *testing.T) {
 		change func(*View)
 		want   string
 	}{
-		"another CA": {"whole, whole, empty", func(v *View) { v.Hosts[2].EtcdCAs = []string{"other"} }, "the hosts belong to two clusters, with different CAs"},
+		"another CA": {"whole, whole, empty", func(v *View) { v.Hosts[2].EtcdCAs = []string{"other"} },
+			"the hosts belong to two clusters (they have different CAs)"},
 		"the same CA, and other members": {"whole, whole, whole", func(v *View) {
 			s := &State{Cluster: 9, Members: []dbfile.Member{member(9)}, UID: "other"}
 			v.Hosts = append(v.Hosts, &Host{Name: "m9", Etcd: Etcd{Serving: s}})
-		}, "two clusters, with different members"},
+		}, "two clusters (they have different members)"},
 		"the store of a twin at the same addresses": {"whole", func(v *View) { v.Backup.Content.UID = "twin" }, "the store and the hosts belong to two clusters"},
 		"that store, and no data": {"empty", func(v *View) {
 			v.Backup.Content.KubernetesCAs, v.Hosts[0].KubernetesCAs = []string{"twin"}, []string{"own"}
-		}, "the store and the hosts belong to two clusters, with different CAs"},
-		"a rebuilt cluster":              {"founded used", nil, "m1 has a cluster with objects of its own"},
-		"a rebuilt cluster, stopped":     {"founded used off", nil, "m1 has a cluster with objects of its own"},
-		"a rebuilt cluster, on request":  {"founded used", func(v *View) { v.Replace = []string{v.Hosts[0].state().Fingerprint()} }, "etcdha restore backup "},
-		"empty clusters":                 {"founded bare, founded bare, founded", (*View).loseStore, "no reachable host has"},
-		"a client that is refused":       {"whole, empty, empty", func(v *View) { v.Hosts[1].Etcd.ClientErr = &remote.Failure{Message: "bad certificate"} }, "m2: bad certificate"},
-		"a member that runs is not gone": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Answers); v.Gone = []string{"m1"} }, "the etcd of m1 runs"},
-		"one round of questions":         {"whole, empty, empty", func(v *View) { v.loseLogin(0, Blocked); v.LoseAfter = time.Time{} }, "add: --gone m1 --lose-after 2026-02-02T00:00:00Z"},
+		}, "the store and the hosts belong to two clusters (they have different CAs)"},
+		"a rebuilt cluster":          {"founded used", nil, "m1 holds a different cluster, whose objects"},
+		"a rebuilt cluster, stopped": {"founded used off", nil, "m1 holds a different cluster, whose objects"},
+		"a rebuilt cluster, on request": {"founded used", func(v *View) { v.Replace = []string{v.Hosts[0].state().Fingerprint()} },
+			"etcdha restore backup "},
+		"empty clusters": {"founded bare, founded bare, founded", (*View).loseStore, "no reachable host has"},
+		"a client that is refused": {"whole, empty, empty", func(v *View) { v.Hosts[1].Etcd.ClientErr = &remote.Failure{Message: "bad certificate"} },
+			"m2: bad certificate"},
+		"a member that runs is not gone": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Answers); v.Gone = []string{"m1"} },
+			"etcd on m1 is running"},
+		"one round of questions": {"whole, empty, empty", func(v *View) { v.loseLogin(0, Blocked); v.LoseAfter = time.Time{} },
+			"add: --gone m1 --lose-after 2026-02-02T00:00:00Z"},
 		"a join while a voter is off": {"whole, whole, whole, empty, whole",
 			func(v *View) { v.loseLogin(4, Blocked) }, "m4 cannot join: etcd cannot add a member while m5 is down"},
 		"a host that is only off": {"whole off, whole off, whole off", func(v *View) {
@@ -67,7 +72,7 @@ func TestSituations(t *testing.T) {
 		}, "The cluster serves, with 1 voter.\n<nil>"},
 		"a sound majority, and the backup of another restore": {"whole off, whole off, empty", func(v *View) {
 			v.Backup.Cluster, v.Backup.Revision = 8, 1_000_000_700
-		}, "m1 has a cluster with objects of its own"},
+		}, "m1 holds a different cluster, whose objects"},
 		"a removal that only damaged data know": {"whole damaged off, whole off", func(v *View) {
 			d := v.Hosts[0].Etcd.Data
 			d.Members, d.Removed = d.Members[:1], 1
@@ -82,7 +87,7 @@ func TestSituations(t *testing.T) {
 		"the same CA, and damaged data of another cluster": {"whole", func(v *View) {
 			other := newHost(member(9), State{Cluster: 9}, []string{"damaged"})
 			v.Hosts = append(v.Hosts, other)
-		}, "two clusters, with different members"},
+		}, "two clusters (they have different members)"},
 		"a partition": {"whole off, whole off", func(v *View) { v.Hosts[0].Links[member(2).PeerURLs[0]] = Link{State: Blocked} }, "m1 cannot reach m2"},
 		"a partition from a member without a login": {"whole, whole, empty", func(v *View) {
 			url := member(2).PeerURLs[0]
@@ -97,12 +102,15 @@ func TestSituations(t *testing.T) {
 		}, "m1: invalid"},
 		"an unavailable backup": {"empty", func(v *View) {
 			v.Backup.Unavailable = "503"
-		}, "is unavailable: 503: repeat the command; if the store does not recover, --rev 500"},
+		}, "is unavailable: 503: repeat the command; if the store does not recover, add --rev 500"},
 		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
 		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "etcdha host start apiserver\netcdha restore check backup\n"},
 		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
 		"a copy of the store without the log": {"empty, empty", func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 }, "--rev 700 --set-aside --name=m2"},
-		"damaged data from before a restore":  {"whole damaged off", func(v *View) { v.Backup.Cluster, v.Backup.Revision = 8, 1_000_000_700 }, "No host has the data"},
+		"damaged data from before a restore": {"whole damaged off", func(v *View) {
+			v.Backup.Cluster, v.Backup.Revision = 8,
+				1_000_000_700
+		}, "No host has the cluster's data"},
 	} {
 		v := world(c.hosts)
 		if c.change != nil {
@@ -161,17 +169,17 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{"empty", whole, 650, "etcdha restore backup --rev 650 .*--lose-after 2026-02-02T"},
 		{"empty", whole, 701, "cover only the revisions from 500 to 700"},
 		{"empty", whole, 499, "cover only the revisions from 500 to 700"},
-		{"empty", damaged, 0, "segment 9 is missing: the newest verifiable moment is 2026-03-03 00:00:00 UTC: --rev 700"},
+		{"empty", damaged, 0, "segment 9 is missing: to restore the newest verifiable moment .2026-03-03 00:00:00 UTC., add --rev 700"},
 		{"empty", damaged, 700, "etcdha restore backup --rev 700 "},
 		{"empty", damaged, 500, "etcdha restore backup --set-aside"},
-		{"empty", unread, 0, "read the changes after backup backup: 503: repeat the command;"},
+		{"empty", unread, 0, "cannot read the changes after backup backup: 503: repeat the command;"},
 		{"empty", unread, 650, "503: repeat the command;"},
-		{"whole off, empty, empty", unread, 0, "The changes in the store may be newer, and could not be read: 503."},
+		{"whole off, empty, empty", unread, 0, "The changes in the store may be newer, but could not be read: 503."},
 		{"empty", suspicious, 0, "backup later has no keys: choose a moment from --rev 500 .the backup. to --rev 700"},
 		{"empty", suspicious, 650, "etcdha restore check backup --rev 650"},
 		{"whole off, empty, empty", whole, 550, "--rev has no effect.*etcdha restore salvaged.db "},
 		{"whole off, empty, empty", whole, 0, "The store has newer data than m1"},
-		{"whole off, whole off, empty", Log{Revision: 550, Damage: "segment 9 is missing"}, 0, "nothing is lost"},
+		{"whole off, whole off, empty", Log{Revision: 550, Damage: "segment 9 is missing"}, 0, "will not lose any data"},
 	} {
 		v := world(c.hosts)
 		v.Backup.Log, v.Revision, v.LoseAfter = c.log, c.rev, time.Time{}
@@ -206,7 +214,7 @@ func TestDamagedDataAreSalvaged(t *testing.T) {
 		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$":        {Verdict: salvage.Complete, Revision: 600},
 		"restore salvaged.db .*writes after revision 550 .none before 2026-02-02": {Verdict: salvage.Prefix, Revision: 550},
 		"restore backup .*writes after revision 500":                              {Verdict: salvage.Prefix, Revision: 450},
-		"No exact state.*restore backup ":                                         {Err: fail.ErrVerification},
+		"Cannot recover a complete, consistent state.*restore backup ":            {Err: fail.ErrVerification},
 		"^salvage on m1: no room":                                                 {Err: errors.New("no room")},
 	} {
 		v := world("whole damaged off, whole off, empty")

@@ -47,7 +47,7 @@ func (v *View) Plan() (*Plan, error) {
 		}
 		now = now.after(step)
 	}
-	return nil, fail.WithHint(errors.New("found no recovery plan for the state that the hosts report"), "see docs/disasters.md#by-hand")
+	return nil, fail.WithHint(errors.New("cannot find a recovery plan for the hosts' current state"), "see docs/disasters.md#by-hand")
 }
 
 // checkKeepsVoters refuses a rollback at whose end a healthy voter is left out. A rollback that has already stopped etcd goes on.

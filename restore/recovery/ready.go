@@ -26,7 +26,7 @@ func (v *View) Obstacles() (all []error) {
 	byClock := func(a, b *Host) int { return a.Clock.Compare(b.Clock) }
 	behind, ahead := slices.MinFunc(v.Hosts, byClock), slices.MaxFunc(v.Hosts, byClock)
 	if apart := ahead.Clock.Sub(behind.Clock); apart > clocksApart {
-		all = append(all, fmt.Errorf("the clock of %s is %s ahead of that of %s", ahead.Name, apart.Round(time.Second), behind.Name))
+		all = append(all, fmt.Errorf("the clock on %s is %s ahead of the clock on %s", ahead.Name, apart.Round(time.Second), behind.Name))
 	}
 	if v.Backup == nil {
 		all = append(all, errors.New("no host can read a backup: "+v.Hosts[0].BackupErr))

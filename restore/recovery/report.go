@@ -46,15 +46,16 @@ func (v *View) Faults() (all []error) {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
 		}
 		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
-			all = append(all, fail.WithHint(fmt.Errorf("%s: ignoring data that were set aside: %s", h.Name, strings.Join(old, ", ")),
-				"if these are the newest data, stop etcd and rename the directory back"))
+			all = append(all, fail.WithHint(fmt.Errorf("%s: ignoring old data that was moved aside: %s", h.Name, strings.Join(old, ", ")),
+				"if that is the newest data, stop etcd and give the directory its original name"))
 		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
 		}
 	}
 	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
-		all = append(all, fail.WithHint(fmt.Errorf("%s: may still have writes that are missing from the store", names(s.hosts)),
+		all = append(all, fail.WithHint(fmt.Errorf("%s: the remaining data may contain writes that are missing from the store",
+			names(s.hosts)),
 			"instead of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
 	}
 	for _, u := range v.shownUnreachable() {
@@ -70,7 +71,7 @@ func (h *Host) describeEtcd() string {
 	case e.Serving != nil:
 		return "serves, " + e.Serving.describe()
 	case e.ClientErr != nil:
-		return "runs, but refuses the client"
+		return "running, but etcdha cannot connect"
 	case e.PathErr != nil:
 		return "directory not found"
 	case e.Data == nil && e.Name == "":
@@ -114,7 +115,7 @@ func (v *View) Diagnosis() string {
 	s, store := v.source(), ""
 	switch {
 	case s.way == salvages && v.Backup != nil && v.Backup.Log.Unread != "":
-		store = " The changes in the store may be newer, and could not be read: " + v.Backup.Log.Unread + "."
+		store = " The changes in the store may be newer, but could not be read: " + v.Backup.Log.Unread + "."
 	case v.Revision != 0:
 		store = " The store is not needed, so --rev has no effect."
 	}
@@ -128,20 +129,20 @@ func (v *View) Diagnosis() string {
 		return v.describeServing(&s)
 	case s.way == starts:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
-		return fmt.Sprintf("No quorum: the data of %d of %s are sound, and nothing is lost when these members restart.",
+		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd there will not lose any data.",
 			len(voters), text.Count(len(s.state.voters()), "member")) + store
 	case s.way == salvages && v.Salvage.isComplete():
-		return fmt.Sprintf("Data are damaged, and a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
+		return fmt.Sprintf("The data is damaged, but a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:
-		return fmt.Sprintf("Too few members have intact data to form a majority. What is left is on %s.", names(s.hosts)) + store
+		return fmt.Sprintf("Too few members have intact data to form a majority. The remaining data is on %s.", names(s.hosts)) + store
 	case len(s.hosts) > 0 && v.Salvage.Err != nil:
-		return fmt.Sprintf("No exact state can be recovered from %s. The store has %s.", names(s.hosts), v.Stored())
+		return fmt.Sprintf("Cannot recover a complete, consistent state from %s. The store has %s.", names(s.hosts), v.Stored())
 	case len(s.hosts) > 0:
 		return fmt.Sprintf("The store has newer data than %s: %s.", names(s.hosts), v.Stored())
 	case len(v.missing(&s)) > 0:
 		return "No reachable host has the cluster's data. The store has " + v.Stored() + "."
 	}
-	return "No host has the data of the cluster. The store has " + v.Stored() + "."
+	return "No host has the cluster's data. The store has " + v.Stored() + "."
 }
 
 func (v *View) describeServing(s *source) string {

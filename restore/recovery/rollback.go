@@ -155,7 +155,8 @@ func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error
 	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
 		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
 		if isRepeated && !v.replaces(s.state) {
-			return fail.WithHint(fail.Unsafef("the cluster was already rolled back to %s, at %s", last.At, clock(last.Ended)),
+			return fail.WithHint(fail.Unsafef("the cluster was already rolled back to %s (that rollback finished at %s)", last.At,
+				clock(last.Ended)),
 				"nothing was changed; to roll back again and lose all writes since the last rollback, add: --replace %s\n"+
 					"to bring back missing members, omit --at", s.state.Fingerprint())
 		}
@@ -183,7 +184,7 @@ func (v *View) checkNotReplaced(s *source) error {
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
-			return fail.WithHint(fail.Unsafef("the newest available data were superseded by the rollback to %s", last.At),
+			return fail.WithHint(fail.Unsafef("the newest available data was superseded by the rollback to %s", last.At),
 				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the superseded data "+
 					"anyway, remove %s on each host",
 				clock(last.Ended), last.At, RollbackFile)
@@ -258,7 +259,7 @@ func (v *View) withSaved(saved *Saved) *Roster {
 func (v *View) describeRollback(s *source) string {
 	what := "The cluster goes back to " + v.Stored() + "."
 	if s.way == restores {
-		return what + " No host has the cluster's current data, so the current state is not backed up."
+		return what + " No host has the cluster's current data, so the current state will not be backed up."
 	}
 	return what
 }
@@ -270,7 +271,7 @@ func (v *View) rollbackTasks() (all []Task) {
 	}
 	for _, h := range v.where(func(h *Host) bool { return h.Etcd.Unmarked && h.Kubeadm.Kubelet && h.APIServer.File != "" }) {
 		all = append(all, Task{
-			Why:     h.Name + " was not a control-plane Node at that time. On that host",
+			Why:     h.Name + " was not a control-plane Node at the restored time. To make it one again, run on that host",
 			Command: "systemctl restart kubelet && kubeadm init phase mark-control-plane && etcdha host annotate-node",
 		})
 	}

@@ -234,7 +234,7 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 		return isOptional
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
 		r.failed[h.Destination] = fail.WithHint(err,
-			"the member's data are intact, so a restore would not help; check the log on its host: etcdha host log etcd")
+			"the member's data is intact, so a restore would not help; check the log on its host: etcdha host log etcd")
 		return true
 	case slices.Contains([]Kind{Join, Resume, Rejoin}, k) && !errors.Is(err, context.Canceled): // the others may still join
 		r.failed[h.Destination] = err
@@ -250,7 +250,8 @@ func (r *Recovery) runOnAll(ctx context.Context, step *Step, limit time.Duration
 	for i, h := range step.On {
 		key := attempt{step.Kind, h.Destination}
 		if r.attempts[key]++; r.attempts[key] > maxStarts {
-			errs[i] = r.withLogs(ctx, fmt.Errorf("the step has had no lasting effect after %d attempts", maxStarts), step.Kind, h)
+			errs[i] = r.withLogs(ctx, fmt.Errorf("giving up after %d attempts: the problem that this step should fix is still "+
+				"present", maxStarts), step.Kind, h)
 			continue
 		}
 		running.Go(func() { printed[i], errs[i] = r.Executor.Run(ctx, step, h, limit) })
@@ -281,7 +282,7 @@ func (r *Recovery) wait(ctx context.Context, v *View, due func(*View) *Step) (_ 
 // withLogs adds the end of the logs of the program that a step is about.
 func (r *Recovery) withLogs(ctx context.Context, err error, k Kind, hosts ...*Host) error {
 	program, hint := "etcd",
-		"recover cannot check a member's data while etcd runs: run etcdha host stop etcd on its host, and repeat the command"
+		"cannot check a member's data while etcd is running: run etcdha host stop etcd on its host, and repeat the command"
 	if k == AwaitAPIServer || k == StartAPIServer {
 		program, hint = "apiserver", "to see more of the log, run on its host: etcdha host log apiserver"
 	}

@@ -167,7 +167,8 @@ func TestAnEtcdThatDoesNotStartIsLeftOut(t *testing.T) {
 func TestAWaitEndsWithTheLogAndWithoutARestore(t *testing.T) {
 	m := &model{view: world("whole off"), frozen: true, during: func(*Step, *Host) error { return nil }}
 	_, err := m.recover(t.Context())
-	if got := fmt.Sprint(m.taken, err); got != "[m1: start etcd] m1: wait for etcd: it does not serve after 3m0s\n  m1: the last line" {
+	if got := fmt.Sprint(m.taken,
+		err); got != "[m1: start etcd] m1: wait for etcd: still not serving requests after 3m0s\n  m1: the last line" {
 		t.Error(got)
 	}
 }
@@ -243,7 +244,7 @@ func TestTheOnlyMemberServesWithLocalhostAsItsPeerURL(t *testing.T) {
 func TestANewHostDoesNotJoinTheClusterOfAnInstaller(t *testing.T) {
 	v := world("empty off, whole, whole")
 	v.Hosts[1].Etcd.Manager = "k3s"
-	if _, err := v.Plan(); fmt.Sprint(err) != "k3s manages etcd on m2, and etcdha does not change its cluster" {
+	if _, err := v.Plan(); fmt.Sprint(err) != "k3s manages etcd on m2, so etcdha will not change this cluster" {
 		t.Error(err)
 	}
 }

@@ -63,11 +63,13 @@ func (v *View) certify(s *source) (*Step, error) {
 		hasCAs := h.Kubeadm.Authorities || h.Kubeadm.CA && s.state.isExternal()
 		switch {
 		case s.state.isExternal() && h.Etcd.Service == "":
-			return nil, fail.WithHint(fail.Unsafef("%s has no unit or manifest that starts etcd, and kubeadm does not set up an "+
-				"external etcd", h.Name),
-				"install etcd on that host with the old settings and the old CA, and repeat the command; see docs/kubespray.md#new-hosts")
+			return nil,
+				fail.WithHint(fail.Unsafef("%s has no systemd unit or static pod manifest for etcd, and kubeadm does not set up an "+
+					"external etcd", h.Name),
+					"install etcd on that host with the old settings and the old CA, and repeat the command; see "+
+						"docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
-			return nil, fail.WithHint(fail.Unsafef("%s is not set up, and cannot read a backup with kubeadm's settings", h.Name),
+			return nil, fail.WithHint(fail.Unsafef("cannot set up host %s: it has no access to a backup with kubeadm's settings", h.Name),
 				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
 		case !v.Backup.mayKeepCAs() && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
@@ -108,7 +110,7 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 func setUpEtcd(on []*Host) (*Step, error) {
 	for _, h := range on {
 		if !h.Kubeadm.Program || !h.Kubeadm.Authorities {
-			return nil, fail.WithHint(fail.Unsafef("%s has no unit or manifest that starts etcd", h.Name),
+			return nil, fail.WithHint(fail.Unsafef("%s has no systemd unit or static pod manifest for etcd", h.Name),
 				"create etcd's unit or manifest, using another host as a model, and repeat the command")
 		}
 	}

@@ -97,7 +97,7 @@ func (k Kind) Limit(size int64) time.Duration {
 
 // timedOut returns the error of a wait that has reached its limit.
 func (s *Step) timedOut(limit time.Duration) error {
-	err := fmt.Errorf("%s: it does not serve after %s", s.Label(), limit)
+	err := fmt.Errorf("%s: still not serving requests after %s", s.Label(), limit)
 	for _, h := range s.On {
 		for _, cause := range s.Causes(h) {
 			err = fmt.Errorf("%w\n  %s: %s", err, h.Name, cause)

@@ -28,7 +28,8 @@ func (o *Options) checkEncryption(values *dbfile.Values) error {
 	if len(o.KubeAPIServer) == 0 || o.EncryptionConfig != "" || len(values.Encrypted) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("the snapshot has values that kube-apiserver has encrypted, by %s", strings.Join(slices.Sorted(maps.Keys(values.Encrypted)), ", ")),
+	return fail.WithHint(fail.Usagef("the snapshot contains values that kube-apiserver encrypted with %s",
+		strings.Join(slices.Sorted(maps.Keys(values.Encrypted)), ", ")),
 		"pass kube-apiserver's --encryption-provider-config file as --encryption-config FILE")
 }
 
@@ -89,7 +90,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if len(counts) == 0 {
-		return "", fmt.Errorf("%w: the snapshot has no objects below %s", dbfile.ErrNotComparable, objects.DefaultPrefix)
+		return "", fmt.Errorf("%w: the snapshot has no objects under the key prefix %s", dbfile.ErrNotComparable, objects.DefaultPrefix)
 	}
 	types := make(map[objects.Type]int)
 	for id, n := range counts {
@@ -100,7 +101,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 	for _, t := range slices.SortedFunc(maps.Keys(types), byName) {
 		if _, known := groups[t.Group]; !known {
 			if groups[t.Group], err = a.discover(ctx, t.Group); err != nil {
-				return "", fmt.Errorf("find the resources of group %q: %w", t.Group, err)
+				return "", fmt.Errorf("cannot list the resources in API group %q: %w", t.Group, err)
 			}
 		}
 		found := groups[t.Group][t.Resource]
@@ -121,7 +122,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 		total += n
 		served++
 	}
-	return fmt.Sprintf("served again by the API: %d, types: %d", total, served), nil
+	return fmt.Sprintf("served by the API: %d, types: %d", total, served), nil
 }
 
 func byName(t, u objects.Type) int { return cmp.Compare(t.String(), u.String()) }

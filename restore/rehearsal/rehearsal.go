@@ -93,7 +93,7 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	}
 	r := &rehearsal{Options: o, snap: snap}
 	for _, dir := range throwaway.Sweep(o.Dir) {
-		o.Log.Info("removed the files of a killed rehearsal", "dir", dir)
+		o.Log.Info("removed files left by an interrupted rehearsal", "dir", dir)
 	}
 	r.Keys = snap.Report.TotalKeys
 	if err := Check(snap.Size, 0, r.Options); err != nil {

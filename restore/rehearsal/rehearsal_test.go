@@ -95,8 +95,9 @@ func TestInheritedState(t *testing.T) {
 		stages map[string]string
 	}{
 		{"alarms that block writes", same(t, dbtest.Alter(t, good, withAlarm)), map[string]string{
-			"alarms": "1 inherited (NOSPACE), disarmed in the temporary cluster; a real restore needs: etcdctl alarm disarm",
-			"write":  "committed at revision ",
+			"alarms": "1 inherited from the snapshot (NOSPACE), disarmed in the temporary cluster; after a real restore, run: etcdctl " +
+				"alarm disarm",
+			"write": "committed at revision ",
 		}},
 		{"authentication", same(t, dbtest.Alter(t, good, withAuth)), map[string]string{"write": "committed at revision "}},
 		{"a history that was never compacted", same(t, good), map[string]string{"hash": "HashKV "}},

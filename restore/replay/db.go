@@ -92,7 +92,7 @@ func open(ctx context.Context, path string, state State) (_ *db, err error) {
 		return nil, fmt.Errorf("db of backup %s: %w", state.Backup, err)
 	}
 	if is := report.CurrentRevision(); is != state.Revision {
-		return nil, fail.Verificationf("db of backup %s is at revision %d instead of %d", state.Backup, is, state.Revision)
+		return nil, fail.Verificationf("the db in backup %s is at revision %d instead of %d", state.Backup, is, state.Revision)
 	}
 	d.state.scheduled, d.state.finished = report.CompactRevision, report.FinishedCompact
 	d.committed = d.state

@@ -53,7 +53,7 @@ var ErrRestored = errors.New("a member was restored")
 func Follow(ctx context.Context, o FollowOptions) error {
 	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[copyOf]error)}
 	if f.restored() {
-		return fail.WithHint(fail.Unsafef("data directory %s already has a member", o.DataDir),
+		return fail.WithHint(fail.Unsafef("data directory %s already contains etcd data", o.DataDir),
 			"specify the data directory that a later restore will use")
 	}
 	if err := os.MkdirAll(string(f.dir), 0o700); err != nil {

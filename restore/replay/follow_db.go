@@ -53,7 +53,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	case d.state.Mismatch != "":
 		return errors.Join(d.state.check(), d.close())
 	case d.state.Lineage != old.Lineage:
-		f.Log.Warn("the standby follows a new lineage of the cluster", "lineage", d.state.Lineage, "before", old.Lineage)
+		f.Log.Warn("switching the standby to the cluster's new lineage", "lineage", d.state.Lineage, "before", old.Lineage)
 	case d.state.Revision < old.Revision:
 		return errors.Join(cmp.Or(logErr, fail.Verificationf("backup %s and the change log reach only revision %d", b.ID,
 			d.state.Revision)), d.close())

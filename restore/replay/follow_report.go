@@ -53,7 +53,7 @@ func Reports(ctx context.Context, catalog *snapshot.Catalog) (reports []Report, 
 func (s State) Problem(now time.Time) error {
 	switch {
 	case s.Revision == 0:
-		return errors.New("the standby is not built yet")
+		return errors.New("the standby has not been built yet")
 	case now.Sub(s.Complete) > staleAfter:
 		return fmt.Errorf("the change log ends at revision %d, at %s: is the capture still running?",
 			s.Revision, s.Time.UTC().Format(time.RFC3339))

@@ -33,7 +33,7 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	}
 	s := f.state()
 	if f.db != nil && s.Cluster != n.Catalog.Cluster {
-		err := fail.Usagef("%s is the standby of cluster %s, not of %s", f.dir, s.Cluster, n.Catalog.Cluster)
+		err := fail.Usagef("%s holds the standby for cluster %s, not for cluster %s", f.dir, s.Cluster, n.Catalog.Cluster)
 		return nil, fail.WithHint(err, "use a different --data-dir, or remove that directory")
 	}
 	f.doubt = n.Doubt
@@ -42,11 +42,11 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	case err != nil:
 		return nil, err
 	case s.isAheadOf(n) && hasFailed:
-		return nil, fmt.Errorf("%s is behind the standby, which was built from %s", n.Catalog.Store, s.Store)
+		return nil, fmt.Errorf("store %s has older data than the standby, which was built from %s", n.Catalog.Store, s.Store)
 	case s.isAheadOf(n), !hasFailed && s.keepsUpWith(n):
 		return nil, nil
 	default:
-		f.Log.Info("the standby follows another store", "store", n.Catalog.Store.String())
+		f.Log.Info("switching the standby to another store", "store", n.Catalog.Store.String())
 	}
 	f.catalog, f.hasBackup = n.Catalog, f.hasBackup || err == nil
 	return n.Backup, err

@@ -133,7 +133,8 @@ func (h *History) Now() (*Moment, error) {
 		listed := snapshot.Listing{ID: p.ID}
 		began, _ := listed.Began()
 		if own := p.Lineage == h.Lineage(); own && snapshot.HighestRevision([]snapshot.Listing{listed}) > revision || !own && began.After(until) {
-			return nil, fail.WithHint(fmt.Errorf("backup %s is newer than the change log, and cannot be read: %w", p.ID, p.Err), provenHint, revision)
+			return nil, fail.WithHint(fmt.Errorf("backup %s is newer than the change log, but cannot be read: %w", p.ID, p.Err),
+				provenHint, revision)
 		}
 	}
 	if err := h.Lost(revision + 1); err != nil {

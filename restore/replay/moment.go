@@ -46,7 +46,7 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		if err == nil || errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
 			return state, err
 		}
-		m.warn("the standby cannot be used: using the backup and the change log", err)
+		m.warn("the standby cannot be used: falling back to the backup and the change log", err)
 	}
 	state, err := m.buildFromBackup(ctx, path)
 	if err != nil && state.Mismatch != "" && !m.everyHash { // to find the last HashKV that matches
@@ -96,7 +96,7 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			m.warn("a backup is damaged: replaying the change log from the previous backup instead", err)
 		}
 	}
-	return State{}, fmt.Errorf("no other backup can serve as a base for the change log: %w", first)
+	return State{}, fmt.Errorf("cannot replay the change log from any other backup: %w", first)
 }
 
 // replay applies the log to a db up to the moment, and closes the db.

@@ -146,7 +146,8 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 	if r.Revision <= d.state.scheduled || bytes.Equal(keys.Get(r.Key), r.Value) {
 		return nil
 	}
-	return fail.WithHint(fail.Verificationf("the change log and backup %s have different changes at revision %d: the history of the cluster went back", d.state.Backup, r.Revision),
+	return fail.WithHint(fail.Verificationf("the change log and backup %s have different changes at revision %d: the cluster must have "+
+		"been reset to an earlier state", d.state.Backup, r.Revision),
 		"to use the backup without the change log, specify its id")
 }
 
@@ -187,7 +188,7 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 			d.state.Hashes, d.state.Proven = d.state.Hashes+1, want.Revision
 		}
 	default:
-		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to segment %d",
+		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to change log segment %d",
 			want.Revision, hash, want.Hash, d.state.Next.Number-1)
 	}
 	if err := cmp.Or(d.begin(), d.commit()); err != nil || d.lenient { // a standby stores its state
@@ -202,7 +203,8 @@ func (s *State) check() error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
-		"if the member is damaged rather than the change log, use restore --skip-hash-check\nin the store, "+provenHint, s.Proven)
+		"if you trust the change log and suspect that the etcd member was corrupt, use restore --skip-hash-check\nin the store, "+
+			provenHint, s.Proven)
 }
 
 const provenHint = "the newest verifiable moment is --rev %d"

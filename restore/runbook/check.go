@@ -37,7 +37,7 @@ func (c *Cluster) AddCheck(o *rehearsal.Options, etcdha string) {
 			if err := t.recover(ctx, d.disaster); err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("%d commands; all members served again after %.1f s", t.ran, o.Now().Sub(start).Seconds()), nil
+			return fmt.Sprintf("%d commands; all members were serving again after %.1f s", t.ran, o.Now().Sub(start).Seconds()), nil
 		}})
 	}
 }

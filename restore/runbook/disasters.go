@@ -30,14 +30,14 @@ func (c *Cluster) Disasters() []Disaster {
 }
 
 func (c *Cluster) stopped() Disaster {
-	when := "Start every etcd. As soon as a majority runs, the cluster is back, and nothing is lost. " +
+	when := "Start every etcd. As soon as a majority is running, the cluster is back, and nothing is lost. " +
 		"If etcdha member status reports an expired certificate, first follow its instructions to renew the certificate. " +
 		"If a member does not start, its log says why"
 	if len(c.Members) > 2 {
-		when += ": fix that cause. Replace it as a lost member only if its data are damaged"
+		when += ": fix that cause. Replace it as a lost member only if its data is damaged"
 	}
 	return Disaster{
-		Title: "No member answers, and the data directories are there",
+		Title: "No member answers, but the data directories still exist",
 		When:  when + ".",
 		Steps: []Step{
 			{On: EveryMember, Commands: c.Etcd.Start},
@@ -48,8 +48,8 @@ func (c *Cluster) stopped() Disaster {
 
 func (c *Cluster) memberLost() Disaster {
 	return Disaster{
-		Title: "A member is lost, and the others serve",
-		When:  "The member's data are gone or damaged. It gets a new copy from the other members. Its old data are moved aside.",
+		Title: "A member is lost, but the others are working",
+		When:  "The member's data is gone or damaged. These steps move any old data aside and get a new copy from the other members.",
 		Steps: c.rejoin(LostMember),
 	}
 }
@@ -76,7 +76,7 @@ func (c *Cluster) corrupt() Disaster {
 	replace[0].Commands = slices.Insert(replace[0].Commands, len(replace[0].Commands)-1, "etcdha host set-aside")
 	return Disaster{
 		Title: "A CORRUPT alarm",
-		When:  "Members have different data, and the alarm can name the wrong one. Compare them first.",
+		When:  "Members have different data, and the alarm may name the wrong member. Compare them first.",
 		Steps: slices.Concat(
 			[]Step{{On: OneMember, Commands: []string{"etcdha member status --hash"}}},
 			replace,
@@ -88,7 +88,7 @@ func (c *Cluster) corrupt() Disaster {
 func (c *Cluster) quorumLost() Disaster {
 	when := "The surviving members have newer data than any backup. One of them starts a new cluster, which the others join."
 	if len(c.Members) == 1 {
-		when = "It has newer data than any backup."
+		when = "The data directory has newer data than any backup."
 	}
 	return Disaster{
 		Title: c.quorumLostTitle(),
@@ -117,7 +117,7 @@ func (c *Cluster) stopAll() []Step {
 func (c *Cluster) comeBack(first Hosts) []Step {
 	steps := []Step{
 		// Without restored data, etcd would begin an empty cluster.
-		{Note: "Go on only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes(""))},
+		{Note: "Continue only when the restore has succeeded.", On: first, Commands: then(c.Etcd.Start, untilServes(""))},
 		c.startAPIServers(),
 	}
 	if len(c.Members) > 1 {
@@ -131,11 +131,11 @@ func (c *Cluster) comeBack(first Hosts) []Step {
 func (c *Cluster) quorumLostTitle() string {
 	switch {
 	case len(c.Members) == 1:
-		return "The member does not start any more, and its data directory is left"
+		return "The member no longer starts, but its data directory still exists"
 	case len(c.Members)%2 == 0:
-		return "Half of the members or more will never start again, and some data directories are left"
+		return "At least half of the members will never start again, but some data directories still exist"
 	}
-	return "Most members will never start again, and some data directories are left"
+	return "Most members will never start again, but some data directories still exist"
 }
 
 func (c *Cluster) dataLost() Disaster {
@@ -242,14 +242,14 @@ func (c *Cluster) overwritten() Disaster {
 	when := "This rolls back the whole cluster. Set AT to the last minute before the bad changes, in UTC. " +
 		"The command needs ssh to the other hosts. It shows what will change, asks for confirmation, " +
 		"and prints a command that undoes the rollback. " +
-		"Without ssh, take a backup, and follow docs/restore.md of etcdha with restore --at."
+		"Without ssh, take a backup, and use restore --at as described in etcdha's docs/restore.md."
 	commands, seal := []string{"AT=2026-11-20T23:52:11Z"}, c.sealFlags
 	if len(c.Backup.Recipients) > 0 && seal == "" {
 		request, settings, flags := c.typedKeys()
 		when, commands, seal = when+" "+request, then(commands, settings...), flags
 	}
 	return Disaster{
-		Title: "The API does not work any more after bad changes",
+		Title: "The API no longer works after bad changes",
 		When:  when,
 		Steps: []Step{{On: OneMember, Commands: then(commands, `etcdha recover --at "$AT"`+seal+c.storeFlags)}},
 	}

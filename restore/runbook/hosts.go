@@ -14,12 +14,12 @@ import (
 // hostsLost restores the newest backup on hosts that the runbook cannot know. They set their names and addresses first.
 func (c *Cluster) hostsLost() Disaster {
 	d := Disaster{
-		Title: "All hosts of etcd are lost, and there are new ones",
+		Title: "All etcd hosts are lost, and you have new hosts",
 		When: "These steps restore the newest backup on the first new host, with the changes that were captured after it. " +
 			"The other hosts then join. " + ifDamaged +
 			" Find the newest BACKUP with etcdha snapshot list. If there are several lineages, the heading above that backup is its " +
 			"LINEAGE. " +
-			"Each host needs etcdha, and the settings for the store from above. " +
+			"Each host needs etcdha, and the store settings above. " +
 			"Set ADDRESS and FIRST to the address of the first host.",
 	}
 	firstAddress := "10.0.0.11"
@@ -57,7 +57,7 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
-	d.When += " Each host also needs etcd, and certificates of the same CA in " + kubeadm.PKI + "/etcd. This applies even if " +
+	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. This applies even if " +
 		"certificatesDir differs, because the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them " +
 		"there as " +
 		"ca.crt, server.crt, server.key, peer.crt and peer.key."
@@ -72,7 +72,8 @@ func (c *Cluster) hostsLost() Disaster {
 		{On: FirstNew, Commands: then(append(first, restore), c.startNew()...)},
 		{On: EveryAPIServer, Commands: then([]string{"FIRST=" + firstAddress, rewire(firstURL)}, startAPIServer...)},
 		{On: OtherNew, Commands: []string{"FIRST=" + firstAddress, "etcdha member join --endpoints=" + firstURL}},
-		{Note: "Go on when every kube-apiserver is ready.", On: EveryAPIServer, Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
+		{Note: "Continue when every kube-apiserver is ready.", On: EveryAPIServer,
+			Commands: []string{"etcdha apiserver rewire --from-members --topology external --yes"}},
 	}
 	return d
 }

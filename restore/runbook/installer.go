@@ -13,21 +13,22 @@ func (c *Cluster) installerDisasters() []Disaster {
 	r := c.Installer.Recovery
 	if r == nil {
 		return []Disaster{{Title: "Members or data are lost",
-			When: c.Installer.Name + " has its own procedure: see " + c.Installer.Page + " of etcdha."}}
+			When: c.Installer.Name + " has its own procedure: see " + c.Installer.Page + " in the etcdha repository."}}
 	}
 	all := []Disaster{{
-		Title: "No member answers, and the data directories are there", When: "As soon as a majority runs, the cluster is back, and nothing is lost.",
+		Title: "No member answers, but the data directories still exist",
+		When:  "As soon as a majority is running, the cluster is back, and nothing is lost.",
 		Steps: []Step{{On: EveryMember, Commands: r.Start}},
 	}}
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
-			Title: "A member is lost, and the others serve", When: "Remove its member first. The " + plain(c.Installer.Members) + ".",
+			Title: "A member is lost, but the others are working", When: "Remove its member first. The " + plain(c.Installer.Members) + ".",
 			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}
 	salvage := "etcdha restore salvage " + text.Quote(c.DataDir) + " --out=salvaged.db"
 	all = append(all, Disaster{
-		Title: "Quorum is lost for good, and data are left", When: "Use the host with the newest data, as shown by etcdha member " +
+		Title: "Quorum is lost for good, but some data remains", When: "Use the host with the newest data, as shown by etcdha member " +
 			"status. Writes that reached only the lost members cannot be recovered.",
 		Steps: c.installerRestore(NewestMember, salvage, getSnapshot("salvaged.db"), "rm salvaged.db"),
 	})

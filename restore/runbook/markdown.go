@@ -28,7 +28,7 @@ func (c *Cluster) Write(to io.Writer) error {
 			"It shows its plan and asks for confirmation. The steps below do the same without ssh between the hosts.\n")
 	}
 	fmt.Fprint(w, "\nExport the [settings](#settings) first. Paste one block at a time. **A block stops at a command that fails**: "+
-		"fix the error, and go on from that command. Take the first case that fits:\n\n")
+		"fix the error, and continue from that command. Use the first case that applies:\n\n")
 	for _, d := range disasters {
 		fmt.Fprintf(w, "- [%s](#%s)\n", d.Title, anchor(d.Title))
 	}
@@ -71,7 +71,7 @@ func (c *Cluster) writeFacts(w io.Writer) {
 		fmt.Fprintf(w, "- %s\n", limit)
 	}
 	if b.Rehearsed == "" {
-		fmt.Fprint(w, "- **no backup was ever restored in a rehearsal**\n")
+		fmt.Fprint(w, "- **no backup has ever been restored in a rehearsal**\n")
 	} else {
 		fmt.Fprintf(w, "- newest backup that was restored in a rehearsal: %s, on %s\n", plain(b.Rehearsed), b.RehearsedAt.UTC().Format(time.DateOnly))
 	}

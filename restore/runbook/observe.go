@@ -24,7 +24,7 @@ func Observe(ctx context.Context, o *membership.Observation, registry apiserver.
 		}
 	}
 	if len(c.Members) == 0 {
-		return nil, errors.New("the members are not known")
+		return nil, errors.New("cannot determine the cluster's members")
 	}
 	slices.SortFunc(c.Members, func(a, b membership.Listed) int { return strings.Compare(a.Name, b.Name) })
 	var err error

@@ -91,7 +91,7 @@ func TestLostHostsWithoutKubeadm(t *testing.T) {
 	c := stacked()
 	c.Etcd = runbook.Unit()
 	all := c.Disasters()
-	i := slices.IndexFunc(all, func(d runbook.Disaster) bool { return strings.HasPrefix(d.Title, "All hosts of etcd are lost") })
+	i := slices.IndexFunc(all, func(d runbook.Disaster) bool { return strings.HasPrefix(d.Title, "All etcd hosts are lost") })
 	d := all[i]
 	typed := ""
 	for _, step := range d.Steps {

@@ -54,7 +54,7 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 		orphans: make(map[string]int64),
 	}
 	if m.lacksBeginning() {
-		c.contradiction(1, noEnd, "the db's oldest records are missing")
+		c.contradiction(1, noEnd, "the db's oldest revisions are missing")
 	}
 	for r := range m.records(ctx, h) {
 		c.add(r)
@@ -62,7 +62,8 @@ func checkRecords(ctx context.Context, m *merge, h *history) (*check, error) {
 	c.revision = max(c.previous.Main, m.CompactRevision, 1)
 	// Before etcd 3.5.16, a compaction could remove the newest record. Kubernetes never compacts that far.
 	if c.previous.Main < m.CompactRevision && m.CompactRevision > 1 && (m.StorageVersion != "" || c.kubernetes) && !c.missing.has(noEnd) {
-		c.contradiction(1, noEnd, "the db's records end at revision %d, before its compaction revision", c.previous.Main)
+		c.contradiction(1, noEnd, "the db is incomplete: it ends at revision %d, before the revision of its last compaction",
+			c.previous.Main)
 	}
 	err := c.compareWithLog(ctx)
 	return c.check, cmp.Or(err, context.Cause(ctx))
@@ -135,7 +136,8 @@ func (c *checker) checkVersion(r dbfile.Record) {
 		fits = exists && version == versionDigest(r.CreateRevision, r.Version-1)
 	}
 	if !fits {
-		c.contradiction(max(before, 1), max(r.Main, c.CompactRevision), "revision %d contradicts the earlier records of its key", r.Main)
+		c.contradiction(max(before, 1), max(r.Main, c.CompactRevision),
+			"revision %d is inconsistent with earlier revisions of the same key", r.Main)
 	}
 }
 

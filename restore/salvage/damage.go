@@ -53,7 +53,8 @@ func walDamage(file *os.File, offset int64, atEnd bool) Damage {
 		d.Etcd = cmp.Or(d.Etcd, saysNoID)
 	}
 	if atEnd && errors.Is(err, io.ErrUnexpectedEOF) {
-		d.Err, d.Fatal = errors.New("the last record is torn; no acknowledged write is affected unless the disk lost synced data"), false
+		d.Err, d.Fatal = errors.New("the last WAL record was only partly written; no acknowledged write is affected unless the disk "+
+			"lost synced data"), false
 	}
 	return d
 }

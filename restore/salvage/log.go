@@ -63,7 +63,7 @@ func readLog(dir string, from uint64) *log {
 	return l
 }
 
-var errNoWAL = fail.As(fs.ErrNotExist, errors.New("no WAL files; if etcd runs with --wal-dir, link that directory here"))
+var errNoWAL = fail.As(fs.ErrNotExist, errors.New("no WAL files; if etcd runs with --wal-dir, make this path a symlink to that directory"))
 
 func (l *log) close() {
 	for _, f := range l.files {

@@ -51,7 +51,7 @@ func openMember(dir, walDir string) (*Member, error) {
 	files := filesIn(dir)
 	files.WAL = cmp.Or(walDir, files.WAL)
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return nil, fail.WithHint(fail.Usagef("%s is a file, not the data directory of a member", dir),
+		return nil, fail.WithHint(fail.Usagef("%s is a file, not an etcd data directory", dir),
 			"specify the directory that contains member/ (unpack an archive first); if you have only a db file, place it at "+
 				"DIR/member/snap/db")
 	}
@@ -86,7 +86,8 @@ func (m *Member) checkAccess(files datadir.Files) error {
 		}
 	}
 	if len(m.dbs) == 1 && !exists(files.DB) && len(m.log.files) == 0 {
-		return fail.WithHint(fail.Usagef("%s is not the data directory of a member: it has no db, and there is no raft log in %s", m.Dir, files.WAL),
+		return fail.WithHint(fail.Usagef("%s is not an etcd data directory: it has no db, and there is no raft log in %s", m.Dir,
+			files.WAL),
 			"specify the directory that contains member/, such as /var/lib/etcd")
 	}
 	return nil

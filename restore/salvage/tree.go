@@ -176,7 +176,7 @@ func (t *tree) checkWith(ctx context.Context, all []*tree, h *history) (*check, 
 	}
 	c, err := checkRecords(ctx, m, h)
 	if t.lostErr == nil && len(c.donors) > 0 {
-		c.note("the db differs from other copies of its records")
+		c.note("some revisions in the db differ from other copies of the data")
 	}
 	t.alone.err = cmp.Or(t.alone.err, c.err)
 	return c, err
@@ -212,7 +212,7 @@ func (t *tree) err() error {
 
 func (t *tree) String() string {
 	if t != t.file.trees[0] {
-		return t.file.name + " at its older meta page"
+		return t.file.name + " as of its previous transaction"
 	}
 	return t.file.name
 }

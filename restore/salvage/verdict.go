@@ -177,18 +177,18 @@ func (p *Plan) HasV2Keys() bool {
 func (p *Plan) Err() error {
 	switch {
 	case p.Verdict == Lost:
-		return fail.WithHint(fail.Verificationf("no data are left in %s", p.Members[0].Dir),
+		return fail.WithHint(fail.Verificationf("no recoverable data was found in %s", p.Members[0].Dir),
 			"specify the data directories of more members, or restore a backup")
 	case p.Verdict == Partial && p.OtherKeys.IsExact() && !p.acceptsPartial:
 		var dirs string
 		for _, m := range p.Members {
 			dirs += " " + text.Quote(m.Dir)
 		}
-		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s: %w", p.Members[0].Dir, p.doubtErr()),
-			"another member or a backup may have a sound copy; to make a snapshot without the data that look damaged:\n"+
+		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: %w", p.Members[0].Dir, p.doubtErr()),
+			"another member or a backup may have an intact copy; to make a snapshot without the data that looks damaged:\n"+
 				"etcdha restore salvage%s --accept-missing --out salvaged.db", dirs)
 	case p.Verdict == Partial && !p.acceptsPartial:
-		return fail.WithHint(fail.Verificationf("no exact state can be recovered from %s", p.Members[0].Dir),
+		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s", p.Members[0].Dir),
 			"run etcdha restore salvage with more data directories, a snapshot file or a store; or accept the loss with --accept-missing")
 	}
 	return nil

@@ -92,8 +92,8 @@ func (p *Plan) size() (size int64) {
 
 // torn explains an error of a db that has passed all checks before the log was applied to it.
 func (p *Plan) torn(err error) error {
-	return fail.WithHint(fail.Verificationf("the db in %s contradicts itself: %w", p.Members[0].Dir, err),
-		"if etcd ran while the directory was copied, stop it, and copy the whole directory again")
+	return fail.WithHint(fail.Verificationf("the db in %s is inconsistent: %w", p.Members[0].Dir, err),
+		"if etcd was running while the directory was copied, stop it, and copy the whole directory again")
 }
 
 // checkOutside refuses to write into the directories that are salvaged.
@@ -108,7 +108,7 @@ func (p *Plan) checkOutside(dir string) error {
 			return err
 		}
 		if inside, err := filepath.Rel(source, target); err == nil && filepath.IsLocal(inside) {
-			return fail.WithHint(fail.Usagef("the snapshot would be written into %s, which a salvage must not change", m.Dir),
+			return fail.WithHint(fail.Usagef("cannot write the snapshot into %s: a salvage must not modify its source directories", m.Dir),
 				"choose an output file in another directory")
 		}
 	}

@@ -28,7 +28,7 @@ func TestOneHostLeadsToTheOthers(t *testing.T) {
 	expect.NoError(t, s.connect("admin@192.0.2.3:2222"))
 	v := s.observe()
 	equal(t, "hosts", reached(v), []string{"cp1", "cp2", "cp3"})
-	expect.Contains(t, v.Diagnosis(), "the data of 3 of 3 members are sound")
+	expect.Contains(t, v.Diagnosis(), "the data is intact on 3 of 3 members")
 	for _, h := range v.Hosts {
 		equal(t, h.Name+" is named", h.Named, h.Name == "cp3")
 	}

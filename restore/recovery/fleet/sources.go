@@ -33,7 +33,7 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 			b.Content, err = f.readContent(ctx, on, store, b.ID)
 		}
 		if errors.Is(err, fail.ErrVerification) {
-			f.Log.Warn("a damaged backup is skipped", "store", store.Place, "error", err)
+			f.Log.Warn("skipping a damaged backup", "store", store.Place, "error", err)
 			f.damaged = append(f.damaged, recovery.Copy{Store: store.Index, ID: b.ID})
 		} else if len(on.Backup.Copies) > 0 {
 			f.Log.Warn("a copy of the backup cannot be restored", "store", store.Place, "error", b.ContentErr)
@@ -69,7 +69,7 @@ func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recover
 
 // runSalvage copies the data directories to one host, and makes a snapshot there.
 func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
-	defer f.announce(s.On.Name, "salvage copies of the data directories")()
+	defer f.announce(s.On.Name, "copy the data directories and salvage them")()
 	c, copies := f.connection(s.On), path.Join(s.On.Workspace, "copies")
 	if err := c.TempDir(ctx, s.On.Workspace); err != nil {
 		return err

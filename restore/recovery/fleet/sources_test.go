@@ -53,7 +53,7 @@ func TestOnlyADamagedBackupIsSkipped(t *testing.T) {
 			equal(t, "backup", b.ID, c.id)
 			equal(t, "error", fmt.Sprint(b.ContentErr), c.err)
 			equal(t, "has content", b.Content != nil && b.Content.Keys == 42, c.alone != outage)
-			equal(t, "warned", strings.Contains(s.warnings.String(), "a damaged backup is skipped"), c.id == "old")
+			equal(t, "warned", strings.Contains(s.warnings.String(), "skipping a damaged backup"), c.id == "old")
 		})
 	}
 }
@@ -153,7 +153,7 @@ func TestAnImpliedStoreOfAnotherClusterIsNotUsed(t *testing.T) {
 	v := s.observe()
 	equal(t, "backup", v.Backup, nil)
 	expect.Contains(t, v.Hosts[0].BackupErr, "two clusters")
-	expect.Contains(t, v.Diagnosis(), "the data of 3 of 3 members are sound")
+	expect.Contains(t, v.Diagnosis(), "the data is intact on 3 of 3 members")
 }
 
 func TestTheSoundCopyIsRestored(t *testing.T) {

@@ -46,7 +46,7 @@ func (f *Fleet) write(ctx context.Context, r remote.Request, on *recovery.Host, 
 // save takes a backup to one store, and copies it to the others.
 func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, progress func(string)) error {
 	for _, name := range on.MissingFiles {
-		f.Log.Warn("the new backup lacks a file that the configuration lists", "host", on.Name, "file", name)
+		f.Log.Warn("a configured host file is missing, so the new backup will not include it", "host", on.Name, "file", name)
 	}
 	if _, err := f.write(ctx, r, on, progress); err != nil || len(f.allStores()) == 1 {
 		return err
@@ -54,7 +54,8 @@ func (f *Fleet) save(ctx context.Context, r remote.Request, on *recovery.Host, p
 	c := f.connection(on)
 	r = f.withStores(etcdha(r.Limit, "recover", "look", "--copy", "--cluster="+on.Backup.Name), c, f.allStores()...)
 	if _, err := c.Run(ctx, r, progress); err != nil {
-		f.Log.Warn("the new backup is not in all stores", "error", err, "hint", "when the stores work again: etcdha snapshot save")
+		f.Log.Warn("the new backup could not be copied to all stores", "error", err, "hint",
+			"when the stores work again: etcdha snapshot save")
 	}
 	return context.Cause(ctx)
 }

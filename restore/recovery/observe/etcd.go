@@ -133,7 +133,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 		}
 	})
 	if err != nil {
-		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("its etcd runs, but a connection to %s with %s fails: %w",
+		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("etcd is running, but connecting to %s with %s failed: %w",
 			endpoint, cmp.Or(config.Cert, "no certificate"), err),
 			"no data loss was detected; check that this command works on that host: etcdha member status"))
 	}

@@ -21,7 +21,7 @@ func chooseMoment(ctx context.Context, stores *source.Stores, at string) (*sourc
 	if !isInHole && !errors.Is(err, source.ErrNoMoment) {
 		return choice, err
 	}
-	hint := "this lists all moments: etcdha snapshot list --history"
+	hint := "to list all restorable moments: etcdha snapshot list --history"
 	if before, err := stores.Choose(ctx, source.Query{Ref: "@" + at, Unattended: true, AnyLineage: true}); err == nil {
 		hint = "to restore the last backup before that time, use: --at " + before.Backup.ID + "\nthe change log may have a later " +
 			"moment; " + hint

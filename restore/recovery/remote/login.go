@@ -112,7 +112,8 @@ var machines = map[string]string{"amd64": "x86_64", "arm64": "aarch64"}
 // install copies the program to a host, and runs it there. On a file system with noexec, test -x fails.
 func (p Program) install(ctx context.Context, d Destination, system string) (*Conn, error) {
 	if runtime.GOOS != "linux" || system != "Linux "+machines[runtime.GOARCH] {
-		return nil, fail.WithHint(fmt.Errorf("the host lacks %s for %s, and the local binary is built for %s/%s", p.Version, system,
+		return nil, fail.WithHint(fmt.Errorf("%s is not installed on the host (%s), and the local binary cannot be copied there: it is "+
+			"built for %s/%s", p.Version, system,
 			runtime.GOOS, runtime.GOARCH),
 			"install this version there, as /usr/local/bin/etcdha, or run the command on one of the hosts")
 	}
@@ -165,7 +166,7 @@ func (d Destination) explain(status, said string) error {
 		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: %s are full, read-only, or mounted with noexec", copyDirs),
 			"install this version there")
 	}
-	return fail.WithHint(errors.New(cmp.Or(said, "the login has ended without a message")),
+	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
 		"if the host is off, start it\nthis must work without a prompt: ssh %s true; for another user or port: --hosts USER@%s:PORT",
 		strings.Join(d.arguments(), " "), d.Host)
 }

@@ -61,7 +61,7 @@ func Receive() (*Received, error) {
 		err = json.Unmarshal(data, &r.Settings)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the settings of the recovery: %w", err)
+		return nil, fmt.Errorf("cannot read the recovery settings: %w", err)
 	}
 	return r, nil
 }
