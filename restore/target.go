@@ -58,7 +58,7 @@ func openTarget(o Options, in Input) (*target, error) {
 		t.abort()
 		return nil, fmt.Errorf("prepare data directory: %w", err)
 	}
-	if err := diskspace.Check(t.dataDir, roomFor(in.Size), "choose a --data-dir with more room"); err != nil {
+	if err := diskspace.Check(t.dataDir, roomFor(in.Size), "choose a --data-dir with more free space"); err != nil {
 		t.abort()
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (t *target) check(revision int64) error {
 	t.emptyWAL, _ = os.Stat(t.walDir)
 	if isMountPoint(t.walDir) {
 		return fail.WithHint(fail.Usagef("WAL directory %s is a mount point, which cannot be replaced atomically", t.walDir),
-			"name a directory inside it: --wal-dir %s/wal", t.walDir)
+			"use a subdirectory: --wal-dir %s/wal", t.walDir)
 	}
 	return nil
 }
@@ -118,11 +118,11 @@ func (t *target) holdsMember(revision int64) error {
 	if there := revisionOf(db); there > 0 {
 		has = fmt.Sprintf(", at revision %d", there)
 		if revision > 0 && there > revision && there-revision < KubernetesBump/2 { // otherwise it is of an earlier restore
-			has += fmt.Sprintf(", which is newer than the snapshot, at revision %d", revision)
+			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}
 	}
 	return fail.WithHint(fail.Unsafef("data directory %s already has a member%s", t.dataDir, has),
-		"try to start its etcd first, which loses nothing; to restore here instead, add --set-aside, which renames its data")
+		"first try to start etcd with this data, which loses nothing. To restore here anyway, add --set-aside to move the data aside")
 }
 
 // revisionOf returns the revision of a db, or 0 if it cannot be read. The log of the member may have later ones.
@@ -183,7 +183,7 @@ func (t *target) mkdirAll(dir string) error {
 		return err
 	}
 	if err := os.Mkdir(dir, dirMode); err != nil {
-		return fail.WithHint(fmt.Errorf("directory %s does not exist and cannot be made: %w", dir, err),
+		return fail.WithHint(fmt.Errorf("directory %s does not exist and cannot be created: %w", dir, err),
 			"create the directory, or specify an existing one")
 	}
 	t.created = append(t.created, dir)

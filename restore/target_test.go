@@ -45,7 +45,7 @@ func TestNothingIsOverwritten(t *testing.T) {
 		text, hint string
 	}{
 		{"a member", []string{"data/member/snap/db", "data/member/wal/0.wal"}, "",
-			"data directory DIR already has a member", "try to start its etcd first, which loses nothing"},
+			"data directory DIR already has a member", "first try to start etcd with this data, which loses nothing"},
 		{"a member without content", []string{"data/member/"}, "",
 			"data directory DIR already has a member", "add --set-aside"},
 		{"other files", []string{"data/lost+found/", "data/notes"}, "",
@@ -258,7 +258,7 @@ func TestMissingDiskIsNamed(t *testing.T) {
 	must(os.Symlink(filepath.Join(root, "not-mounted", "etcd"), link))
 	_, err := restore.Restore(t.Context(), input(newSnapshot(t)), options(filepath.Join(link, "data"), oneMember))
 	if err == nil || !strings.Contains(err.Error(),
-		"directory "+link+" does not exist and cannot be made") || !strings.Contains(fail.Hint(err), "create the directory") {
+		"directory "+link+" does not exist and cannot be created") || !strings.Contains(fail.Hint(err), "create the directory") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -121,7 +121,7 @@ func (e *entry) below(dir string) []string {
 
 // ErrForeign means that a part of a store has too many objects of others to look for
 // backups among them.
-var ErrForeign = errors.New("found many unrelated objects, and no backup")
+var ErrForeign = errors.New("found many unrelated objects in the store, but no backups")
 
 // maxForeign is how many objects of others are listed in a row: ten requests to S3.
 const maxForeign = 10_000

@@ -115,12 +115,12 @@ func TestEndpointsOfTwoClustersAreRefused(t *testing.T) {
 		members[odd].status.Header.ClusterId = 0xc2
 		_, err := snapshot.Connect(t.Context(), config(members[0].url, members[1].url, members[2].url), discard)
 		one, other := members[pair[0]], members[pair[1]]
-		want := fmt.Sprintf("endpoints of different clusters: %s belongs to %x, %s to %x",
+		want := fmt.Sprintf("the endpoints belong to different clusters: %s is in cluster %x, but %s is in cluster %x",
 			one.url, one.status.Header.ClusterId, other.url, other.status.Header.ClusterId)
 		if !errors.Is(err, fail.ErrUsage) || err.Error() != want {
 			t.Errorf("error %v, want %s", err, want)
 		}
-		if hint := fail.Hint(err); hint != "give the endpoints of one cluster" {
+		if hint := fail.Hint(err); hint != "specify endpoints from a single cluster" {
 			t.Errorf("hint %q", hint)
 		}
 	}

@@ -38,7 +38,7 @@ func (o *CopyOptions) changes(b *Backup) bool {
 // records stay the same. The copy has a manifest of its own.
 func (c *Catalog) copyEncrypted(ctx context.Context, b *Backup, to *Catalog, manifest []byte, o CopyOptions) (out Copied, err error) {
 	if !c.CanOpen(b) {
-		return out, fmt.Errorf("re-encrypt the backup to different recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
+		return out, fmt.Errorf("cannot re-encrypt the backup to different recipients: %w", needsIdentity(b, seal.ErrNoIdentity))
 	}
 	key, err := c.keyForCopy(ctx, b, manifest, o.SignKey)
 	if err != nil {
@@ -74,7 +74,8 @@ func (c *Catalog) removePlain(ctx context.Context, b *Backup) error {
 			continue
 		}
 		if err := c.Store.Delete(ctx, o.Key); err != nil {
-			return fail.WithHint(fmt.Errorf("an interrupted copy has left unencrypted data: %w", err), "in %s, delete %s", c.Store, o.Key)
+			return fail.WithHint(fmt.Errorf("cannot delete the unencrypted data left by an interrupted copy: %w", err),
+				"in %s, delete %s", c.Store, o.Key)
 		}
 	}
 	return nil
@@ -97,7 +98,7 @@ func (c *Catalog) keyForCopy(ctx context.Context, b *Backup, manifest []byte, ke
 		keys = []ed25519.PublicKey{key.Public().(ed25519.PublicKey)}
 	}
 	if err := checkSignature(keys, manifest, signature); err != nil {
-		return nil, fail.WithHint(err, "give the signer's public key as --verify-key")
+		return nil, fail.WithHint(err, "pass the signer's public key with --verify-key")
 	}
 	return key, nil
 }

@@ -26,7 +26,7 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		return nil, err
 	}
 	if len(right) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is on, and etcdha cannot confirm "+
+		return nil, fail.WithHint(fail.Unsafef("no member to take a snapshot from: a CORRUPT alarm is active, and etcdha cannot confirm "+
 			"that a majority of the voters hold the same data"),
 			"compare the members: etcdha member status --hash\nsave the data of one member: etcdha snapshot save FILE --emergency "+
 				"--endpoints=URL")
@@ -34,7 +34,8 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 	return slices.DeleteFunc(members, func(m *Member) bool {
 		wrong := !slices.Contains(right, m.ID)
 		if wrong {
-			c.log.Warn("member not used", "member", m.String(), "reason", "may differ from the majority, and a CORRUPT alarm is on")
+			c.log.Warn("member not used", "member", m.String(), "reason",
+				"a CORRUPT alarm is active, and its data may differ from the majority")
 		}
 		return wrong
 	}), nil

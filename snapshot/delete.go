@@ -28,7 +28,7 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 	p.Changes, p.Leftovers = nil, nil
 	switch {
 	case len(p.Decisions) == 0:
-		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its records cannot be read", b.ID),
+		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: its metadata cannot be read", b.ID),
 			"etcdha snapshot verify %s", b.ID)
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),

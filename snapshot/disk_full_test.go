@@ -33,9 +33,9 @@ func TestFullDiskEndsSave(t *testing.T) {
 			if !errors.Is(err, syscall.EFBIG) || kindOf(err) != nil {
 				t.Errorf("error %v", err)
 			}
-			hint := "name another FILE, in a directory with more room" // FILE is its own spool
+			hint := "choose a FILE in a directory with more free space" // FILE is its own spool
 			if destination == "store" || destination == "out" {
-				hint = "choose a spool directory with more room"
+				hint = "choose a spool directory with more free space"
 			}
 			if fail.Hint(err) != hint {
 				t.Errorf("hint %q", fail.Hint(err))

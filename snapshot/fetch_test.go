@@ -163,7 +163,7 @@ func TestManifestOfForgedObject(t *testing.T) {
 		{"no trailer", dbtest.Unseal(k.stream), dbtest.Unseal(k.stream), "does not end with its digest trailer"},
 		{"more than a trailer", append(bytes.Clone(k.stream), 0), dbtest.Unseal(k.stream), "does not end with its digest trailer"},
 		{"another trailer", flipped(k.stream, len(k.stream)-1), dbtest.Unseal(k.stream), "the digest trailer says "},
-		{"half a db", k.stream[:len(k.stream)/2], dbtest.Unseal(k.stream), "the plain snapshot ends "},
+		{"half a db", k.stream[:len(k.stream)/2], dbtest.Unseal(k.stream), "the unpacked snapshot is "},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -72,7 +72,7 @@ func ReadFiles(names ...string) (*Files, error) {
 			failed = append(failed, fmt.Errorf("keep file: %w", err))
 		}
 		if archive.Len() > maxFiles {
-			return nil, fail.Usagef("the files to back up total more than %d MiB", maxFiles>>20)
+			return nil, fail.Usagef("the host files are too large to back up (limit: %d MiB in total)", maxFiles>>20)
 		}
 	}
 	if len(failed) > 0 {
@@ -114,7 +114,7 @@ func addFile(w *tar.Writer, name string) error {
 		return err
 	}
 	if !fi.Mode().IsRegular() || fi.Size() > maxFiles {
-		return fmt.Errorf("%s is not a small regular file", name)
+		return fmt.Errorf("%s is too large or is not a regular file", name)
 	}
 	header, err := headerOf(name, fi)
 	if err != nil {
@@ -137,15 +137,15 @@ func (f *Files) All() ([]HostFile, error) {
 			return all, nil
 		}
 		if err != nil {
-			return nil, fail.As(fail.ErrVerification, fmt.Errorf("archive of files: %w", err))
+			return nil, fail.As(fail.ErrVerification, fmt.Errorf("host file archive: %w", err))
 		}
 		if h.Typeflag != tar.TypeReg || !filepath.IsLocal(h.Name) || path.Clean(h.Name) != h.Name {
-			return nil, fail.Verificationf("archive of files: %q is not a file", h.Name)
+			return nil, fail.Verificationf("host file archive: %q has an invalid path or is not a regular file", h.Name)
 		}
 		dirs, dirsErr := directoriesIn(h)
 		data, err := io.ReadAll(r)
 		if err := errors.Join(dirsErr, err); err != nil {
-			return nil, fail.As(fail.ErrVerification, fmt.Errorf("archive of files: %w", err))
+			return nil, fail.As(fail.ErrVerification, fmt.Errorf("host file archive: %w", err))
 		}
 		all = append(all, HostFile{
 			Name: "/" + h.Name, Mode: h.FileInfo().Mode().Perm(), UID: h.Uid, GID: h.Gid, Modified: h.ModTime, Data: data,
@@ -188,7 +188,7 @@ func (o *SaveOptions) checkFilesOptions() error {
 	if o.Files == nil || len(o.Catalogs) > 0 && o.Seal.Recipients != nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with the keys of a cluster "+
+	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with a cluster's keys "+
 		"can become its administrator"),
 		"encrypt the backup in the store with --encrypt-to")
 }
@@ -197,7 +197,7 @@ func (o *SaveOptions) checkFilesOptions() error {
 func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	sealed, err := c.readSmall(ctx, path.Join(b.prefix, b.Files.Name))
 	if errors.Is(err, storage.ErrNotExist) {
-		return nil, fail.WithHint(fail.Verificationf("backup %s: its files are missing", b.ID),
+		return nil, fail.WithHint(fail.Verificationf("backup %s: its host files are missing", b.ID),
 			"older versions of etcdha copied only the snapshot")
 	}
 	if err != nil {
@@ -206,7 +206,7 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	meter := seal.NewMeter()
 	_, _ = meter.Write(sealed) // a hash never fails
 	if meter.Sum() != b.Files.Sum {
-		return nil, fail.Verificationf("backup %s: its files do not match the SHA-256 in the manifest", b.ID)
+		return nil, fail.Verificationf("backup %s: its host files do not match the SHA-256 in the manifest", b.ID)
 	}
 	return sealed, nil
 }
@@ -214,7 +214,8 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 // Files returns the files that a backup has beside the snapshot, after all checks against the manifest.
 func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	if b.Files == nil {
-		return nil, fail.WithHint(fail.Usagef("backup %s has no files beside the snapshot", b.ID), "snapshot save --with-files keeps them")
+		return nil, fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID),
+			"to include them in new backups, use snapshot save --with-files")
 	}
 	sealed, err := c.readFiles(ctx, b)
 	if err != nil {
@@ -234,7 +235,7 @@ func (c *Catalog) Files(ctx context.Context, b *Backup) (*Files, error) {
 	}
 	f := &Files{archive: archive}
 	if f.sum() != b.Files.Archive {
-		return nil, fail.Verificationf("backup %s: the archive of its files does not match the SHA-256 in the manifest", b.ID)
+		return nil, fail.Verificationf("backup %s: its host file archive does not match the SHA-256 in the manifest", b.ID)
 	}
 	return f, nil
 }

@@ -23,7 +23,7 @@ const maxInstallation = 512 << 10
 // SealInstallation returns the value for [SaveOptions.Installation]. files has contents by their relative paths.
 func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Recipients) ([]byte, error) {
 	if to == nil {
-		return nil, fail.Usagef("saving the configuration needs a recipient for encryption")
+		return nil, fail.Usagef("cannot save the configuration without a recipient (public key) to encrypt it to")
 	}
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
@@ -39,7 +39,7 @@ func SealInstallation(ctx context.Context, files map[string][]byte, to *seal.Rec
 		return nil, err
 	}
 	if archive.Len() > maxInstallation {
-		return nil, fail.Usagef("the configuration and its secrets total more than %d KiB", maxInstallation>>10)
+		return nil, fail.Usagef("the configuration and its secrets are too large (limit: %d KiB in total)", maxInstallation>>10)
 	}
 	sealed, _, err := (&Files{archive: archive.Bytes()}).seal(ctx, to)
 	return sealed, err
@@ -54,7 +54,7 @@ func (m *Manifest) OpenInstallation(identities *seal.Identities) (map[string][]b
 	defer opened.Close()
 	archive, err := io.ReadAll(io.LimitReader(opened, maxInstallation))
 	if err != nil {
-		return nil, fmt.Errorf("open the saved configuration in backup %s: %w", m.ID, err)
+		return nil, fmt.Errorf("cannot open the saved configuration in backup %s: %w", m.ID, err)
 	}
 	all, err := (&Files{archive: archive}).All()
 	files := make(map[string][]byte)

@@ -85,7 +85,7 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 	if after != nil {
 		nearest = append(nearest, fmt.Sprintf("%d (in %s)", after.Period().First, after.ID))
 	}
-	err = fail.Usagef("no backup of cluster %s in %s has revision %d", c.Cluster, c.Store, revision)
+	err = fail.Usagef("no backup of cluster %s in %s contains revision %d", c.Cluster, c.Store, revision)
 	if len(nearest) == 0 {
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}

@@ -52,8 +52,8 @@ type dbOnHost struct {
 
 // Reasons not to copy a file that need no attention.
 var (
-	errNotOnHost = errors.New("no member of the cluster runs on this host")
-	errSmall     = errors.New("the db is too small to be copied")
+	errNotOnHost = errors.New("no cluster member is running on this host")
+	errSmall     = errors.New("the db is below the minimum size for a file copy")
 )
 
 // errForeign means that a data directory is not that of a connected member.
@@ -80,7 +80,7 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 		}
 		err = errors.New("the member on this host cannot be the source of a backup")
 	}
-	return nil, fail.WithHint(fmt.Errorf("copy the db file from this host: %w", err), "%s", hostHint)
+	return nil, fail.WithHint(fmt.Errorf("cannot copy the db file from this host: %w", err), "%s", hostHint)
 }
 
 const hostHint = "copying the db file requires a member on this host and a db of 16 MiB or more, and must run as root or as etcd's " +
@@ -95,7 +95,7 @@ func (h *Host) logOnce(log *slog.Logger, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if reason != "" && reason != h.logged {
-		log.Info("cannot copy the db file from this host, so a member streams it instead", "reason", reason)
+		log.Info("cannot copy the db file from this host, so a member will stream it instead", "reason", reason)
 	}
 	h.logged = reason
 }

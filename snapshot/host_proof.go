@@ -49,7 +49,8 @@ func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files 
 			return err
 		}
 		if pause > time.Second/2 {
-			return fail.As(errForeign, fmt.Errorf("%s contains the ids of %s, but another member is writing to that file", files.DB, m))
+			return fail.As(errForeign,
+				fmt.Errorf("db file %s appears to belong to member %s, but another member is writing to that file", files.DB, m))
 		}
 		if err := timer.Sleep(ctx, pause); err != nil {
 			return err

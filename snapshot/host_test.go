@@ -84,17 +84,17 @@ func TestADoubtfulCopyIsGivenUp(t *testing.T) {
 		{"the member restarts", once(restarts), "the member ends"},
 		{"the new connection leads to another member", func(h *hostMember) { h.elsewhere.Store(true) }, "do not always reach the same member"},
 		{"the address has gone over to a clone", func(h *hostMember) { h.logged = nil }, "another member is writing"},
-		{"the member hangs", once(func(_ *hostMember, s snapshotStream) error { return silence(s) }), "makes no progress"},
+		{"the member hangs", once(func(_ *hostMember, s snapshotStream) error { return silence(s) }), "stream has stalled"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if test.reason == "makes no progress" { // it waits, while the others need the processor
+			if test.reason == "stream has stalled" { // it waits, while the others need the processor
 				t.Parallel()
 			}
 			h := newHostMember(t)
 			h.beforeSave = func(s *saving) {
 				s.options.LiveHash = snapshot.LiveOff // the live check would find some of the differences
-				if test.reason == "makes no progress" {
+				if test.reason == "stream has stalled" {
 					s.options.StallTimeout = 5 * time.Second // also limits the stream that follows
 				}
 				test.spoil(h)
@@ -246,7 +246,8 @@ func TestNotCopiedFromHost(t *testing.T) {
 			must(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
 			o.DataDir += "-clone"
 		}, "another member is writing", true},
-		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "too small to be copied", false},
+		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "below the minimum size for a file copy",
+			false},
 		{"a member that is behind", func(h *hostMember, _ *snapshot.Host) { h.status.IsLearner = true }, "is a learner", false},
 	}
 	for _, test := range tests {

@@ -142,7 +142,7 @@ func (c *Catalog) removeUncommitted(ctx context.Context, prefix string, before t
 	}
 	for _, e := range again {
 		if e.committed() || e.since().After(before) {
-			return fmt.Errorf("remove %s: another process is writing to it", prefix)
+			return fmt.Errorf("cannot remove %s: another process is writing to it", prefix)
 		}
 		if err := c.removeObjects(ctx, e); err != nil {
 			return err

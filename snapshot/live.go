@@ -69,12 +69,14 @@ func compareLive(ctx context.Context, m *Member, db *dbfile.File, report *dbfile
 	}
 	switch {
 	case errors.Is(err, dbfile.ErrNotComparable):
-		return liveResult{NotComparable, fmt.Sprintf("%s hashed from compact revision %d, but the snapshot is compacted at %d", m,
-			resp.CompactRevision, report.CompactRevision)}
+		return liveResult{NotComparable,
+			fmt.Sprintf("cannot compare hashes: member %s is compacted at revision %d, but the snapshot is compacted at %d", m,
+				resp.CompactRevision, report.CompactRevision)}
 	case err != nil:
 		return liveResult{NotComparable, err.Error()}
 	case want != resp.Hash:
-		return liveResult{Mismatch, fmt.Sprintf("HashKV at revision %d is %08x here, but %08x on %s", revision, want, resp.Hash, m)}
+		return liveResult{Mismatch, fmt.Sprintf("HashKV at revision %d is %08x in the snapshot, but %08x on %s", revision, want,
+			resp.Hash, m)}
 	}
 	return liveResult{Match, fmt.Sprintf("HashKV %08x at revision %d, same on %s", want, revision, m)}
 }
@@ -91,7 +93,7 @@ func hashedRevision(resp *pb.HashKVResponse) int64 {
 func notHashed(m *Member, revision int64, err error) string {
 	switch text := err.Error(); {
 	case strings.Contains(text, "required revision has been compacted"):
-		return fmt.Sprintf("revision %d is compacted away on %s", revision, m)
+		return fmt.Sprintf("revision %d has already been compacted on %s", revision, m)
 	case strings.Contains(text, "required revision is a future revision"):
 		return fmt.Sprintf("%s has not reached revision %d", m, revision)
 	}
@@ -117,7 +119,7 @@ func (c *Cluster) Live(ctx context.Context, db *dbfile.File, report *dbfile.Repo
 			m = c.Member(source)
 		}
 		if m == nil {
-			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("the source member %x does not answer", source)}}
+			return Checks{{Name: RungLive, Verdict: NotComparable, Detail: fmt.Sprintf("the source member %x is not responding", source)}}
 		}
 		members = []*Member{m}
 	}

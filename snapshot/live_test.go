@@ -59,7 +59,7 @@ func TestCompareAfterChanges(t *testing.T) {
 			e.Put("more", "1")
 			e.Put("more", "2")
 			e.Compact(10)
-		}, snapshot.NotComparable, "revision 8 is compacted away on m1", 1},
+		}, snapshot.NotComparable, "revision 8 has already been compacted on m1", 1},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -127,7 +127,7 @@ func TestCachedHashIsRequestedAgain(t *testing.T) {
 		member := newSource(t, e)
 		got := live(t, v, member)
 		if got.Verdict != snapshot.NotComparable ||
-			!strings.Contains(got.Detail, "hashed from compact revision 4, but the snapshot is compacted at 8") {
+			!strings.Contains(got.Detail, "is compacted at revision 4, but the snapshot is compacted at 8") {
 			t.Errorf("%+v", got)
 		}
 		if n := member.hashes.Load(); n != 1 {
@@ -215,7 +215,7 @@ func TestTheMemberThatASnapshotCameFromIsAsked(t *testing.T) {
 		{"known and connected", leaderID, "same on m2"},
 		{"known, to be found", 3, "same on m3"},
 		{"not known", 0, "same on m2"},
-		{"gone", 9, "the source member 9 does not answer"},
+		{"gone", 9, "the source member 9 is not responding"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

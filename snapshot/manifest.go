@@ -163,7 +163,7 @@ func parseManifest(data []byte, id string) (*Manifest, error) {
 func (m *Manifest) check(id string) error {
 	switch {
 	case m.ID != id:
-		return fail.Verificationf("manifest of %q is stored under id %q", m.ID, id)
+		return fail.Verificationf("manifest has backup id %q, but is stored under id %q", m.ID, id)
 	case m.Kind != KindOrdinary && m.Kind != KindEmergency:
 		return fail.Verificationf("manifest has unknown kind %q", m.Kind)
 	case m.Compression != seal.Zstd && m.Compression != seal.None, m.Encryption != nil && m.Encryption.Format != encryptionFormat,
@@ -173,9 +173,9 @@ func (m *Manifest) check(id string) error {
 	case len(m.DB.SHA256) != 2*dbfile.DigestSize || len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0 || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
-		return fail.Verificationf("manifest has an invalid name or no encryption for the file archive %q", m.Files.Name)
+		return fail.Verificationf("manifest lists host file archive %q, which has an invalid name or is not encrypted", m.Files.Name)
 	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // maxFiles, and the end of the archive
-		return fail.Verificationf("manifest has an invalid size for the file archive: %d bytes", m.Files.Archive.Size)
+		return fail.Verificationf("manifest has an invalid size for the host file archive: %d bytes", m.Files.Archive.Size)
 	}
 	return nil
 }

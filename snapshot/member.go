@@ -66,7 +66,8 @@ func (m *Member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	defer cancel()
 	s, err := m.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err == nil && s.GetHeader().GetMemberId() == 0 {
-		return nil, fail.WithHint(fmt.Errorf("%s: the server does not report a member id", m.Endpoint), "give the client URL of a member")
+		return nil, fail.WithHint(fmt.Errorf("%s: the server does not report a member id", m.Endpoint),
+			"specify an etcd member's client URL")
 	}
 	return s, m.config.Diagnose(ctx, m.Endpoint, err)
 }
@@ -149,7 +150,7 @@ func connect(ctx context.Context, config etcdclient.Config, endpoint string) (*M
 	defer cancel()
 	if m.removed(ctx) {
 		err = fail.WithHint(fmt.Errorf("%s: this member was removed from the cluster", endpoint),
-			"give the client URLs of the cluster's current members")
+			"specify the client URLs of the cluster's current members")
 	} else {
 		m.Status, err = m.status(ctx)
 	}
@@ -189,8 +190,8 @@ func (c *Cluster) checkOneCluster() error {
 	first := c.Members[0]
 	for _, m := range c.Members[1:] {
 		if id := m.Status.Header.ClusterId; id != c.ID {
-			return fail.WithHint(fail.Usagef("endpoints of different clusters: %s belongs to %x, %s to %x",
-				first.Endpoint, c.ID, m.Endpoint, id), "give the endpoints of one cluster")
+			return fail.WithHint(fail.Usagef("the endpoints belong to different clusters: %s is in cluster %x, but %s is in cluster %x",
+				first.Endpoint, c.ID, m.Endpoint, id), "specify endpoints from a single cluster")
 		}
 	}
 	return nil
@@ -287,7 +288,8 @@ func (c *Cluster) Close() {
 func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 	if emergency {
 		if len(c.config.Endpoints) != 1 {
-			return nil, fail.WithHint(fail.Usagef("--emergency takes exactly one endpoint: the survivor to save"), "name it, as in --endpoints=%s", c.Members[0].Endpoint)
+			return nil, fail.WithHint(fail.Usagef("--emergency takes exactly one endpoint: the surviving member to back up"),
+				"name it, as in --endpoints=%s", c.Members[0].Endpoint)
 		}
 		return c.Members[0], nil
 	}

@@ -114,7 +114,7 @@ func (f *Found) passUnreadable(l Listing, err error) {
 		return
 	}
 	f.pass(l, nil, fmt.Errorf("%w: %w", ErrUnreadable, err))
-	doubt := fmt.Errorf("backup %s is the newest and cannot be read: %w", l.ID, err)
+	doubt := fmt.Errorf("the newest backup, %s, cannot be read: %w", l.ID, err)
 	f.Doubt = cmp.Or(f.Doubt, fail.WithHint(doubt, "to use an older backup, specify its id"))
 }
 

@@ -97,7 +97,7 @@ func (h *History) complete(ctx context.Context, m *Manifest) error {
 		return err
 	}
 	if content.CompactRevision != m.CompactRevision || last != m.Revision {
-		return fail.Verificationf("the stored db has the revisions %d to %d, but the manifest says %d to %d", content.CompactRevision,
+		return fail.Verificationf("the stored db contains revisions %d to %d, but the manifest says %d to %d", content.CompactRevision,
 			last, m.CompactRevision, m.Revision)
 	}
 	return h.DB.ForEachRecord(ctx, m.CompactRevision, func(dbfile.Record) error { return nil })

@@ -40,9 +40,9 @@ func (p *plainCheck) Write(b []byte) (int, error) {
 func (p *plainCheck) check() error {
 	switch {
 	case p.left > 0:
-		return fail.Verificationf("the plain snapshot ends %d bytes early", p.left)
+		return fail.Verificationf("the unpacked snapshot is %d bytes too short", p.left)
 	case p.extra || len(p.trailer) != sha256.Size:
-		return fail.Verificationf("the plain snapshot does not end with its digest trailer")
+		return fail.Verificationf("the unpacked snapshot does not end with its digest trailer")
 	}
 	digest := p.db.Sum(nil)
 	if err := checkDigest(digest, p.want); err != nil {

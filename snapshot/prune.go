@@ -95,7 +95,8 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	problems := slices.DeleteFunc(slices.Clone(p.Problems), func(p Problem) bool { return own.IsOther(p.Lineage) })
 	switch {
 	case own.IsNewcomer:
-		return fail.WithHint(fmt.Errorf("the backups of %s were not taken from this cluster's addresses", c.Cluster),
+		return fail.WithHint(fmt.Errorf("the backups under the name %s may belong to another cluster: they were not taken from this "+
+			"cluster's addresses", c.Cluster),
 			"take a backup first: etcdha snapshot save")
 	case p.isShared && own.Newest == nil:
 		return fail.WithHint(fmt.Errorf("several clusters use the name %s, so the name is ambiguous", c.Cluster), lineageHint)

@@ -54,7 +54,7 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep t
 	case index.Damage != nil: // neither the time nor the lock of that part is known
 		return nil, index.Damage
 	case slices.ContainsFunc(index.Spans, func(s changelog.Span) bool { return isRecent(s.Until) }):
-		return nil, errors.New("its changes have not expired")
+		return nil, errors.New("its captured changes have not expired")
 	}
 	if locked, err := log.FirstLocked(ctx, index, math.MaxInt64); locked != math.MaxInt64 {
 		return nil, cmp.Or(err, errors.New("its changes are locked"))

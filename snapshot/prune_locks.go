@@ -34,7 +34,7 @@ func (p *PrunePlan) ExtendLocks(ctx context.Context, store storage.LockExtender,
 			continue
 		}
 		if err := p.extendLock(ctx, store, b); err != nil {
-			first = cmp.Or(first, fmt.Errorf("extend the lock of backup %s: %w", b.ID, err))
+			first = cmp.Or(first, fmt.Errorf("cannot extend the lock on backup %s: %w", b.ID, err))
 		} else {
 			extended++
 		}

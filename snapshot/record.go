@@ -47,7 +47,7 @@ func decodeRecord(data []byte, v any) error {
 		return fail.Verificationf("not readable: %v", err)
 	}
 	if head.Format != Format {
-		return fail.WithHint(fmt.Errorf("%w %d", ErrNewerFormat, head.Format), "a newer etcdha wrote it: upgrade etcdha")
+		return fail.WithHint(fmt.Errorf("%w %d", ErrNewerFormat, head.Format), "it was written by a newer version: upgrade etcdha")
 	}
 	if err := json.Unmarshal(body, v); err != nil {
 		return fail.Verificationf("not readable: %v", err)

@@ -71,7 +71,7 @@ func (c *Catalog) Find(ctx context.Context, s Search) (found Found, _ error) {
 		found.Backup, err = c.byPrefix(ctx, listed, s.Ref)
 	}
 	if err == nil && found.Backup == nil {
-		err = fail.WithHint(fail.Usagef("no backup %q of cluster %s in %s", s.Ref, c.Cluster, c.Store),
+		err = fail.WithHint(fail.Usagef("no backup %q found for cluster %s in %s", s.Ref, c.Cluster, c.Store),
 			"check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	return found, err
@@ -134,7 +134,7 @@ func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
-		return fail.WithHint(fail.Usagef("no backup %q in %s/%s, the current lineage", ref, c.Cluster, lineage),
+		return fail.WithHint(fail.Usagef("no backup %q found in the current lineage, %s/%s", ref, c.Cluster, lineage),
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {

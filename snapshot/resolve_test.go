@@ -76,7 +76,7 @@ func TestNamesThatDecideNothing(t *testing.T) {
 		{"20260103", `"20260103" is ambiguous: it matches 2 backups: 20260103T000000Z-r8-beef, 20260103T000000Z-r8-cafe`,
 			"more characters of the id"},
 		{"2026", `it matches 6 backups: `, "more characters of the id"},
-		{"20270101", `no backup "20270101" of cluster prod in memory:`, "etcdha snapshot list"},
+		{"20270101", `no backup "20270101" found for cluster prod in memory:`, "etcdha snapshot list"},
 		{"@2025-12-31T23:59:59Z", `no backup "@2025-12-31T23:59:59Z"`, "etcdha snapshot list"},
 		{"@yesterday", `invalid time "yesterday"`, "for example @2026-11-20T23:52:11Z"},
 		{"@", `invalid time ""`, "for example"},
@@ -106,7 +106,7 @@ func TestUnreadableNewestBackup(t *testing.T) {
 			newer = "20260102T000000Z-r8-beef"
 		}
 		_, err := c.Resolve(t.Context(), ref, nil)
-		if !errors.Is(err, fail.ErrVerification) || !strings.HasPrefix(err.Error(), "backup "+newer+" is the newest and cannot be read: ") {
+		if !errors.Is(err, fail.ErrVerification) || !strings.HasPrefix(err.Error(), "the newest backup, "+newer+", cannot be read: ") {
 			t.Errorf("%s: error %v", ref, err)
 		}
 		if !strings.Contains(fail.Hint(err), "older backup, specify its id") {
@@ -116,7 +116,8 @@ func TestUnreadableNewestBackup(t *testing.T) {
 	// An unreadable backup after the rehearsed one may have been rehearsed, too.
 	rehearsals(t, c, "20260101", true)
 	delete(store.objects, keyOf(manifestAt("20260104T000000Z"), "manifest.json"))
-	if b, err := c.Resolve(t.Context(), "latest-rehearsed", nil); err == nil || !strings.Contains(err.Error(), "20260102T000000Z-r8-beef is the newest") {
+	if b, err := c.Resolve(t.Context(), "latest-rehearsed", nil); err == nil || !strings.Contains(err.Error(),
+		"the newest backup, 20260102T000000Z-r8-beef") {
 		t.Errorf("latest-rehearsed: %v, error %v", b, err)
 	}
 	for ref, want := range map[string]string{

@@ -64,7 +64,8 @@ func (o *SaveOptions) fill() error {
 	}
 	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
-			return fail.Usagef("a catalog needs a store, and a cluster name that is a single path element; got %q", c.Cluster)
+			return fail.Usagef("a backup needs a store, and a cluster name that is a valid directory name without slashes; got %q",
+				c.Cluster)
 		}
 	}
 	if err := o.Seal.Check(); err != nil {
@@ -176,7 +177,7 @@ func (s *save) openFile(need int64) error {
 	case err == nil && s.NoClobber:
 		return fail.WithHint(fmt.Errorf("save %s: %w", s.File, fs.ErrExist), "--no-clobber does not replace an existing file")
 	case err == nil && !fi.Mode().IsRegular():
-		return fail.Usagef("save %s: not a regular file", s.File)
+		return fail.Usagef("cannot save to %s: not a regular file", s.File)
 	}
 	if err := mountpoint.Check(filepath.Dir(s.File)); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)

@@ -25,7 +25,7 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if s.nowhere() {
 		return nil, s.failed()
 	}
-	s.Log.Warn("stopped copying the db file, so the member streams it instead", "member", s.Member.String(), "reason", err)
+	s.Log.Warn("stopped copying the db file, so the member will stream it instead", "member", s.Member.String(), "reason", err)
 	if err := s.spool.reset(); err != nil {
 		return nil, err
 	}

@@ -244,7 +244,7 @@ func (s *save) uploadState() string {
 
 // errPutEarly means that a Put returned without an error before it had read the whole
 // snapshot.
-var errPutEarly = errors.New("the store finished the upload before the end of the snapshot")
+var errPutEarly = errors.New("the store reported success before the whole snapshot was uploaded")
 
 // sealedReader remembers whether it was read to its end.
 type sealedReader struct {

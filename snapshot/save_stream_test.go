@@ -58,13 +58,13 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 		text   string
 	}{
 		{"ends before the digest", sends(dbtest.Unseal(good)),
-			fail.ErrVerification, " bytes ends without a digest: it was cut off"},
+			fail.ErrVerification, " bytes, without a digest"},
 		{"ends inside the digest", sends(good[:len(good)-7]),
-			fail.ErrVerification, "ends without a digest"},
+			fail.ErrVerification, "bytes, without a digest"},
 		{"ends inside a page", sends(half[:len(half)-3]),
-			fail.ErrVerification, "ends without a digest"},
+			fail.ErrVerification, "bytes, without a digest"},
 		{"ends at once", sends(nil),
-			fail.ErrVerification, "the stream of 0 bytes ends without a digest"},
+			fail.ErrVerification, "the stream was cut off after 0 bytes, without a digest"},
 		{"ends early with a digest that fits", sends(dbtest.Seal(half[:len(half)/4096*4096])),
 			fail.ErrVerification, ": file was cut off here, but the meta page says "},
 		{"is no db at all", sends(dbtest.Seal(make([]byte, 8192))),
@@ -88,13 +88,13 @@ func TestBadStreamLeavesNothing(t *testing.T) {
 		{"goes silent half-way", then(half, silence),
 			snapshot.ErrStalled, "snapshot of m1"},
 		{"is silent from the beginning", silence,
-			snapshot.ErrStalled, "the stream makes no progress"},
+			snapshot.ErrStalled, "the snapshot stream has stalled"},
 		{"goes on with empty blobs for ever", then(half, emptyBlobs),
-			snapshot.ErrStalled, "the stream makes no progress"},
+			snapshot.ErrStalled, "the snapshot stream has stalled"},
 		{"goes on with data for ever", then(good, goesOn),
-			fail.ErrVerification, "does not end after the "},
+			fail.ErrVerification, "is longer than the "},
 		{"goes silent after the last byte", then(good, silence),
-			snapshot.ErrStalled, "the stream makes no progress"},
+			snapshot.ErrStalled, "the snapshot stream has stalled"},
 	}
 	for _, test := range tests {
 		for _, destination := range destinations {

@@ -175,7 +175,7 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 			t.Errorf("%s: %d bytes, error %v", name, plain.Len(), err)
 		}
 		keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
-		if keys != "give an identity, the private key of one of: "+b.Encryption.Recipients[0] || !strings.HasPrefix(compare,
+		if keys != "give an identity (private key) for one of these recipients: "+b.Encryption.Recipients[0] || !strings.HasPrefix(compare,
 			"to print the fingerprint of an age key: age-keygen -y FILE ") {
 			t.Errorf("%s: hint %q, %q", name, keys, compare)
 		}

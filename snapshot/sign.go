@@ -80,5 +80,5 @@ func checkSignature(keys []ed25519.PublicKey, manifest, signature []byte) error 
 			return nil
 		}
 	}
-	return fail.Verificationf("manifest is signed by none of the given keys")
+	return fail.Verificationf("manifest is not signed by any of the given keys")
 }

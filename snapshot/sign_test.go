@@ -132,14 +132,16 @@ func TestBackupsNeedATrustedSignature(t *testing.T) {
 		{"one of several", good, public(signKey(3), signKey(2), signKey(1)), ""},
 		{"no key is asked for", good, nil, ""},
 		{"no key is asked for, and none signed", plain, nil, ""},
-		{"another key", good, public(signKey(2)), "manifest is signed by none of the given keys"},
-		{"other keys", good, public(signKey(2), signKey(3)), "manifest is signed by none of the given keys"},
+		{"another key", good, public(signKey(2)), "manifest is not signed by any of the given keys"},
+		{"other keys", good, public(signKey(2), signKey(3)), "manifest is not signed by any of the given keys"},
 		{"unsigned", plain, public(signKey(1)), "manifest is not signed"},
-		{"with an empty signature", change("manifest.sig", nil), public(signKey(1)), "signed by none"},
-		{"with a signature too long", change("manifest.sig", make([]byte, 65)), public(signKey(1)), "signed by none"},
+		{"with an empty signature", change("manifest.sig", nil), public(signKey(1)), "not signed by any"},
+		{"with a signature too long", change("manifest.sig", make([]byte, 65)), public(signKey(1)), "not signed by any"},
 		{"with a signature too large to read", change("manifest.sig", make([]byte, 5<<20)), public(signKey(1)), "is too large"},
-		{"with the signature of another manifest", change("manifest.sig", good.objects[keyOf(second, "manifest.sig")]), public(signKey(1)), "signed by none"},
-		{"with a manifest that was rewritten, sum and all", change("manifest.json", record(&forged)), public(signKey(1)), "signed by none"},
+		{"with the signature of another manifest", change("manifest.sig", good.objects[keyOf(second, "manifest.sig")]),
+			public(signKey(1)), "not signed by any"},
+		{"with a manifest that was rewritten, sum and all", change("manifest.json", record(&forged)), public(signKey(1)),
+			"not signed by any"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

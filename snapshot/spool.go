@@ -39,8 +39,8 @@ type Spool struct {
 }
 
 const (
-	spoolHint = "choose a spool directory with more room"
-	fileHint  = "name another FILE, in a directory with more room"
+	spoolHint = "choose a spool directory with more free space"
+	fileHint  = "choose a FILE in a directory with more free space"
 )
 
 // NewSpool creates an empty spool in dir; "" is the temporary directory.

@@ -146,13 +146,15 @@ func TestContextEndsABlockedReader(t *testing.T) {
 }
 
 func TestSpoolErrors(t *testing.T) {
-	if _, err := snapshot.NewSpool(t.TempDir() + "/missing"); err == nil || !strings.Contains(err.Error(), "make spool file: ") || !strings.Contains(fail.Hint(err), "a spool directory with more room") {
+	if _, err := snapshot.NewSpool(t.TempDir() + "/missing"); err == nil || !strings.Contains(err.Error(),
+		"make spool file: ") || !strings.Contains(fail.Hint(err), "a spool directory with more free space") {
 		t.Errorf("spool in a missing directory: error %v, hint %q", err, fail.Hint(err))
 	}
 	s, _ := newSpool(t)
 	s.Close()
 	_, err := s.Write([]byte("x"))
-	if err == nil || !strings.Contains(err.Error(), "write spool: ") || !strings.Contains(fail.Hint(err), "a spool directory with more room") {
+	if err == nil || !strings.Contains(err.Error(), "write spool: ") || !strings.Contains(fail.Hint(err),
+		"a spool directory with more free space") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 	if s.Size() != 0 {

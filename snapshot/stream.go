@@ -26,7 +26,7 @@ const writeSize = 64 << 10
 const DefaultStallTimeout = time.Minute
 
 // ErrStalled means that a member sent no data, or only empty blobs, for the stall timeout.
-var ErrStalled = errors.New("the stream makes no progress")
+var ErrStalled = errors.New("the snapshot stream has stalled")
 
 // streamed describes a complete stream.
 type streamed struct {
@@ -71,7 +71,7 @@ func receive(ctx context.Context, m *Member, w io.Writer, stall time.Duration, p
 			announced = n + blob.remaining + sha256.Size
 		}
 		if out.size += n; out.size > announced {
-			return nil, fail.Verificationf("the stream does not end after the %d bytes that the member announced", announced)
+			return nil, fail.Verificationf("the stream is longer than the %d bytes that the member announced", announced)
 		}
 		progress(out.size, out.size+blob.remaining)
 	}
@@ -96,7 +96,7 @@ func streamError(ctx context.Context, m *Member, err error) error {
 func (t *trailed) check(size int64) error {
 	computed := t.digest()
 	if size%dbPageMultiple != sha256.Size {
-		return fail.Verificationf("the stream of %d bytes ends without a digest: it was cut off", size)
+		return fail.Verificationf("the stream was cut off after %d bytes, without a digest", size)
 	}
 	if !bytes.Equal(t.last, computed[:]) {
 		return fail.Verificationf("SHA-256 of the stream is %x, but the member sent %x", computed, t.last)

@@ -21,7 +21,8 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 		return nil
 	}
 	b := w.all[len(w.all)-1].head
-	return fail.Usagef("the name %s is taken in %s: backup %s belongs to another cluster (%s)", c.Cluster, c.Store, b.ID, b.Writer())
+	return fail.Usagef("the cluster name %s is already in use in %s: backup %s belongs to another cluster (%s)", c.Cluster, c.Store,
+		b.ID, b.Writer())
 }
 
 // describePredecessors records what a new lineage finds in the store. A log that cannot be read does not stop a backup.

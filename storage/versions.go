@@ -20,7 +20,7 @@ type Versioner interface {
 }
 
 // ErrNoVersions means that versions cannot be listed. If a right is missing, the hint names it.
-var ErrNoVersions = errors.New("the versions of objects cannot be listed")
+var ErrNoVersions = errors.New("cannot list object versions")
 
 // Version is a content that a key has or had.
 type Version struct {

@@ -26,7 +26,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 		w.ahead += time.Minute
 		return status.Judge(status.Cluster{Observation: worker.Observe(t.Context())}, w.now()).Headline
 	}
-	const want = "locked changes were deleted or overwritten"
+	const want = "locked change log segments were deleted or overwritten"
 	if got := headline(); strings.Contains(got, want) {
 		t.Fatalf("before the deletion: %s", got)
 	}

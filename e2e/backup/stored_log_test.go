@@ -67,7 +67,7 @@ func openCapturedBefore(t *testing.T, store, keys []string) {
 	}
 	expectHistory(t, store, 1)
 	verified := e2etest.MustEtcdha(t, e2etest.With([]string{"snapshot", "verify", "now", "--endpoints=127.0.0.1:1"}, source...)...)
-	e2etest.ExpectAll(t, verified, "ok    changes", "39 revisions up to 95", "HashKV of the cluster matched", "ok    records")
+	e2etest.ExpectAll(t, verified, "ok    changes", "39 revisions up to 95", "the cluster's HashKV matched", "ok    records")
 
 	for _, m := range capturedMoments {
 		for _, moment := range []string{fmt.Sprint("--rev=", m.HashRevision), m.time} {

@@ -144,7 +144,7 @@ func compactedAway(t *testing.T, c *e2etest.Cluster, store string) {
 		t.Fatal(err)
 	}
 	out := e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "verify", "latest", "--live", "--store", store)...)
-	if !strings.Contains(out, "n/a   live") || !strings.Contains(out, "is compacted away on") {
+	if !strings.Contains(out, "n/a   live") || !strings.Contains(out, "has already been compacted on") {
 		t.Errorf("verify of a compacted revision:\n%s", out)
 	}
 }

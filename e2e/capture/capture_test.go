@@ -198,7 +198,7 @@ func TestALogIsMergedWhileItGrows_long(t *testing.T) {
 	if got := c.At(first).Value(t, "/a"); got != "the first" {
 		t.Errorf("revision %d has %q", first, got)
 	}
-	if p := c.Periods(); len(p) != 1 || c.Process.Says("not merged") || follower.Says("damaged") {
+	if p := c.Periods(); len(p) != 1 || c.Process.Says("cannot merge") || follower.Says("damaged") {
 		t.Errorf("periods: %+v", p)
 	}
 }

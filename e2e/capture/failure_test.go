@@ -135,7 +135,8 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 	c.Put("/a", "3")
 	c.Start()
 	wait.Until(t, "the follower is content", follower.Saying("the standby follows again"))
-	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "restore", "now", "--data-dir", dir), fmt.Sprintf("matched 1 time, last at %d", last+1))
+	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "restore", "now", "--data-dir", dir),
+		fmt.Sprintf("matched 1 time, most recently at revision %d", last+1))
 }
 
 // Revisions that were compacted before they were captured are a hole, after which there is a backup at once.
@@ -156,7 +157,8 @@ func TestAGapIsAHole(t *testing.T) {
 	c.Start()
 	last := c.PutStored("/a", "captured again")
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, c.ReadArgs("restore", "files", "latest")...), kept)
-	e2etest.ExpectAll(t, c.Process.Log(), fmt.Sprintf("the cluster has compacted revisions %d to %d before they were captured", lost, compacted))
+	e2etest.ExpectAll(t, c.Process.Log(), fmt.Sprintf("the cluster compacted revisions %d to %d before they were captured", lost,
+		compacted))
 	if p := c.Periods(); len(p) != 2 || p[0].Last != before || p[1].First != compacted || p[1].Last != last {
 		t.Errorf("periods: %+v", p)
 	}
@@ -193,7 +195,7 @@ func TestHistoryThatWentBack_long(t *testing.T) {
 
 			c.Process = e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 			wait.Until(t, "a backup is taken", c.Process.Saying("backup taken"))
-			e2etest.ExpectAll(t, c.Process.Log(), "the history of the cluster went back")
+			e2etest.ExpectAll(t, c.Process.Log(), "the cluster has reverted to an earlier state")
 			if now := c.Get("now"); now.Value(t, "/lost") != "with the disk" || now.Value(t, "/other") != "" {
 				t.Errorf("before the new backup is accepted, now has %q", now.Records)
 			}
@@ -236,7 +238,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	second := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 	wait.Until(t, "one of two captures yields", func(context.Context) error {
 		c.Put("/a", "again")
-		yields := first.Says("another capture writes") || second.Says("another capture writes")
+		yields := first.Says("another capture is writing") || second.Says("another capture is writing")
 		return wait.That(yields, "the first log ends with\n%s\nand the second with\n%s", first.LastLines(), second.LastLines())
 	})
 	c.UntilCaughtUp()
@@ -264,7 +266,7 @@ func TestCaptureWithKeys(t *testing.T) {
 	c.SealFlags = e2etest.With(sealing, "--sign-key", filepath.Join(dir, "other"))
 	c.Put("/a", "forged")
 	c.Start()
-	c.ExpectFailure(10, []string{"snapshot", "verify", "now"}, "signed by none of the given keys", fmt.Sprintf("--rev %d\n", signed))
+	c.ExpectFailure(10, []string{"snapshot", "verify", "now"}, "not signed by any of the given keys", fmt.Sprintf("--rev %d\n", signed))
 
 	// The new keys alone are enough, and a capture without any is refused.
 	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")

@@ -46,7 +46,7 @@ func TestAFork_long(t *testing.T) {
 	}
 	c.Kill()
 	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "verify", "--rev", fmt.Sprint(shared)),
-		"several lineages have that moment", "first): --cluster default/"+fork)
+		"several lineages cover that moment", "first): --cluster default/"+fork)
 
 	// The restore is undone. The old lineage is the newest one again, and a segment that is deleted comes back.
 	c.Process.Kill()
@@ -144,7 +144,7 @@ func TestLargeChanges_long(t *testing.T) {
 	if err := writers.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	e2etest.ExpectAll(t, c.Start().Log(), "would slow the member down")
+	e2etest.ExpectAll(t, c.Start().Log(), "would slow down the member")
 	// On a busy host, etcd takes longer to apply this than it waits. A repetition deletes nothing, and has the same revision.
 	deleted := wait.Etcd(t, func(ctx context.Context) (*clientv3.DeleteResponse, error) {
 		return c.Client.Delete(ctx, "/registry/", clientv3.WithPrefix())

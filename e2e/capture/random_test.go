@@ -62,7 +62,8 @@ func TestCaptureOfRandomChanges_long(t *testing.T) {
 			if ids := e2etest.BackupIDs(t, c.Store); len(ids) != 1 {
 				t.Errorf("backups %v: the log had a hole", ids)
 			}
-			if out := e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "verify", "now")...); !strings.Contains(out, "HashKV of the cluster matched") {
+			if out := e2etest.MustEtcdha(t, c.ReadArgs("snapshot", "verify", "now")...); !strings.Contains(out,
+				"the cluster's HashKV matched") {
 				t.Errorf("no HashKV was compared:\n%s", out)
 			}
 		})

@@ -28,5 +28,6 @@ func (c *cluster) keptFilesDecrypt() {
 	expect.Contains(c.t, rehearseWith(encryptedAtRest), "ok    encryption", "with the keys aescbc:key1, aesgcm:key1 and secretbox:key2")
 	changed := strings.NewReplacer("secret: MDEy", "secret: AAAA", "key2", "key3").Replace(encryptedAtRest)
 	expect.Contains(c.t, rehearseWith(changed),
-		"RISK  encryption", "another key under the name aescbc:key1", "lack the key secretbox:key2", "with the key aesgcm:key1")
+		"RISK  encryption", "a different encryption key named aescbc:key1", "do not contain encryption key secretbox:key2",
+		"with the key aesgcm:key1")
 }

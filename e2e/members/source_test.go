@@ -127,7 +127,7 @@ func TestMemberIsChosen(t *testing.T) {
 	_, stranger := startExtra(t, c, "stranger", "new", "")
 	untilItAnswers(t, c, stranger)
 	_, stderr, code := e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "snapshot", "save", file, "--endpoints="+c.Members[0].ClientURL+","+stranger)...)
-	if code != 2 || !strings.Contains(stderr, "endpoints of different clusters") {
+	if code != 2 || !strings.Contains(stderr, "endpoints belong to different clusters") {
 		t.Errorf("endpoints of two clusters: exit %d:\n%s", code, stderr)
 	}
 	_, stderr, code = e2etest.Etcdha(t, e2etest.With(c.Flags()[1:], "snapshot", "verify", file, "--live", "--endpoints="+stranger)...)

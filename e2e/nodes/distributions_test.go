@@ -56,7 +56,7 @@ func TestDistributions(t *testing.T) {
 			}
 			first.must("systemctl stop apiserver")
 			protectWithoutFlags(first, d.name)
-			first.prints("etcdha restore rehearse latest", 0, "the kept files decrypt", "aescbc:own")
+			first.prints("etcdha restore rehearse latest", 0, "the host files in the backup decrypt", "aescbc:own")
 			first.must("scp -r /var/backups/etcd etcdha-recovery-key.txt " + spare.name + ":")
 			d.refusesChanges(hosts)
 			d.recoversByRunbook(hosts)

@@ -61,7 +61,7 @@ func (s server) roles(t *testing.T, m manual) {
 	reader.cannot(t, c.WriteArgs("snapshot", "save")...)
 	pruner.cannot(t, c.WriteArgs("snapshot", "save")...)
 	c.Store = s.URL(locked, "roles", lockForAMonth...).String()
-	writer.can(t, "cannot delete, which is correct if they are only used to save backups", "storage", "check", c.Store)
+	writer.can(t, "cannot delete objects, which is fine if they are only used to save backups", "storage", "check", c.Store)
 	for range 2 {
 		c.Put("/saved", "again")
 		writer.can(t, "Backup", c.WriteArgs("snapshot", "save")...)

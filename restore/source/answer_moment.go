@@ -111,7 +111,7 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 	case len(having) == 1:
 		return fail.WithHint(fail.Usagef("only a suspicious lineage covers that moment"), "to use it anyway, add %s", a.LineageFlags())
 	}
-	err = fail.As(errUndecided, fail.Usagef("several lineages have that moment"))
+	err = fail.As(errUndecided, fail.Usagef("several lineages cover that moment"))
 	return fail.WithHint(err, "choose one (listed newest first): %s", a.LineageFlags())
 }
 

@@ -79,5 +79,6 @@ func (s *Source) DescribeChanges() string {
 	if r.Hashes == 0 {
 		return text + "; the change log has no HashKV to verify them"
 	}
-	return fmt.Sprintf("%s; HashKV of the cluster matched %s, last at %d", text, english.Plural(r.Hashes, "time", ""), r.Proven)
+	return fmt.Sprintf("%s; the cluster's HashKV matched %s, most recently at revision %d", text, english.Plural(r.Hashes, "time",
+		""), r.Proven)
 }

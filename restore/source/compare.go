@@ -52,7 +52,7 @@ func (q Query) checkUnique(all []*answer) error {
 		return nil
 	}
 	err := fail.Usagef("%q is ambiguous: it matches %d backups: %s", q.Ref, len(ids), strings.Join(ids, ", "))
-	return fail.WithHint(err, "give more of the id")
+	return fail.WithHint(err, "specify more characters of the id")
 }
 
 // usable returns the answers that have the state.

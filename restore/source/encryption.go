@@ -82,11 +82,11 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 		key := fmt.Sprintf("%s (%s)", u.Name, text.Count(u.Unread, "object"))
 		switch {
 		case u.IsKMS:
-			plugins = append(plugins, "a backup cannot hold the key of the KMS plugin "+key)
+			plugins = append(plugins, "backups cannot include the key used by KMS plugin "+key)
 		case u.Differs:
-			lacking = append(lacking, "the host files in the backup have another key under the name "+key)
+			lacking = append(lacking, "the host files in the backup contain a different encryption key named "+key)
 		case u.Unread > 0:
-			lacking = append(lacking, "the host files in the backup lack the key "+key)
+			lacking = append(lacking, "the host files in the backup do not contain encryption key "+key)
 		default:
 			proven, decrypted = append(proven, u), decrypted+u.Objects
 		}
@@ -97,7 +97,8 @@ func judgeKeys(uses []kubernetes.KeyUse) snapshot.Check {
 		check.Verdict = snapshot.NotComparable
 	}
 	if len(proven) > 0 {
-		parts = append(parts, fmt.Sprintf("the kept files decrypt %s, with %s", text.Count(decrypted, "object"), nameKeys(proven)))
+		parts = append(parts, fmt.Sprintf("the host files in the backup decrypt %s with %s", text.Count(decrypted, "object"),
+			nameKeys(proven)))
 	}
 	check.Detail = strings.Join(parts, "; ")
 	return check

@@ -182,7 +182,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 	if spoolDir == "" {
 		spoolDir = os.TempDir()
 	}
-	if err := diskspace.Check(spoolDir, size, "choose a --spool-dir with more room"); err != nil {
+	if err := diskspace.Check(spoolDir, size, "choose a --spool-dir with more free space"); err != nil {
 		return nil, err
 	}
 	spool, err := snapshot.NewSpool(spoolDir)

@@ -40,7 +40,7 @@ func (s *Source) rewrite(ctx context.Context, in restore.Input, dir string) (*Op
 	if dir == "" {
 		dir = os.TempDir()
 	}
-	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "choose a --spool-dir with more room"); err != nil {
+	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "choose a --spool-dir with more free space"); err != nil {
 		return nil, err
 	}
 	spool, err := snapshot.NewSpool(dir)

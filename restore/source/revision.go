@@ -16,7 +16,7 @@ func (s *Source) HighestRevision(ctx context.Context) (highest int64, _ error) {
 		return all.Index(ctx)
 	}) {
 		if r.err != nil { // it has just answered, so the user was not warned of it
-			return 0, fmt.Errorf("find the highest revision of the cluster: %w", r.err)
+			return 0, fmt.Errorf("cannot determine the cluster's highest revision: %w", r.err)
 		}
 		highest = max(highest, snapshot.HighestRevision(r.value))
 	}

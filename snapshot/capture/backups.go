@@ -72,7 +72,7 @@ func (s *session) checkShown() error {
 		return nil
 	}
 	s.shownAfter = s.ownership.Newest.ID
-	return &backupNeeded{reason: "another cluster saves backups under the same name"}
+	return &backupNeeded{reason: "another cluster is saving backups under the same name"}
 }
 
 // furthest returns the backup of a lineage that has the highest revision. After a clock went back, it is not the one with the
@@ -139,7 +139,7 @@ func (s *session) maintain(ctx context.Context) error {
 		written := s.written.Load()
 		index := s.merge(ctx)
 		if index != nil && index.End.Number < written {
-			return fmt.Errorf("segment %d is gone from the store", written)
+			return fmt.Errorf("segment %d is missing from the store", written)
 		}
 		names, err := s.backupNames(ctx)
 		if err == nil && !slices.Equal(names, seen) {
@@ -167,7 +167,7 @@ func (s *session) maintain(ctx context.Context) error {
 func (s *session) merge(ctx context.Context) *changelog.Index {
 	index, err := s.log.Merge(ctx)
 	if err != nil && ctx.Err() == nil {
-		s.Log.Warn("the change log was not merged", "store", s.log.Store.String(), "error", err)
+		s.Log.Warn("cannot merge the change log's segments", "store", s.log.Store.String(), "error", err)
 	}
 	if index == nil {
 		return nil

@@ -107,7 +107,8 @@ func (s *session) shortenBacklog(base int64) error {
 		s.start = start{after: base}
 	}
 	if isLong() && !s.justSaved {
-		return &backupNeeded{reason: fmt.Sprintf("sending the %d revisions after %d would slow the member down", s.head-s.start.after,
+		return &backupNeeded{reason: fmt.Sprintf("catching up on %d revisions since revision %d would slow down the member",
+			s.head-s.start.after,
 			s.start.after)}
 	}
 	return nil
@@ -122,7 +123,8 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 	continues := end.First > 0 // its header was read
 	if continues {
 		if head < end.Last {
-			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, but its change log is at %d", head, end.Last))
+			return start{}, wentBack(fmt.Sprintf("the cluster is at revision %d, but its change log has already reached revision %d",
+				head, end.Last))
 		}
 		if err := checkReached(index, base); err != nil {
 			return start{}, err
@@ -136,7 +138,8 @@ func plan(index *changelog.Index, base, head, compacted int64) (start, error) {
 	case base >= compacted:
 		return start{after: base}, nil
 	}
-	return start{}, &backupNeeded{reason: fmt.Sprintf("the cluster has compacted revisions %d to %d before they were captured", max(base, end.Last)+1, compacted), loss: end.Number > 0}
+	return start{}, &backupNeeded{reason: fmt.Sprintf("the cluster compacted revisions %d to %d before they were captured", max(base,
+		end.Last)+1, compacted), loss: end.Number > 0}
 }
 
 // checkReached returns a *backupNeeded unless the revision of the newest backup leads to the end of the log.
@@ -151,5 +154,5 @@ func checkReached(index *changelog.Index, base int64) error {
 // wentBack is for a cluster that has lost revisions, and gives their numbers to other changes: it was forced to go on with
 // a member that was behind, or its disks were set back.
 func wentBack(reason string) error {
-	return &backupNeeded{reason: "the history of the cluster went back: " + reason, loss: true, newLineage: true}
+	return &backupNeeded{reason: "the cluster has reverted to an earlier state: " + reason, loss: true, newLineage: true}
 }

@@ -128,7 +128,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 	}
 	if errors.Is(err, storage.ErrExist) {
 		c.log = nil // with its cache
-		return fail.WithHint(errors.New("another capture writes to the same change log"), "stop one of the two captures")
+		return fail.WithHint(errors.New("another capture is writing to the same change log"), "stop one of the two captures")
 	}
 	if need, ok := errors.AsType[*backupNeeded](err); ok && ctx.Err() == nil {
 		c.findHidden(ctx)

@@ -43,7 +43,7 @@ func (m *member) close() { _ = m.client.Close() } // nothing is in flight
 // checkCluster refuses the answer of another cluster that has taken the address.
 func (m *member) checkCluster(h *pb.ResponseHeader) error {
 	if h.GetClusterId() != m.cluster {
-		return fmt.Errorf("%s now belongs to cluster %x instead of %x", m.endpoint, h.GetClusterId(), m.cluster)
+		return fmt.Errorf("endpoint %s now belongs to cluster %x instead of %x", m.endpoint, h.GetClusterId(), m.cluster)
 	}
 	return nil
 }

@@ -155,7 +155,8 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	if changed || s.pending == nil {
 		s.received = s.Now()
 	} else if s.Now().Sub(s.received) > s.Interval+stallTimeout {
-		return fmt.Errorf("%s is at revision %d, but its watch has stopped at %d", s.member.name, s.pending.revision, segment.Last)
+		return fmt.Errorf("member %s is at revision %d, but the capture's watch is stuck at revision %d", s.member.name,
+			s.pending.revision, segment.Last)
 	}
 	if !changed && o == nil {
 		return nil

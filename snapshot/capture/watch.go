@@ -132,7 +132,7 @@ func (s *session) watch(ctx context.Context) error {
 }
 
 // errTooLarge means that a response of the watch exceeds maxReply.
-var errTooLarge = fmt.Errorf("the member sends more than %d MiB at once", maxReply>>20)
+var errTooLarge = fmt.Errorf("the member sent a watch response larger than %d MiB", maxReply>>20)
 
 // receiver joins the events of a watch to revisions. A response has only whole revisions.
 type receiver struct {
@@ -145,7 +145,7 @@ type receiver struct {
 func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) error {
 	switch {
 	case response.CompactRevision > 0:
-		return fmt.Errorf("%s has compacted revision %d before it was captured", r.member.name, r.revision)
+		return fmt.Errorf("member %s compacted revision %d before it was captured", r.member.name, r.revision)
 	case response.Canceled:
 		return fmt.Errorf("%s has ended the watch: %s", r.member.name, response.CancelReason)
 	}
@@ -178,7 +178,7 @@ func (r *receiver) add(e *mvccpb.Event) (err error) {
 }
 
 // errSkipped means that a watch did not send the revisions in their order.
-var errSkipped = errors.New("a gap in the watch")
+var errSkipped = errors.New("the watch did not deliver consecutive revisions")
 
 // complete ends the revision, if it has begun.
 func (r *receiver) complete(ctx context.Context, received time.Time) (err error) {

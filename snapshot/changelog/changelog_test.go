@@ -197,9 +197,9 @@ func TestSegmentsOfAnotherLogAreRefused(t *testing.T) {
 		want   string
 	}{
 		"another chain": {func(other *written) { other.sealing.Compression = seal.Zstd },
-			"does not match the hash of the previous segment"},
+			"contains the wrong hash for the previous segment"},
 		"another lineage": {func(other *written) { other.Lineage = "1-3" }, `is of lineage "1-3"`},
-		"no signature":    {func(other *written) { other.signKey = nil }, "signed by none"},
+		"no signature":    {func(other *written) { other.signKey = nil }, "not signed by any"},
 	} {
 		w, other := newWritten(t), newWritten(t)
 		w.signKey, other.signKey, w.VerifyKeys = private, private, []ed25519.PublicKey{public}

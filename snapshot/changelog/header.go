@@ -95,18 +95,18 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 	h := &Header{hash: fmt.Sprintf("%x", sha256.Sum256(line)), lines: slices.Concat(line, proof)}
 	hash, _, _ := bytes.Cut(proof[:len(proof)-1], []byte(" "))
 	if string(hash) != h.hash {
-		return nil, fail.Verificationf("a header does not match its SHA-256")
+		return nil, fail.Verificationf("a segment header does not match its SHA-256")
 	}
 	err = json.Unmarshal(line, h)
 	switch {
 	case h.Format > format:
-		return nil, fail.WithHint(fmt.Errorf("unknown format %d", h.Format), "a newer etcdha wrote it: upgrade etcdha")
+		return nil, fail.WithHint(fmt.Errorf("unknown format %d", h.Format), "it was written by a newer version: upgrade etcdha")
 	case err != nil:
-		return nil, fail.Verificationf("a header is not readable: %v", err)
+		return nil, fail.Verificationf("cannot parse a segment header: %v", err)
 	case h.Lineage != l.Lineage:
 		return nil, fail.Verificationf("segment %d is of lineage %q", h.Number, h.Lineage)
 	case h.First < 1 || h.Last < h.First-1 || h.Size < 1 || h.Size > maxBody || h.Stored.Size < 1 || h.Stored.Size > 2*maxBody:
-		return nil, fail.Verificationf("segment %d has impossible revisions or sizes", h.Number)
+		return nil, fail.Verificationf("segment %d has invalid revisions or sizes in its header", h.Number)
 	}
 	return h, nil
 }
@@ -115,7 +115,7 @@ func (l *Log) readHeader(r *bufio.Reader) (*Header, error) {
 func readLine(r *bufio.Reader) ([]byte, error) {
 	line, err := r.ReadSlice('\n')
 	if err == io.EOF || errors.Is(err, bufio.ErrBufferFull) { //nolint:errorlint // a wrapped one is a failure of the store
-		return nil, fail.Verificationf("a header is not terminated")
+		return nil, fail.Verificationf("a segment header is truncated or too long")
 	}
 	return bytes.Clone(line), err
 }
@@ -128,7 +128,7 @@ func (l *Log) checkSignature(h *Header) error {
 	_, signatureHex, _ := bytes.Cut(h.lines[len(line):len(h.lines)-1], []byte(" "))
 	signature, _ := hex.DecodeString(string(signatureHex)) // an invalid one is verified by no key
 	if !slices.ContainsFunc(l.VerifyKeys, func(key ed25519.PublicKey) bool { return ed25519.Verify(key, line, signature) }) {
-		return fail.Verificationf("segment %d is signed by none of the given keys", h.Number)
+		return fail.Verificationf("segment %d is not signed by any of the given keys", h.Number)
 	}
 	return nil
 }

@@ -138,7 +138,7 @@ func TestAReplacedSegmentEndsItsSpan(t *testing.T) {
 	rival.sealing.Compression = seal.Zstd // the same revisions in other bytes
 	rival.add(1)
 	index := w.merge()
-	if got := w.spans(); got != "2-21 24-179" || !strings.Contains(fmt.Sprint(index.Damage), "segment 11 does not match") {
+	if got := w.spans(); got != "2-21 24-179" || !strings.Contains(fmt.Sprint(index.Damage), "segment 11 contains the wrong hash") {
 		t.Errorf("spans %s, damage %v", got, index.Damage)
 	}
 }

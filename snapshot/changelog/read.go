@@ -92,7 +92,7 @@ func (l *Log) walkObject(ctx context.Context, o *object, at *Position, visit vis
 		case h.Number != at.Number:
 			return fail.Verificationf("found segment %d instead of %d", h.Number, at.Number)
 		case h.Previous != at.Previous && h.Previous != "" && at.Previous != "":
-			return fail.Verificationf("segment %d does not match the hash of the previous segment", h.Number)
+			return fail.Verificationf("segment %d contains the wrong hash for the previous segment", h.Number)
 		}
 		if err := visit(o, h, sealed); err != nil {
 			return err

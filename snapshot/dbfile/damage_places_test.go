@@ -46,9 +46,10 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 			return m.root.id
 		}, `no bucket "key"`},
 		{"page number", func(m places) int { put64(m.leaf.b, 999); return m.leaf.id }, "header says that it is page 999"},
-		{"page type", func(m places) int { put16(m.leaf.b[8:], 3); return m.leaf.id }, "type 0x3 is neither branch nor leaf"},
+		{"page type", func(m places) int { put16(m.leaf.b[8:], 3); return m.leaf.id }, "expected a branch or leaf page, found type 0x3"},
 		{"leaf as branch", func(m places) int { put16(m.leaf.b[8:], branchPage); return m.leaf.id }, "element 0 starts at byte"},
-		{"meta page in the tree", func(m places) int { put16(m.leaf.b[8:], 4); return m.leaf.id }, "type 0x4 is neither branch nor leaf"},
+		{"meta page in the tree", func(m places) int { put16(m.leaf.b[8:], 4); return m.leaf.id },
+			"expected a branch or leaf page, found type 0x4"},
 		{"one element less", func(m places) int { put16(m.leaf.b[10:], m.leaf.count()-1); return m.leaf.id }, "element 0 starts at byte"},
 		{"too many elements", func(m places) int { put16(m.leaf.b[10:], 256); return m.leaf.id }, "256 elements do not fit"},
 		{"no children", func(m places) int { put16(m.branch.b[10:], 0); return m.branch.id }, "branch page without children"},
@@ -79,20 +80,20 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 		{"child twice", func(m places) int { copy(m.branch.child(0), m.branch.child(1)[:8]); return m.leaf.id }, "belongs on a later page"},
 		{"child that is an ancestor", func(m places) int { put64(m.branch.child(1), m.branch.id); return m.branch.id }, "referenced more than once"},
 		{"child that is the root", func(m places) int { put64(m.branch.child(1), m.root.id); return m.root.id }, "referenced more than once"},
-		{"child behind the end", func(m places) int { put64(m.branch.child(1), m.pages()); return m.branch.id }, "the file has pages 2 to"},
-		{"child that is a meta page", func(m places) int { put64(m.branch.child(1), 1); return m.branch.id }, "reference to page 1"},
+		{"child behind the end", func(m places) int { put64(m.branch.child(1), m.pages()); return m.branch.id }, "valid pages: 2 to"},
+		{"child that is a meta page", func(m places) int { put64(m.branch.child(1), 1); return m.branch.id }, "page number 1"},
 		{"last child behind the end", func(m places) int {
 			put64(m.branch.child(m.branch.count()-1), -1)
 			return m.branch.id
-		}, "reference to page 18446744073709551615"},
+		}, "page number 18446744073709551615"},
 
-		{"bucket flag lost", func(m places) int { m.root.element(0)[0] = 0; return m.root.id }, "outside of any bucket"},
-		{"record as bucket", func(m places) int { m.leaf.element(1)[0] = 1; return m.leaf.id }, "reference to page"},
+		{"bucket flag lost", func(m places) int { m.root.element(0)[0] = 0; return m.root.id }, "is not in any bucket"},
+		{"record as bucket", func(m places) int { m.leaf.element(1)[0] = 1; return m.leaf.id }, "is out of range (valid pages"},
 		{"bucket root behind the end", func(m places) int {
 			_, i := m.bucket("key")
 			put64(m.root.value(i), m.pages())
 			return m.root.id
-		}, "reference to page"},
+		}, "is out of range (valid pages"},
 		{"inline bucket that is a branch", func(m places) int {
 			_, i := m.bucket("meta")
 			put16(m.root.value(i)[16+8:], branchPage)
@@ -134,9 +135,10 @@ func TestDamagedRecordsAreNamedAndLocated(t *testing.T) {
 		{"separator in a revision key", func(m places) int { m.leaf.key(m.leaf.count() - 1)[8] = '-'; return m.leaf.id }, "is not a revision key"},
 		{"negative sub revision", func(m places) int { m.leaf.key(m.leaf.count() - 1)[9] = 0x80; return m.leaf.id }, "is not a revision key"},
 		{"last revision key", func(m places) int { m.last.key(m.last.count() - 1)[8] = '-'; return m.last.id }, "is not a revision key"},
-		{"protobuf tag", func(m places) int { m.leaf.value(0)[0] = 0x7a; return m.leaf.id }, "is not a key-value: "},
-		{"wire type", func(m places) int { m.leaf.value(0)[0] = 0x0d; return m.leaf.id }, "is not a key-value: protobuf field 1 of type 5"},
-		{"length in a record", func(m places) int { m.leaf.value(0)[1] = 0x7f; return m.leaf.id }, "is not a key-value: "},
+		{"protobuf tag", func(m places) int { m.leaf.value(0)[0] = 0x7a; return m.leaf.id }, "is not a valid key-value pair: "},
+		{"wire type", func(m places) int { m.leaf.value(0)[0] = 0x0d; return m.leaf.id },
+			"is not a valid key-value pair: protobuf field 1 of type 5"},
+		{"length in a record", func(m places) int { m.leaf.value(0)[1] = 0x7f; return m.leaf.id }, "is not a valid key-value pair: "},
 		{"another record's value", func(m places) int {
 			a, b := m.leaf.key(0), m.leaf.key(1)
 			a[16], b[16] = 1, b[16]+2 // another sub revision is valid, another main revision is not

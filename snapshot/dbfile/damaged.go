@@ -125,7 +125,7 @@ func (w *tolerantWalk) tree(s span, b bounds, depth int) error {
 	}
 	// bbolt gives a parent the first key of each child (node.spill). Other content of the page rarely begins with the same one.
 	if b.min != nil && !bytes.Equal(p.element(0).key, b.min) {
-		return corrupt(id, "first key differs from its parent's")
+		return corrupt(id, "first key does not match the key in the parent page")
 	}
 	return atPage(id, w.page(p, b, depth))
 }

@@ -117,7 +117,7 @@ func Open(r io.ReaderAt, size int64) (*File, error) {
 		return nil, corruptFile("the file is empty")
 	}
 	if f.dbSize < 2*minPageSize {
-		return nil, f.notDB(corruptFile("%d bytes are too few for an etcd db", size))
+		return nil, f.notDB(corruptFile("the file is too small for an etcd db (%d bytes)", size))
 	}
 	if err := f.readMetas(); err != nil {
 		return nil, err
@@ -201,7 +201,7 @@ func (f *File) readMeta(page pageID, off int64) (meta, error) {
 	case h.id != page || h.flags != flagMeta:
 		return m, corrupt(page, "meta page: header says page %d, type %#x", h.id, h.flags)
 	case m.pageSize < minPageSize || m.pageSize > maxPageSize || m.pageSize&(m.pageSize-1) != 0:
-		return m, corrupt(page, "meta page: impossible page size %d", m.pageSize)
+		return m, corrupt(page, "meta page: invalid page size %d", m.pageSize)
 	}
 	return m, nil
 }
@@ -213,7 +213,7 @@ func (f *File) checkExtent() error {
 	have := pageID(f.dbSize / int64(m.pageSize))
 	switch {
 	case m.pages < 3:
-		return corruptFile("meta page: impossible number of pages %d", m.pages)
+		return corruptFile("meta page: invalid page count %d", m.pages)
 	case m.pages > have:
 		return corrupt(have, "file was cut off here, but the meta page says that it has %d pages", m.pages)
 	case m.root < 2 || m.root >= m.pages:
@@ -286,7 +286,7 @@ func (f *File) CheckSnapshotForm() error {
 		return corrupt(1, "meta page differs from meta page 0")
 	}
 	if f.dbSize != f.Extent() {
-		return corruptFile("the pages total %d bytes, but the meta page says %d", f.dbSize, f.Extent())
+		return corruptFile("the pages total %d bytes, but the meta page says %d bytes", f.dbSize, f.Extent())
 	}
 	return nil
 }

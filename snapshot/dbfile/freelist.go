@@ -17,10 +17,10 @@ func (w *walk) freePages() (int64, error) {
 	for id := pageID(2); id < f.meta.pages; id++ {
 		switch {
 		case w.reached.has(id) && freed.has(id):
-			return 0, corrupt(id, "in use and on the freelist")
+			return 0, corrupt(id, "in use, but also listed as free")
 		case !w.reached.has(id):
 			if f.meta.freelist != noFreelist && !freed.has(id) {
-				return 0, corrupt(id, "neither in use nor on the freelist")
+				return 0, corrupt(id, "neither in use nor listed as free")
 			}
 			free++
 		}
@@ -36,7 +36,7 @@ func (w *walk) readFreelist(freed bitmap) error {
 	}
 	h := parseHeader(data)
 	if h.flags != flagFreelist {
-		return corrupt(at, "type %#x is not a freelist", h.flags)
+		return corrupt(at, "expected a freelist page, found type %#x", h.flags)
 	}
 	if err := w.reach(at, h.overflow); err != nil {
 		return err
@@ -47,7 +47,7 @@ func (w *walk) readFreelist(freed bitmap) error {
 		count, ids = le.Uint64(ids), ids[8:]
 	}
 	if count > uint64(len(ids)/8) {
-		return corrupt(at, "freelist of %d pages does not fit", count)
+		return corrupt(at, "freelist claims %d entries, more than fit in its page", count)
 	}
 	for i := range count {
 		id := pageID(le.Uint64(ids[i*8:]))

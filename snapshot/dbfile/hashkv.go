@@ -46,7 +46,7 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 		return nil
 	})
 	if err == nil && h.ambiguous() {
-		err = fmt.Errorf("%w: no key is live at revision %d, so the hash depends on the progress of compaction", ErrNotComparable, revision)
+		err = fmt.Errorf("%w: no keys exist at revision %d, so the hash depends on the progress of compaction", ErrNotComparable, revision)
 	}
 	if err != nil {
 		return 0, err

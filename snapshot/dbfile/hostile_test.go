@@ -129,18 +129,19 @@ func TestHostileLengthsCostNothing(t *testing.T) {
 		{"overflow", changed(craft(leafOf(1, "a", bucketAt(2))), func(db []byte) { put32(db[2*4096+12:], -1) }), 2,
 			"4294967295 overflow pages extend past"},
 		{"elements", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put16(db[2*4096+10:], -1) }), 2, "65535 elements do not fit"},
-		{"value of one byte too many", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], 4096-33+1) }), 2, "element 0 ends at byte 4097 of 4096"},
+		{"value of one byte too many", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], 4096-33+1) }), 2,
+			"element 0 ends at byte 4097, but the page has only 4096 bytes"},
 		{"value", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], -1) }), 2, "ends at byte"},
 		{"bucket in no bytes", craft(leafOf(1, "key", nil)), 2, "bucket header of 0 bytes"},
 		{"bucket in few bytes", craft(leafOf(1, "key", make([]byte, 15))), 2, "bucket header of 15 bytes"},
-		{"inline page in no bytes", craft(leafOf(1, "key", make([]byte, 16))), 2, "page of 0 bytes has no room for a header"},
-		{"pair outside of buckets", craft(leafOf(0, "key", nil)), 2, `key "key" outside of any bucket`},
+		{"inline page in no bytes", craft(leafOf(1, "key", make([]byte, 16))), 2, "page of 0 bytes is too small for a header"},
+		{"pair outside of buckets", craft(leafOf(0, "key", nil)), 2, `key "key" is not in any bucket`},
 		{"bucket that is the root", craft(leafOf(1, "key", bucketAt(2))), 2, "referenced more than once"},
 		{"freelist", changed(craft(make([]byte, 4096), freelist(-1)), func(db []byte) {
 			put16(db[2*4096+8:], leafPage)
 			put64(db[48:], 3)
 			put64(db[4096+48:], 3)
-		}), 3, "freelist of 18446744073709551615 pages does not fit"},
+		}), 3, "freelist claims 18446744073709551615 entries, more than fit in its page"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var before, after runtime.MemStats

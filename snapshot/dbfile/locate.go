@@ -47,7 +47,7 @@ func (w *walk) height(id pageID) (int, error) {
 func (w *walk) locate(id pageID, height int, from []byte, fn func(leaf pageID)) error {
 	if height == 0 {
 		if id >= w.file.meta.pages {
-			return corruptFile("reference to page %d, but the file has pages 2 to %d", id, w.file.meta.pages-1)
+			return corruptFile("page number %d is out of range (valid pages: 2 to %d)", id, w.file.meta.pages-1)
 		}
 		fn(id)
 		return nil

@@ -62,11 +62,11 @@ type element struct {
 // page where; for an inline page that is the page around it.
 func parsePage(where pageID, data []byte) (page, error) {
 	if len(data) < pageHeaderSize {
-		return page{}, corrupt(where, "page of %d bytes has no room for a header", len(data))
+		return page{}, corrupt(where, "page of %d bytes is too small for a header", len(data))
 	}
 	p := page{header: parseHeader(data), data: data}
 	if p.flags != flagBranch && p.flags != flagLeaf {
-		return page{}, corrupt(where, "type %#x is neither branch nor leaf", p.flags)
+		return page{}, corrupt(where, "expected a branch or leaf page, found type %#x", p.flags)
 	}
 	// bbolt writes keys and values without gaps, in the order of the table. Checking
 	// this finds a changed position that is still in bounds.
@@ -93,7 +93,7 @@ func parsePage(where pageID, data []byte) (page, error) {
 			return page{}, corrupt(where, "element %d starts at byte %d instead of %d", i, start, next)
 		}
 		if start+size > uint64(len(data)) {
-			return page{}, corrupt(where, "element %d ends at byte %d of %d", i, start+size, len(data))
+			return page{}, corrupt(where, "element %d ends at byte %d, but the page has only %d bytes", i, start+size, len(data))
 		}
 		next = int(start + size)
 	}

@@ -101,7 +101,7 @@ func (r *Record) parseKeyValue(b []byte) error {
 		return isBytes == (bytes != nil)
 	})
 	if err != nil {
-		return corruptRecord("revision %d.%d is not a key-value: %v", r.Main, r.Sub, err)
+		return corruptRecord("revision %d.%d is not a valid key-value pair: %v", r.Main, r.Sub, err)
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (r *Record) check() error {
 	case r.ModRevision != r.Main:
 		what = "carries another modification revision"
 	case r.CreateRevision <= 0 || r.CreateRevision > r.ModRevision:
-		what = "has an impossible creation revision"
+		what = "has an invalid creation revision"
 	case r.Version <= 0:
 		what = "has an impossible version"
 	}

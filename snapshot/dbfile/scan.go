@@ -56,7 +56,7 @@ func (f *File) newPageReader(ctx context.Context) *pageReader {
 // ended returns why no more pages are read, or nil.
 func (r *pageReader) ended() error {
 	if r.left < 0 {
-		return corruptFile("the pages loop or overlap")
+		return corruptFile("the db's pages overlap or form a cycle")
 	}
 	return r.ctx.Err()
 }

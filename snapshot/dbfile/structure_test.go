@@ -83,15 +83,17 @@ func TestFreelistDamageIsNamed(t *testing.T) {
 		page   int
 		want   string
 	}{
-		{"type", func(_ image, list imagePage) { put16(list.b[8:], leafPage) }, m.freelist(), "type 0x2 is not a freelist"},
-		{"count", func(_ image, list imagePage) { put16(list.b[10:], 600) }, m.freelist(), "freelist of 600 pages does not fit"},
+		{"type", func(_ image, list imagePage) { put16(list.b[8:], leafPage) }, m.freelist(), "expected a freelist page, found type 0x2"},
+		{"count", func(_ image, list imagePage) { put16(list.b[10:], 600) }, m.freelist(),
+			"freelist claims 600 entries, more than fit in its page"},
 		{"meta page", func(m image, _ imagePage) { m.addFree(1) }, m.freelist(), "freelist names page 1"},
 		{"behind the end", func(m image, _ imagePage) { m.addFree(m.pages()) }, m.freelist(), "freelist names page"},
 		{"twice", func(m image, _ imagePage) { m.addFree(first) }, first, "twice on the freelist"},
-		{"in use", func(m image, _ imagePage) { m.addFree(m.root()) }, m.root(), "in use and on the freelist"},
-		{"freelist itself", func(m image, _ imagePage) { m.addFree(m.freelist()) }, m.freelist(), "in use and on the freelist"},
-		{"forgotten", func(_ image, list imagePage) { put16(list.b[10:], list.count()-1) }, last, "neither in use nor on the freelist"},
-		{"page of the tree", func(m image, _ imagePage) { put64(m.meta()[32:], m.root()); m.fixMetas() }, m.root(), "is not a freelist"},
+		{"in use", func(m image, _ imagePage) { m.addFree(m.root()) }, m.root(), "in use, but also listed as free"},
+		{"freelist itself", func(m image, _ imagePage) { m.addFree(m.freelist()) }, m.freelist(), "in use, but also listed as free"},
+		{"forgotten", func(_ image, list imagePage) { put16(list.b[10:], list.count()-1) }, last, "neither in use nor listed as free"},
+		{"page of the tree", func(m image, _ imagePage) { put64(m.meta()[32:], m.root()); m.fixMetas() }, m.root(),
+			"expected a freelist page"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			db := bytes.Clone(sound)
@@ -120,7 +122,7 @@ func TestLongFreelist(t *testing.T) {
 	}
 	put64(list.b[16:], 511)
 	_, err := open(t, db).Inspect(t.Context())
-	isAt(t, err, list.id, "freelist of 511 pages does not fit")
+	isAt(t, err, list.id, "freelist claims 511 entries, more than fit in its page")
 }
 
 // Every file that makes bbolt fail or panic gives an error here.

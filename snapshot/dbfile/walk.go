@@ -44,7 +44,7 @@ type readFunc func(pair pairFunc, behind ...pairFunc) error
 func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 	return w.tree(alone(w.file.meta.root), bounds{}, nil, 0, func(where pageID, e element, depth int) error {
 		if !e.isBucket {
-			return corrupt(where, "key %q outside of any bucket", abbreviate(e.key))
+			return corrupt(where, "key %q is not in any bucket", abbreviate(e.key))
 		}
 		return inBucket(e.key, visit(e.key, func(pair pairFunc, behind ...pairFunc) error {
 			return w.bucket(where, e.value, nil, depth, pair, behind...)

@@ -75,7 +75,7 @@ func (w *window) load(f *File, id pageID, n int) error {
 func (f *File) readRun(s span, w *window) ([]byte, error) {
 	id, size := s.first, int(f.meta.pageSize)
 	if id < 2 || id >= f.meta.pages {
-		return nil, corruptFile("reference to page %d, but the file has pages 2 to %d", id, f.meta.pages-1)
+		return nil, corruptFile("page number %d is out of range (valid pages: 2 to %d)", id, f.meta.pages-1)
 	}
 	if w.from(id, size) == nil {
 		if err := w.load(f, id, int(min(s.end, f.meta.pages)-id)*size); err != nil {

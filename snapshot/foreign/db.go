@@ -35,7 +35,7 @@ func (u *unpacking) db(r io.Reader, head []byte) error {
 		return err
 	}
 	if n > size+ahead {
-		return fail.Verificationf("the unpacked file exceeds the %d MiB that its db declares", size>>20+1)
+		return fail.Verificationf("the unpacked file exceeds the %d MiB declared in its db header", size>>20+1)
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func TestWhatCannotBeUnpacked(t *testing.T) {
 		"two dbs": {zipped(named{"1.db", db}, named{"2.db", db}), nil, fail.ErrVerification,
 			"the archive contains several etcd dbs: 1.db and 2.db", "pass the db that you want"},
 		"a db without end": {zstded(append(bytes.Clone(db), make([]byte, 128<<20)...)), nil, fail.ErrVerification,
-			"exceeds the 1 MiB that its db declares", ""},
+			"exceeds the 1 MiB declared in its db header", ""},
 		"a db too large": {gzipped(saysPages(db, 1<<25)), nil, fail.ErrVerification,
 			"the db is too large to unpack: 128 GiB (limit: 64 GiB)", "unpack the file with the tool"},
 		"packed many times":   {gzipped(gzipped(gzipped(gzipped(gzipped(db))))), nil, fail.ErrVerification, "application/x-gzip, not an etcd db", ""},

@@ -32,7 +32,7 @@ func (v *View) Changes() (n int, what string) {
 	if len(times) == 0 {
 		return 0, ""
 	}
-	return len(times), "locked changes were deleted or overwritten" + when(times)
+	return len(times), "locked change log segments were deleted or overwritten" + when(times)
 }
 
 // ForgetChanges makes the next listing of each change log search it again.

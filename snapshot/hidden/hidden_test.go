@@ -41,7 +41,7 @@ func TestLockedBackupsComeBack(t *testing.T) {
 	}
 	lock, err := store.(storage.Locker).Lock(t.Context(), deleted+manifestName)
 	expect.NoError(t, err)
-	equal(t, "lock", lock, "deleted, and kept as an old version")
+	equal(t, "lock", lock, "deleted, but still available as an old version")
 	equal(t, "objects of the bucket", contents(t, b), after)
 }
 
@@ -168,7 +168,7 @@ func TestLockedChangesComeBack(t *testing.T) {
 	equal(t, "warnings", strings.Count(b.warnings.String(), "changes were deleted or overwritten at 2026-03-01T01:03:00Z"), 1)
 	n, what := v.Changes()
 	equal(t, "hidden objects", n, 2)
-	equal(t, "description", what, "locked changes were deleted or overwritten at 2026-03-01T01:03:00Z")
+	equal(t, "description", what, "locked change log segments were deleted or overwritten at 2026-03-01T01:03:00Z")
 
 	b.deleteBelow("")
 	equal(t, "revisions of the emptied bucket", revisions(t, b.find("").Show(b)), []int64{2, 3, 4})

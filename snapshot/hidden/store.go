@@ -147,7 +147,7 @@ func (s *shown) DeleteAll(ctx context.Context, keys []string) error {
 
 func (s *shown) Lock(ctx context.Context, key string) (string, error) {
 	if o, ok := s.hidden(key); ok {
-		return verb(o.Deleted) + ", and kept as an old version", nil
+		return verb(o.Deleted) + ", but still available as an old version", nil
 	}
 	if locker, ok := s.Store.(storage.Locker); ok {
 		return locker.Lock(ctx, key)

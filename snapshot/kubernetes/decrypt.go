@@ -52,7 +52,8 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 		return plain, nil
 	}
 	if wrong != nil {
-		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong), "use the --encryption-config from the time of the snapshot")
+		return nil, fail.WithHint(fmt.Errorf("decrypt: %w", wrong),
+			"use the --encryption-config file that was in use when the snapshot was taken")
 	}
 	provider, name := keyOf(value)
 	if provider == kmsProvider {
@@ -60,9 +61,10 @@ func (d *Decrypter) Decrypt(key, value []byte) ([]byte, error) {
 			"restore the snapshot into a new cluster whose kube-apiserver has the plugin, and read the objects there")
 	}
 	if d.file != "" {
-		return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s, which %s does not have", name, provider, d.file), "use the --encryption-config from the time of the snapshot")
+		return nil, fail.WithHint(fail.Usagef("encrypted with key %q (provider %s), which is missing from %s", name, provider,
+			d.file), "use the --encryption-config file that was in use when the snapshot was taken")
 	}
-	return nil, fail.WithHint(fail.Usagef("encrypted with key %q of %s", name, provider),
+	return nil, fail.WithHint(fail.Usagef("encrypted with key %q (provider %s)", name, provider),
 		"set --encryption-config to the file that kube-apiserver uses as --encryption-provider-config")
 }
 

@@ -107,7 +107,7 @@ func causeOf(err error, content []byte) string {
 	var otherType *json.UnmarshalTypeError
 	switch {
 	case errors.As(err, &notBase64):
-		return "a secret is not base64"
+		return "a key's secret is not valid base64"
 	case errors.As(err, &otherType) && otherType.Field == "":
 		return "it has no fields"
 	case otherType != nil:
@@ -127,7 +127,7 @@ func causeOf(err error, content []byte) string {
 		}
 	}
 	if found := yamlLine.FindStringSubmatch(err.Error()); found != nil {
-		return found[1] + " is not YAML; also check the line before it"
+		return found[1] + " is not valid YAML; also check the line before it"
 	}
-	return "line 1 is not YAML"
+	return "line 1 is not valid YAML"
 }

@@ -48,15 +48,15 @@ func TestSavedEncryptionConfig(t *testing.T) {
 		"code page":      {change("key1", "cl\xe9"), "line 9 is not UTF-8"},
 		"tab":            {change("      keys", "\tkeys"), "line 8 is indented with a tab"},
 		"no-break space": {change("kind: ", "kind:\u00a0"), "line 3 has a no-break space"},
-		"code fence":     {"```yaml\n" + savedConfig + "```\n", "line 1 is not YAML"},
-		"open quote":     {change("MDEy", `"MDEy`), "line 12 is not YAML; also check the line before it"},
-		"not base64":     {change("==", ""), "a secret is not base64"},
+		"code fence":     {"```yaml\n" + savedConfig + "```\n", "line 1 is not valid YAML"},
+		"open quote":     {change("MDEy", `"MDEy`), "line 12 is not valid YAML; also check the line before it"},
+		"not base64":     {change("==", ""), "a key's secret is not valid base64"},
 		"another type":   {change("- resources: [secrets]\n ", ""), "the field resources has the wrong type"},
 		"no fields":      {"MDEyMzQ1Njc4OWFiY2RlZg==", "it has no fields"},
 		"a short secret": {change("MDEy", ""), `key "key1" of aescbc: `},
 		"another kind":   {change("EncryptionConfiguration", "Secret"), "its kind is wrong"},
 		"without secret": {change("secret: ", "# "), `key "key1" of aescbc`},
-		"another key":    {change("key1", "key2"), "which " + file + " does not have"},
+		"another key":    {change("key1", "key2"), "which is missing from " + file},
 	} {
 		must(t, os.WriteFile(file, []byte(test.content), 0o600))
 		decrypter, err := kubernetes.ReadEncryptionConfig(file)

@@ -46,7 +46,8 @@ func (f *PrefixFinder) Prefix() (string, error) {
 	case f.hasDefault || len(f.others) == 0:
 		return DefaultPrefix, nil
 	case len(f.others) > 1:
-		return "", fail.WithHint(fail.Usagef("this etcd has several Kubernetes clusters: %q", slices.Sorted(slices.Values(f.others))), "choose one with --etcd-prefix")
+		return "", fail.WithHint(fail.Usagef("this etcd holds several Kubernetes clusters, with key prefixes %q",
+			slices.Sorted(slices.Values(f.others))), "choose one with --etcd-prefix")
 	}
 	return cmp.Or(f.others[0], "/"), nil
 }

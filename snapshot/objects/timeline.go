@@ -70,11 +70,11 @@ func ReadTimeline(ctx context.Context, db *dbfile.File, decrypt func(key, value 
 		return nil, err
 	}
 	if len(points) == 0 && unread != nil {
-		return nil, fmt.Errorf("read the times of leases: %w", unread)
+		return nil, fmt.Errorf("cannot read timestamps from Kubernetes Leases: %w", unread)
 	}
 	if len(points) == 0 {
 		return nil, fail.WithHint(fail.Usagef("the snapshot has no Kubernetes Leases, which etcdha needs to convert a time to a "+
-			"revision"), "give a revision instead of a time")
+			"revision"), "specify a revision instead of a time")
 	}
 	return &Timeline{longestInOrder(trusted(points))}, nil
 }

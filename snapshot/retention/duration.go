@@ -28,7 +28,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	return total, nil
 }
 
-var errForm = errors.New("want weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length " +
+var errForm = errors.New("use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length " +
 	"varies")
 
 // formatDuration returns days and hours as ParseDuration reads them, if it can.

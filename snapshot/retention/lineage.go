@@ -96,7 +96,7 @@ func (l lineage) keepNewest(what string, has func(*Decision) bool) {
 func (l lineage) keepUntilBetter(better *Decision) {
 	for _, d := range l {
 		if flaw := d.flaw(); flaw != "" && (better == nil || !better.Started.After(d.Started)) {
-			d.keep(flaw + ": no later backup was verified again")
+			d.keep(flaw + ": no later backup has been re-verified")
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestPolicies(t *testing.T) {
 }
 
 func TestDurations(t *testing.T) {
-	const form = ": want weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length varies"
+	const form = ": use weeks, days and hours, as in 2w, 14d or 1d12h; months and years are not supported, because their length varies"
 	tests := []struct {
 		text string
 		want time.Duration

@@ -46,7 +46,7 @@ var Kind = storage.Kind{
 		Examples: `etcdha storage check azblob://container/prefix --azblob-account myaccount
 etcdha snapshot save --store 'azblob://container/prefix?account=myaccount&auth=managed'`,
 		Text: `Each flag can also be set in the URL or environment: for --azblob-tier, use tier=Cool or
-ETCDHA_AZBLOB_TIER. Credentials are found in the variables of az, azcopy and Azure's SDKs, such as
+ETCDHA_AZBLOB_TIER. Credentials come from the variables used by az, azcopy and Azure's SDKs, such as
 AZURE_STORAGE_CONNECTION_STRING, AZURE_STORAGE_KEY, AZURE_STORAGE_SAS_TOKEN and AZURE_CLIENT_SECRET.
 Set auth=managed to use the host's managed identity, or auth=cli to use your az login.`,
 		Lock: "lock-mode=Locked&lock-for=30d; the container needs version-level immutability. etcdha cannot detect a policy on the " +

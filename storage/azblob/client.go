@@ -52,11 +52,13 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	switch l.method {
 	case byKey:
 		if l.account == "" {
-			return nil, fail.WithHint(fail.Usagef("an account key needs the name of its account"), "set account in the URL, or AZURE_STORAGE_ACCOUNT")
+			return nil, fail.WithHint(fail.Usagef("an account key is set, but the storage account name is missing"),
+				"set account in the URL, or AZURE_STORAGE_ACCOUNT")
 		}
 		key, err := container.NewSharedKeyCredential(l.account, strings.Trim(l.credentials[byKey], `"' `))
 		if err != nil {
-			return nil, fail.WithHint(fail.Usagef("the account key is not base64"), "to print the key, run: az storage account keys list")
+			return nil, fail.WithHint(fail.Usagef("the account key is not valid base64"),
+				"to print the key, run: az storage account keys list")
 		}
 		return container.NewClientWithSharedKeyCredential(at, key, o)
 	case bySAS:
@@ -129,7 +131,7 @@ func check(response *http.Response) error {
 		return protocol.CheckObject(response)
 	}
 	if response.StatusCode == http.StatusNotModified { // the SDK would take it for an empty blob
-		return protocol.Foreign("it refers to a condition that the request did not set")
+		return protocol.Foreign("it has status 304 Not Modified, which the request did not allow")
 	}
 	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !slices.Contains(passing, response.StatusCode)) {
 		return err

@@ -136,8 +136,8 @@ func (e *tokenError) Error() string {
 }
 
 const (
-	wrongIdentity    = "check auth, tenant-id, client-id and the credentials; docs/storage.md lists the variables of each method"
-	wrongCredentials = "check the account, and its key or SAS; a SAS may have expired, or the clock of this host may be wrong"
+	wrongIdentity    = "check auth, tenant-id, client-id and the credentials; docs/storage.md lists the variables for each method"
+	wrongCredentials = "check the account, and its key or SAS; a SAS may have expired, or this host's clock may be wrong"
 	archived         = "the blob is in the archive tier, perhaps because of a lifecycle rule: rehydrate it first, which takes hours"
 )
 
@@ -146,9 +146,9 @@ var hints = map[string]string{
 	"ContainerNotFound":         "etcdha does not create containers: create it, or check its name and account",
 	"AuthenticationFailed":      wrongCredentials,
 	"InvalidAuthenticationInfo": wrongCredentials + "; a token must come from the account's tenant",
-	"AuthorizationFailure":      "the network rules of the account may block this host. If they do not, " + wrongCredentials,
-	"AuthorizationPermissionMismatch": "these credentials lack a permission: an identity needs a data role such as Storage Blob Data " +
-		"Contributor, even if it is Owner. A SAS needs the permissions rcwdl",
+	"AuthorizationFailure":      "the account's network rules may be blocking this host. If they are not, " + wrongCredentials,
+	"AuthorizationPermissionMismatch": "these credentials lack a required permission: an identity needs a data role such as Storage " +
+		"Blob Data Contributor, even if it is Owner. A SAS needs the permissions rcwdl",
 	"KeyBasedAuthenticationNotPermitted": "the account does not allow access with account keys: use an Azure identity (see auth in " +
 		"docs/storage.md)",
 	"AccountIsDisabled":    "the owner has disabled this account",
@@ -159,7 +159,7 @@ var hints = map[string]string{
 }
 
 var network = bucket.Advice{
-	Foreign:   "something else responds instead of Azure, such as a proxy or a login page: check endpoint and the proxy",
-	Untrusted: "set ca-file to the CA that signed it",
-	Unknown:   "check the name of the account, or the endpoint",
+	Foreign:   "a proxy or a login page may be responding instead of Azure: check endpoint and the proxy",
+	Untrusted: "set ca-file to the CA that signed the server's certificate",
+	Unknown:   "check the account name or the endpoint",
 }

@@ -156,7 +156,7 @@ func replacedWhileItIsRead(t *testing.T, server *azblobtest.Server) {
 	defer r.Close()
 	server.Put(t, prefix+"/object", content[1:][:1<<20])
 	_, err = io.ReadAll(r)
-	fails(t, err, fail.ErrVerification, "replaced while it was read")
+	fails(t, err, fail.ErrVerification, "replaced while it was being read")
 }
 
 type lasting struct{ io.Reader }

@@ -107,7 +107,7 @@ func (s *store) Now(ctx context.Context) (time.Time, error) {
 	page, err := s.listPage(ctx, "", "", 1, container.ListBlobsInclude{})
 	switch {
 	case err != nil:
-		return time.Time{}, fmt.Errorf("ask the server for the time: %w", failed(ctx, err))
+		return time.Time{}, fmt.Errorf("cannot get the server's time: %w", failed(ctx, err))
 	case page.Date == nil:
 		return time.Time{}, fmt.Errorf("%w: the server's response has no Date header", storage.ErrUnavailable)
 	}

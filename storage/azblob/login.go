@@ -105,7 +105,7 @@ func (l *login) locate(s settings, c connection) error {
 	}
 	if l.endpoint != "" && !setting.IsServerURL(l.endpoint) {
 		return fail.WithHint(fail.Usagef("the endpoint in the connection string or in AZURE_STORAGE_SERVICE_ENDPOINT is invalid"),
-			"want a URL such as %s, without credentials", publicEndpoint("myaccount"))
+			"use a URL such as %s, without credentials", publicEndpoint("myaccount"))
 	}
 	l.account = cmp.Or(named, c.account, accountOf(l.endpoint), variable("AZURE_STORAGE_ACCOUNT"))
 	for _, other := range []string{c.account, accountOf(l.endpoint)} {
@@ -116,9 +116,9 @@ func (l *login) locate(s settings, c connection) error {
 	}
 	switch {
 	case l.account != "" && !accountName.MatchString(l.account):
-		return fail.Usagef("AZURE_STORAGE_ACCOUNT: want 3 to 24 lowercase letters and digits")
+		return fail.Usagef("AZURE_STORAGE_ACCOUNT must be 3 to 24 lowercase letters and digits")
 	case l.endpoint == "" && l.account == "":
-		return fail.WithHint(fail.Usagef("the storage account of container %s is not known", s.container),
+		return fail.WithHint(fail.Usagef("no storage account is set for container %s", s.container),
 			"set account in the URL, AZURE_STORAGE_ACCOUNT, or AZURE_STORAGE_CONNECTION_STRING")
 	}
 	l.endpoint = cmp.Or(l.endpoint, publicEndpoint(l.account))

@@ -78,9 +78,9 @@ func everyLogin(t *testing.T, server *azblobtest.Server) {
 func refusedLogins(t *testing.T, server *azblobtest.Server) {
 	t.Setenv("AZURE_AUTHORITY_HOST", azblobtest.StartEntra(t, server.CA).URL)
 	for want, variable := range map[string]string{
-		"check the account, and its key or SAS": "AZURE_STORAGE_KEY=hunter22",
-		"the SAS has expired at ":               "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rcwl", time.Now().Add(-time.Hour)),
-		"these credentials lack a permission":   "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rl", time.Now().Add(time.Hour)),
+		"check the account, and its key or SAS":        "AZURE_STORAGE_KEY=hunter22",
+		"the SAS has expired at ":                      "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rcwl", time.Now().Add(-time.Hour)),
+		"these credentials lack a required permission": "AZURE_STORAGE_SAS_TOKEN=" + azblobtest.SAS(t, "rl", time.Now().Add(time.Hour)),
 
 		"no token for auth=secret: AADSTS7000215: Invalid client secret provided. (HTTP status 401)": "AZURE_CLIENT_SECRET=hunter2",
 	} {

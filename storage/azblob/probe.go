@@ -45,7 +45,7 @@ func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
 		AccessConditions: ifAbsent(), TransactionalValidation: blob.TransferValidationTypeMD5(make([]byte, md5.Size)),
 	})
 	if err == nil {
-		return "", errors.New("the server accepts bytes that do not match their checksum")
+		return "", errors.New("the server accepted an upload with a wrong checksum")
 	}
 	if e, ok := errors.AsType[*azcore.ResponseError](err); ok && e.StatusCode == http.StatusBadRequest { // Azurite has its own code
 		return "a corrupted upload is refused: " + e.ErrorCode, nil
@@ -64,7 +64,7 @@ func (s *store) probeBlocks(ctx context.Context, key string) (string, error) {
 	if err := s.tryToReplace(ctx, key, (*upload).putBlocks); err != nil {
 		return "", err
 	}
-	return "an upload in blocks never replaces a blob", nil
+	return "a multi-block upload never overwrites an existing blob", nil
 }
 
 // tryToReplace puts a blob, and sends another one for its key. It returns nil if the first one stays.
@@ -124,7 +124,7 @@ func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	case err != nil:
 		return "", err
 	case lock == "":
-		return "", errors.New("not requested, and a new blob has no policy of its own")
+		return "", errors.New("not requested, and new blobs have no immutability policy of their own")
 	case s.lockMode == "":
 		return lock + ", by the container's default", nil
 	default:

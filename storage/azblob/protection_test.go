@@ -111,7 +111,7 @@ func ignoredSettings(t *testing.T, server *azblobtest.Server) {
 		{"lock-mode=Locked lock-for=1d", "Server", "", nil, "but the server did not lock the blob"},
 		{"tier=Cool", "X-Ms-Access-Tier", "Hot", nil, `requested tier=Cool, but the server stored the blob in the tier "Hot"`},
 		{"", "Content-Md5", "", nil, "requested checksum=md5"},
-		{"", "Content-Md5", "AAAAAAAAAAAAAAAAAAAAAA==", fail.ErrVerification, "stored bytes with the MD5 0000"},
+		{"", "Content-Md5", "AAAAAAAAAAAAAAAAAAAAAA==", fail.ErrVerification, "stored on the server has MD5 0000"},
 	} {
 		proxy.Imitate(nil, func(h http.Header) { h.Set(c.header, c.value) })
 		prefix := newPrefix()
@@ -138,7 +138,7 @@ func probes(t *testing.T, server *azblobtest.Server) {
 		}
 	}
 	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if it does not exist yet",
-		"never replaces a blob", "Hot, by the account's default",
+		"never overwrites an existing blob", "Hot, by the account's default",
 		"immutability, asked false: not requested", "clock, asked true: within")
 	found(server.URL(newPrefix(), "tier=Cool", "lock-mode=Locked", "lock-for=1d"), "Cool, as requested", "immutability, asked true: put own/immutability: requested lock-mode=Locked")
 
@@ -150,7 +150,7 @@ func probes(t *testing.T, server *azblobtest.Server) {
 		return 0, ""
 	}, nil)
 	setenv(t, "AZURE_STORAGE_SAS_TOKEN="+azblobtest.SAS(t, "rcwdl", time.Now().Add(time.Hour))) // it does not sign headers
-	found(through.URL(newPrefix(), "lock-mode=Locked", "lock-for=1d"), "checksums, asked true: the server accepts bytes",
+	found(through.URL(newPrefix(), "lock-mode=Locked", "lock-for=1d"), "checksums, asked true: the server accepted an upload",
 		"conditional put, asked true: the server ignores", "blocks, asked true: the server ignores",
 		"(locked): the test objects cannot be deleted")
 }

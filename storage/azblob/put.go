@@ -27,7 +27,7 @@ func (s *store) Put(ctx context.Context, key string, r io.Reader) error {
 	}
 	if name := bucket.Name(s.prefix, key); strings.Contains(name+"/", "./") {
 		s.dotWarning.Do(func() {
-			s.log.Warn("Azure advises against a dot at the end of a directory: rename the prefix or the cluster", "blob", name)
+			s.log.Warn("Azure advises against directory names that end with a dot: rename the prefix or the cluster", "blob", name)
 		})
 	}
 	if err := s.put(ctx, key, r); err != nil {
@@ -113,11 +113,11 @@ func (u *upload) owns(metadata map[string]*string) bool {
 func (u *upload) confirm(ctx context.Context, p properties) error {
 	switch {
 	case value(p.ContentLength) != u.in.Size:
-		return fail.Verificationf("the server stored %d bytes of %d", value(p.ContentLength), u.in.Size)
+		return fail.Verificationf("the server stored %d bytes instead of %d", value(p.ContentLength), u.in.Size)
 	case u.summed() && len(p.ContentMD5) == 0:
 		return bucket.Ignored("checksum=md5", "stored none")
 	case u.summed() && !bytes.Equal(p.ContentMD5, u.sum()):
-		return fail.Verificationf("the server stored bytes with the MD5 %x instead of %x", p.ContentMD5, u.sum())
+		return fail.Verificationf("the data stored on the server has MD5 %x instead of %x", p.ContentMD5, u.sum())
 	case u.tier != "" && !strings.EqualFold(value(p.AccessTier), string(u.accessTier())):
 		return bucket.Ignored("tier="+string(u.accessTier()), fmt.Sprintf("stored the blob in the tier %.20q", value(p.AccessTier)))
 	case u.lockMode == "":

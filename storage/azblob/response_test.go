@@ -37,7 +37,7 @@ func TestResponsesThatAreNotFromAzure(t *testing.T) {
 		"it is a web page":    answer(http.StatusOK, "<html>Please log in</html>"),
 		"an Azure error code": answer(http.StatusNotFound, "not found"),
 		"it is not a listing": answer(http.StatusOK, `<EnumerationResults ContainerName="others"><Blobs/></EnumerationResults>`),
-		"did not set":         answer(http.StatusNotModified, ""),
+		"304 Not Modified":    answer(http.StatusNotModified, ""),
 		"it redirects to /login;": func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "/login?"+r.URL.RawQuery, http.StatusFound)
 		},
@@ -45,7 +45,7 @@ func TestResponsesThatAreNotFromAzure(t *testing.T) {
 			w.Header().Set("X-Ms-Error-Code", "Refused")
 			answer(http.StatusForbidden, "<Error><Message>/backups?sig="+r.FormValue("sig")+"</Message></Error>")(w, r)
 		},
-		"does not end": func(w http.ResponseWriter, r *http.Request) {
+		"response is too long": func(w http.ResponseWriter, r *http.Request) {
 			for err := error(nil); err == nil && r.Method != http.MethodHead; {
 				_, err = w.Write(content)
 			}

@@ -109,12 +109,12 @@ func (s *settings) checkPlace(u *url.URL) error {
 	case u.User != nil, u.Query().Has("sig"):
 		return fail.WithHint(fail.Usagef("the Azure URL contains credentials"), notInURL)
 	case u.Opaque != "", u.Fragment != "":
-		return fail.WithHint(fail.Usagef("not the URL of a store on Azure"), form)
+		return fail.WithHint(fail.Usagef("not an Azure store URL"), form)
 	case strings.ContainsAny(s.container, ".:"):
-		return fail.WithHint(fail.Usagef("the Azure URL has a server in place of the container name"), form)
+		return fail.WithHint(fail.Usagef("the Azure URL contains a server address instead of a container name"), form)
 	case !containerName.MatchString(s.container), len(s.container) < 3, len(s.container) > 63:
 		return fail.WithHint(fail.Usagef("the Azure URL has no valid container name"),
-			"a name has 3 to 63 lowercase letters, digits and single dashes; "+form)
+			"a container name must be 3 to 63 lowercase letters, digits and single dashes; "+form)
 	}
 	return bucket.CheckPrefix(kindName, s.prefix)
 }
@@ -128,9 +128,9 @@ func (s *settings) checkTogether() error {
 		return fail.Usagef("Azure setting lock-for needs lock-mode")
 	case s.tier == blob.AccessTierArchive:
 		return fail.WithHint(fail.Usagef("Azure setting tier: archived blobs cannot be read immediately"),
-			"a backup is read back after it is stored, and must be readable in a disaster: use Cold")
+			"backups must be readable at once, for verification and for restores: use Cold")
 	case s.account != "" && of != "" && of != s.account:
-		return fail.Usagef("Azure settings account and endpoint name different accounts")
+		return fail.Usagef("the Azure account and endpoint settings refer to different accounts")
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestSettings(t *testing.T) {
 
 func TestInvalidSettings(t *testing.T) {
 	for url, want := range map[string]string{
-		"azblob://ours.blob.core.windows.net/backups":   "a server in place of the container",
+		"azblob://ours.blob.core.windows.net/backups":   "a server address instead of a container",
 		"azblob://Backups":                              "no valid container name",
 		"azblob://a--b":                                 "no valid container name",
 		"azblob://backups/.a":                           "the prefix in the Azure URL is invalid",
@@ -92,10 +92,10 @@ func TestWhereAnAccountIs(t *testing.T) {
 func TestUnusableVariables(t *testing.T) {
 	const ours = "account=ours"
 	for _, c := range []struct{ query, variable, want string }{
-		{"", "AZURE_STORAGE_KEY=a2V5", "the storage account of container backups is not known"},
-		{"", "AZURE_STORAGE_ACCOUNT=hunter2!", "AZURE_STORAGE_ACCOUNT: want"},
-		{"endpoint=https://blobs.example", "AZURE_STORAGE_KEY=a2V5", "needs the name of its account"},
-		{ours, "AZURE_STORAGE_KEY=hunter2!", "not base64"},
+		{"", "AZURE_STORAGE_KEY=a2V5", "no storage account is set for container backups"},
+		{"", "AZURE_STORAGE_ACCOUNT=hunter2!", "AZURE_STORAGE_ACCOUNT must be"},
+		{"endpoint=https://blobs.example", "AZURE_STORAGE_KEY=a2V5", "the storage account name is missing"},
+		{ours, "AZURE_STORAGE_KEY=hunter2!", "not valid base64"},
 		{ours, "AZURE_STORAGE_SAS_TOKEN=sv=hunter2", "quote it in the shell"},
 		{ours, "AZURE_STORAGE_CONNECTION_STRING=DefaultEndpointsProtocol=hunter2", "quote it in the shell"},
 		{ours, "AZURE_STORAGE_CONNECTION_STRING=AccountName=theirs;AccountKey=hunter2", "is for theirs"},
@@ -103,7 +103,7 @@ func TestUnusableVariables(t *testing.T) {
 		{ours, "AZURE_STORAGE_SERVICE_ENDPOINT=https://ours.blob.core.windows.net?sig=hunter2", "without credentials"},
 		{ours, "AZURE_CLIENT_SECRET=hunter2", "AZURE_TENANT_ID"},
 		{ours, "AZCOPY_AUTO_LOGIN_TYPE=DEVICE", "want SPN"},
-		{"endpoint=http://127.0.0.1:1/ours", "AZURE_CLIENT_SECRET=hunter2", "only over TLS"},
+		{"endpoint=http://127.0.0.1:1/ours", "AZURE_CLIENT_SECRET=hunter2", "token without TLS"},
 		{ours + "&tenant-id=a&client-id=b", "AZURE_CLIENT_CERTIFICATE_PATH=settings_test.go", "has no certificate"},
 	} {
 		t.Run(c.want, func(t *testing.T) {

@@ -20,7 +20,8 @@ func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 	o.Cloud.ActiveDirectoryAuthorityHost = l.authority()
 	switch {
 	case !strings.HasPrefix(l.endpoint, "https:"):
-		return nil, fail.WithHint(fail.Usagef("a token is sent only over TLS"), "use an endpoint with https://, or an account key")
+		return nil, fail.WithHint(fail.Usagef("refusing to send an access token without TLS"),
+			"use an endpoint with https://, or an account key")
 	case l.method == byManaged:
 		return azidentity.NewManagedIdentityCredential(&azidentity.ManagedIdentityCredentialOptions{ClientOptions: o, ID: l.managedID()})
 	case l.method == byCLI:

@@ -13,7 +13,7 @@ import (
 func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	at, err := s.newest(ctx)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("ask the store for the time: %w", err)
+		return time.Time{}, fmt.Errorf("cannot get the store's time: %w", err)
 	}
 	return at, nil
 }

@@ -39,7 +39,8 @@ func notObject(name string, fi fs.FileInfo) error {
 // a directory. Somebody may have put a link there on purpose: it gets a hint.
 func notDir(name string, fi fs.FileInfo) error {
 	if fi.Mode().Type() == fs.ModeSymlink {
-		return fail.WithHint(fmt.Errorf("%s %w", name, errLink), "links inside a store are not followed: mount the target there, or use the target as a store of its own")
+		return fail.WithHint(fmt.Errorf("%s %w", name, errLink),
+			"symlinks inside a store are not followed: replace the link with a mount, or use its target as a separate store")
 	}
 	return fmt.Errorf("%s: %w", name, syscall.ENOTDIR)
 }

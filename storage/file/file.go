@@ -53,7 +53,7 @@ var Kind = storage.Kind{
 // directory returns the absolute path in a file URL.
 func directory(u *url.URL) (string, error) {
 	if u.Host != "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" || u.Path == "" {
-		return "", errors.New("a directory store is file:///path or /path")
+		return "", errors.New("a directory store must have the form file:///path or /path")
 	}
 	return filepath.Abs(u.Path)
 }

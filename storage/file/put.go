@@ -89,7 +89,7 @@ func (w *writing) Write(p []byte) (int, error) {
 // writeError marks an error as one of the disk, not of the reader given to Put.
 func writeError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fail.WithHint(unavailable(err), "the store is full: prune old backups, or give it more room")
+		return fail.WithHint(unavailable(err), "the store is full: prune old backups, or add disk space")
 	}
 	return unavailable(err)
 }

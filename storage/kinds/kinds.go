@@ -57,7 +57,7 @@ func CheckPlace(rawURL, dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, first)); err == nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("%s:... is neither the URL of a store nor a directory that exists", place),
+	return fail.WithHint(fail.Usagef("%s:... is neither a store URL nor an existing directory", place),
 		"for a bucket, use s3://bucket/prefix, and add ?endpoint=URL if the server is not Amazon's. For a new directory with a colon "+
 			"in its name, use ./DIRECTORY")
 }
@@ -74,7 +74,8 @@ func Open(ctx context.Context, rawURL string, create bool, o storage.OpenOptions
 	}
 	store, err := openers.Open(ctx, rawURL, create)
 	if err != nil {
-		return nil, fail.WithHint(fmt.Errorf("open store: %w", err), "a store is a directory that exists, or a URL such as %s", examples())
+		return nil, fail.WithHint(fmt.Errorf("open store: %w", err), "a store must be an existing directory or a URL such as %s",
+			examples())
 	}
 	return store, nil
 }

@@ -127,7 +127,7 @@ func (p *prober) roundTrip(ctx context.Context) (string, error) {
 		}
 	}
 	each := p.Now().Sub(start) / trips
-	return fmt.Sprintf("a small object is written and read back in %v", each.Round(time.Millisecond)), nil
+	return fmt.Sprintf("a small object was written and read back in %v", each.Round(time.Millisecond)), nil
 }
 
 // trip returns the key of the ith object of the round trip. The content is the same text.
@@ -179,7 +179,7 @@ func (p *prober) race(ctx context.Context) (string, error) {
 	if winner < 0 {
 		return "", errors.New("none of the writers could create the object")
 	}
-	return fmt.Sprintf("one of %d concurrent writers succeeds, all others get an error", writers), p.holds(ctx, key, content(winner))
+	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.holds(ctx, key, content(winner))
 }
 
 func content(i int) []byte { return fmt.Appendf(nil, "writer %d", i) }
@@ -259,7 +259,7 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 		if denied := p.deleteBelow(ctx, path.Join(p.prefix, "own")); errors.Is(denied, storage.ErrUnavailable) {
 			return "", p.refused(ctx, key, denied)
 		}
-		return fmt.Sprintf("refused, as it should be: %v", err), nil
+		return fmt.Sprintf("refused, as expected: %v", err), nil
 	}
 	if errors.Is(err, storage.ErrUnavailable) {
 		return "", p.refused(ctx, key, err)
@@ -271,9 +271,9 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 		if err == nil {
 			r.Close()
 		}
-		return "", fmt.Errorf("%s was deleted and can still be opened: %w", key, err)
+		return "", fmt.Errorf("%s was deleted but can still be opened: %w", key, err)
 	}
-	return "a deleted object is gone", nil
+	return "a deleted object can no longer be read", nil
 }
 
 // refused tells missing rights from a store that no longer responds: with missing
@@ -283,7 +283,7 @@ func (p *prober) refused(ctx context.Context, key string, why error) error {
 		return why
 	}
 	p.stays = true
-	return optional{fmt.Errorf("these credentials cannot delete, which is correct if they are only used to save backups: %w", why)}
+	return optional{fmt.Errorf("these credentials cannot delete objects, which is fine if they are only used to save backups: %w", why)}
 }
 
 func (p *prober) cleanUp(ctx context.Context) error {
@@ -291,7 +291,7 @@ func (p *prober) cleanUp(ctx context.Context) error {
 		return nil
 	}
 	if err := p.deleteBelow(ctx, p.prefix); err != nil {
-		return fmt.Errorf("remove the test objects below %s: %w", p.prefix, err)
+		return fmt.Errorf("cannot remove the test objects under %s: %w", p.prefix, err)
 	}
 	return nil
 }

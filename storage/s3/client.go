@@ -67,7 +67,8 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
 	})
 	if client.Options().Region == "" {
-		return nil, fail.WithHint(fail.Usagef("the region of bucket %s is not known", s.Bucket), "set region, AWS_REGION, or a region in the profile")
+		return nil, fail.WithHint(fail.Usagef("no region is set for bucket %s", s.Bucket),
+			"set the region in the store URL, in AWS_REGION, or in your AWS profile")
 	}
 	return client, nil
 }

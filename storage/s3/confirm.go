@@ -36,14 +36,14 @@ func (u *upload) confirm(ctx context.Context, object *s3.HeadObjectOutput) error
 
 func (u *upload) confirmContent(object *s3.HeadObjectOutput) error {
 	if size := aws.ToInt64(object.ContentLength); size != u.in.Size {
-		return fail.Verificationf("the server stored %d bytes of %d", size, u.in.Size)
+		return fail.Verificationf("the server stored %d bytes instead of %d", size, u.in.Size)
 	}
 	kept := aws.ToString(object.ChecksumCRC32)
 	if kept == "" && u.named {
 		return bucket.Ignored("checksum="+u.Checksum, "stored none")
 	}
 	if kept != "" && object.ChecksumType == types.ChecksumTypeFullObject && kept != u.sum() {
-		return fail.Verificationf("the server stored bytes with the CRC-32 %q instead of %q", kept, u.sum())
+		return fail.Verificationf("the data stored on the server has CRC-32 %q instead of %q", kept, u.sum())
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func confirmLock(object *s3.HeadObjectOutput, mode types.ObjectLockMode, wanted 
 	if string(object.ObjectLockMode) != string(mode) || until.Before(wanted) {
 		is := "did not lock the object"
 		if object.ObjectLockMode != "" {
-			is = fmt.Sprintf("locked the object as %s until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339))
+			is = fmt.Sprintf("locked the object in %s mode until %s", object.ObjectLockMode, until.UTC().Format(time.RFC3339))
 		}
 		return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", mode, wanted.Format(time.RFC3339)), is)
 	}

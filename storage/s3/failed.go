@@ -91,8 +91,8 @@ func (a *answer) Error() string {
 // hints maps error codes of S3 servers to what a user can do.
 var hints = map[string]string{
 	"NoSuchBucket":       "etcdha does not create buckets: create it, or check its name, region and endpoint",
-	codeDenied:           "these credentials lack a permission for this bucket or prefix",
-	"Forbidden":          "these credentials are wrong, or lack a permission for this bucket or prefix",
+	codeDenied:           "these credentials lack a required permission for this bucket or prefix",
+	"Forbidden":          "these credentials are wrong, or lack a required permission for this bucket or prefix",
 	"AllAccessDisabled":  "the owner has disabled access to this bucket",
 	"InvalidAccessKeyId": wrongCredentials,
 	"SignatureDoesNotMatch": wrongCredentials + "; if they are right, a proxy may be altering the request. The proxy must preserve the " +
@@ -100,7 +100,7 @@ var hints = map[string]string{
 		"header (nginx: proxy_set_header Host $http_host)",
 	"InvalidToken":                 wrongCredentials,
 	"ExpiredToken":                 "these credentials have expired: get new ones",
-	"RequestTimeTooSkewed":         "the clocks of this host and of the server differ: correct them",
+	"RequestTimeTooSkewed":         "this host's clock differs from the server's: synchronize the clocks",
 	"PermanentRedirect":            wrongRegion,
 	"TemporaryRedirect":            wrongRegion,
 	"AuthorizationHeaderMalformed": wrongRegion,
@@ -110,15 +110,16 @@ var hints = map[string]string{
 }
 
 const (
-	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, their profile or role, or the keys that the configuration names"
-	noCredentials    = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. For the daemon, you can " +
+	wrongCredentials = "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, the AWS profile or role, or the keys set in etcdha's " +
+		"configuration"
+	noCredentials = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. For the daemon, you can " +
 		"configure keys for each store"
 	wrongRegion = "the bucket is in another region: set region, and update endpoint if you use one"
 )
 
 var network = bucket.Advice{
-	Foreign:   "something else responds instead of S3, such as a proxy or a login page: check endpoint, path-style and the proxy",
-	Untrusted: "set ca-file or AWS_CA_BUNDLE to the CA that signed it",
+	Foreign:   "a proxy or a login page may be responding instead of S3: check endpoint, path-style and the proxy",
+	Untrusted: "set ca-file or AWS_CA_BUNDLE to the CA that signed the server's certificate",
 	Unknown:   "check the endpoint, or set path-style if the server does not support bucket names in host names",
 }
 

@@ -90,7 +90,8 @@ func (s *Store) learn(l lacks, refusal error) {
 		{l.wholeSum && !before.wholeSum, "the CRC-32 of a whole object"},
 	} {
 		if f.isNew {
-			s.log.Warn("the server lacks a feature: continuing without it", "store", s.String(), "feature", f.name, "answer",
+			s.log.Warn("the server does not support an optional S3 feature: continuing without it", "store", s.String(), "feature",
+				f.name, "answer",
 				&answer{refusal})
 		}
 	}

@@ -171,11 +171,12 @@ func TestServerIgnoresSettings(t *testing.T) {
 		{"no lock", "locked", []string{"lock-mode=GOVERNANCE", "lock-for=1h"},
 			map[string]string{"X-Amz-Object-Lock-Mode": "", "X-Amz-Object-Lock-Retain-Until-Date": ""}, "but the server did not lock the object"},
 		{"another lock", "locked", []string{"lock-mode=GOVERNANCE", "lock-for=1h"},
-			map[string]string{"X-Amz-Object-Lock-Mode": "COMPLIANCE"}, "but the server locked the object as COMPLIANCE until 2"},
+			map[string]string{"X-Amz-Object-Lock-Mode": "COMPLIANCE"}, "but the server locked the object in COMPLIANCE mode until 2"},
 		{"a shorter lock", "locked", []string{"lock-mode=GOVERNANCE", "lock-for=1h"},
-			map[string]string{"X-Amz-Object-Lock-Retain-Until-Date": "2026-01-01T00:00:00Z"}, "but the server locked the object as GOVERNANCE until 2026-01-01T00:00:00Z"},
-		{"another checksum", bucket, nil, map[string]string{"X-Amz-Checksum-Crc32": "AAAAAA=="}, `with the CRC-32 "AAAAAA==" instead of`},
-		{"another size", bucket, nil, map[string]string{"Content-Length": "999"}, "stored 999 bytes of 1000"},
+			map[string]string{"X-Amz-Object-Lock-Retain-Until-Date": "2026-01-01T00:00:00Z"},
+			"but the server locked the object in GOVERNANCE mode until 2026-01-01T00:00:00Z"},
+		{"another checksum", bucket, nil, map[string]string{"X-Amz-Checksum-Crc32": "AAAAAA=="}, `has CRC-32 "AAAAAA==" instead of`},
+		{"another size", bucket, nil, map[string]string{"Content-Length": "999"}, "stored 999 bytes instead of 1000"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			prefix := newPrefix()

@@ -90,7 +90,8 @@ func TestReplacedWhileItIsRead(t *testing.T) {
 	}
 	defer r.Close()
 	putForeign(t, server, prefix+"/object")
-	if _, err := io.ReadAll(r); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), "replaced while it was read") {
+	if _, err := io.ReadAll(r); !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(),
+		"replaced while it was being read") {
 		t.Errorf("read: %v", err)
 	}
 }

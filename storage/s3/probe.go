@@ -47,7 +47,7 @@ func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
 	}
 	switch {
 	case err == nil:
-		return "", errors.Join(errors.New("the server accepts bytes that do not match their checksum"), s.Delete(ctx, key))
+		return "", errors.Join(errors.New("the server accepted an upload with a wrong checksum"), s.Delete(ctx, key))
 	case slices.Contains(refusals, code(err)):
 		return fmt.Sprintf("a corrupted upload is refused: %s", code(err)), nil
 	case isRefused(err):
@@ -107,7 +107,7 @@ func (s *Store) probeAbort(ctx context.Context, key string) (string, error) {
 		}
 		return "", fmt.Errorf("upload %s is still there after it was aborted", aws.ToString(u.UploadId))
 	}
-	return "nothing is left of an upload that is aborted", nil
+	return "an aborted upload leaves nothing behind", nil
 }
 
 func (s *Store) probeEncryption(ctx context.Context, key string) (string, error) {
@@ -118,7 +118,7 @@ func (s *Store) probeEncryption(ctx context.Context, key string) (string, error)
 		return "", err
 	}
 	if object.ServerSideEncryption == "" {
-		return "", errors.New("not requested, and the server reports none")
+		return "", errors.New("not requested, and the server reports no encryption")
 	}
 	text := string(object.ServerSideEncryption)
 	if id := aws.ToString(object.SSEKMSKeyId); id != "" {
@@ -148,7 +148,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	case lock != "" && s.LockMode == "":
 		return lock + ", by the bucket's default", nil
 	case lock == "":
-		return "", errors.New("not requested, and the bucket has no default")
+		return "", errors.New("not requested, and the bucket has no default lock")
 	}
 	return lock + ": the test objects cannot be deleted until then", nil
 }

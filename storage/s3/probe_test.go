@@ -51,7 +51,7 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	found := probed(t, s)
 	for name, detail := range map[string]string{
 		"checksums": "a corrupted upload is refused",
-		"abort":     "nothing is left",
+		"abort":     "leaves nothing behind",
 		"multipart": "a multipart upload never replaces an object, and a corrupted upload is refused",
 		"clock":     "within",
 	} {
@@ -153,7 +153,7 @@ func TestProbeOfAServerThatRefusesNothing(t *testing.T) {
 		asked                  bool
 		takes                  func(*http.Request) bool
 	}{
-		{"a small object with a wrong checksum", "checksums", "accepts bytes that do not match their checksum", true, func(r *http.Request) bool {
+		{"a small object with a wrong checksum", "checksums", "accepted an upload with a wrong checksum", true, func(r *http.Request) bool {
 			return create.match(r) && strings.HasSuffix(r.URL.Path, "/checksums")
 		}},
 		{"a large object with a wrong checksum", "multipart", "accepts an upload that does not match its checksum", true,

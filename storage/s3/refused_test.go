@@ -120,7 +120,7 @@ func TestRegionIsNotKnown(t *testing.T) {
 	t.Setenv("AWS_REGION", "")
 	put(t, open(t, server.URL(bucket, newPrefix())), "object", nil) // an endpoint needs no region
 	_, err := opener.Open(t.Context(), &url.URL{Scheme: "s3", Host: bucket}, false)
-	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "set region") {
+	if !errors.Is(err, fail.ErrUsage) || !strings.Contains(fail.Hint(err), "set the region") {
 		t.Errorf("open without a region: %v", err)
 	}
 }

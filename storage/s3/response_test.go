@@ -137,7 +137,8 @@ func TestEndlessResponses(t *testing.T) {
 				}
 			}
 		})
-		if err := listError(t, s); !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(), "does not end") || fail.Hint(err) == "" {
+		if err := listError(t, s); !errors.Is(err, storage.ErrUnavailable) || !strings.Contains(err.Error(),
+			"response is too long") || fail.Hint(err) == "" {
 			t.Errorf("list: %v; want %v", err, storage.ErrUnavailable)
 		}
 		if n := sent.Load(); n > 64<<20 { // includes the buffers of two sockets, which nobody reads

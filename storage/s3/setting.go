@@ -43,10 +43,10 @@ func (s *Settings) checkPlace(u *url.URL) error {
 	case u.User != nil:
 		return fail.WithHint(fail.Usagef("the S3 URL contains credentials"), notInURL)
 	case u.Scheme != "s3", u.Opaque != "", u.Fragment != "":
-		return fail.WithHint(fail.Usagef("not the URL of a store on S3"), form)
+		return fail.WithHint(fail.Usagef("not an S3 store URL"), form)
 	case hostPort.MatchString(s.Bucket):
-		return fail.WithHint(fail.Usagef("the S3 URL has a server in place of the bucket name"),
-			"name the server as the endpoint: s3://bucket/prefix?endpoint=https://SERVER:PORT")
+		return fail.WithHint(fail.Usagef("the S3 URL contains a server address instead of a bucket name"),
+			"put the server address in the endpoint setting: s3://bucket/prefix?endpoint=https://SERVER:PORT")
 	case !bucketName.MatchString(s.Bucket), net.ParseIP(s.Bucket) != nil:
 		return fail.WithHint(fail.Usagef("the S3 URL has no valid bucket name"), form)
 	}
@@ -63,10 +63,10 @@ func (s *Settings) checkTogether() error {
 	case s.SSEKMSKeyID != "" && !s.wantsKMS():
 		return fail.Usagef("S3 setting sse-kms-key-id needs sse=%s", types.ServerSideEncryptionAwsKms)
 	case s.LockMode != "" && s.Checksum == ChecksumNone:
-		return fail.Usagef("S3 settings lock-mode and checksum=none exclude each other: S3 locks only objects with a checksum")
+		return fail.Usagef("S3 settings lock-mode and checksum=none cannot be used together: S3 locks only objects with a checksum")
 	case s.StorageClass == types.StorageClassGlacier, s.StorageClass == types.StorageClassDeepArchive:
 		return fail.WithHint(fail.Usagef("S3 setting storage-class: archived objects cannot be read immediately"),
-			"a backup is read back after it is stored, and must be readable in a disaster: use GLACIER_IR")
+			"backups must be readable at once, for verification and for restores: use GLACIER_IR")
 	}
 	return nil
 }

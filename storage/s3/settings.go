@@ -69,7 +69,7 @@ func (s *Settings) query() setting.Query {
 			Value: setting.Text(&s.Endpoint, setting.IsServerURL)},
 		{Name: "region", Usage: "`REGION` of the bucket", Want: "a name such as eu-central-1", Value: setting.Text(&s.Region, word.MatchString)},
 		{Name: "profile", Usage: "`PROFILE` of the AWS configuration", Want: "a name", Value: setting.Text(&s.Profile, setting.IsLine)},
-		{Name: "path-style", Usage: "name the bucket in the path of a request, not in its host name", Bool: true, Want: "true or false",
+		{Name: "path-style", Usage: "put the bucket name in the request path instead of the host name", Bool: true, Want: "true or false",
 			Value: setting.Toggle(&s.PathStyle)},
 		setting.CAFile(&s.CAFile),
 		setting.Proxy(&s.Proxy),

@@ -123,9 +123,9 @@ func parseNativeIdentity(line string) (id age.Identity, err error) {
 	case strings.HasPrefix(line, "AGE-SECRET-KEY-1"):
 		id, err = age.ParseX25519Identity(line)
 	case strings.HasPrefix(line, "AGE-PLUGIN-"):
-		return nil, errors.New("identities of age plugins (AGE-PLUGIN-...) are not supported")
+		return nil, errors.New("age plugin identities (AGE-PLUGIN-...) are not supported")
 	case strings.HasPrefix(line, "age1"), strings.HasPrefix(line, "ssh-"):
-		return nil, errors.New("this is a recipient, not an identity")
+		return nil, errors.New("this is a recipient (public key), not an identity (private key)")
 	default:
 		return nil, errors.New("unknown kind of identity")
 	}

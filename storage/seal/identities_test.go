@@ -259,7 +259,7 @@ func TestInvalidIdentities(t *testing.T) {
 		"cut short":                {"# mine\n" + native.identity[:40], "line 2: malformed identity"},
 		"a changed character":      {strings.Replace(native.identity, "Q", "P", 1)[:len(native.identity)-3] + "QQ", "line 1: malformed identity"},
 		"cut short, hybrid":        {pairs["post-quantum"].identity[:40], "line 1: malformed identity"},
-		"a plugin's":               {"AGE-PLUGIN-YUBIKEY-1QWERTYUIOP", "plugins (AGE-PLUGIN-...) are not supported"},
+		"a plugin's":               {"AGE-PLUGIN-YUBIKEY-1QWERTYUIOP", "plugin identities (AGE-PLUGIN-...) are not supported"},
 		"a passphrase":             {"correct horse battery staple", "line 1: unknown kind"},
 		"an ssh key cut short":     {pairs["ssh-ed25519"].identity[:200], "private key"},
 		"some PEM":                 {"-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n", "private key"},

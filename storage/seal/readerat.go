@@ -29,7 +29,7 @@ type ReaderAt struct {
 // The errors are those of [Open], and [errors.ErrUnsupported] for an object that is not compressed.
 func OpenAt(stored io.ReaderAt, size, plain int64, f Format, ids *Identities) (*ReaderAt, error) {
 	if f.Compression != Zstd {
-		return nil, fmt.Errorf("read a part of an object that is not compressed: %w", errors.ErrUnsupported)
+		return nil, fmt.Errorf("cannot read part of an uncompressed object: %w", errors.ErrUnsupported)
 	}
 	r := &ReaderAt{encrypted: f.Encrypted}
 	packed, packedSize := stored, size

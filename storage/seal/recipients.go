@@ -49,7 +49,7 @@ func (r *Recipients) Add(s string) error {
 	case len(r.all) == maxRecipients:
 		return fmt.Errorf("more than %d recipients", maxRecipients)
 	case len(r.all) > 0 && postQuantum != r.postQuantum:
-		return errors.New("post-quantum recipients (age1pq1...) cannot be mixed with others")
+		return errors.New("post-quantum recipients (age1pq1...) cannot be mixed with other recipient types")
 	}
 	r.all = append(r.all, recipient)
 	r.fingerprints = append(r.fingerprints, fingerprint)
@@ -102,7 +102,7 @@ func parseRecipient(s string) (age.Recipient, string, error) {
 	kind, _, _ := strings.Cut(s, "1")
 	switch {
 	case strings.HasPrefix(strings.ToUpper(s), "AGE-"), strings.HasPrefix(s, "-----BEGIN"):
-		return nil, "", errors.New("this is a secret identity, not a recipient")
+		return nil, "", errors.New("this is a secret identity (private key), not a recipient (public key)")
 	case strings.ContainsAny(s, "\r\n"):
 		return nil, "", errors.New("a recipient must be a single line")
 	case strings.HasPrefix(s, "age1pq1"):
@@ -113,7 +113,7 @@ func parseRecipient(s string) (age.Recipient, string, error) {
 		return recipient, nativeFingerprint(recipient), nil
 	case kind == "age" && strings.Count(s, "1") > 1:
 		plugin, _, _ := strings.Cut(s[len("age1"):], "1")
-		return nil, "", fmt.Errorf("recipients of age plugins (age1%s1...) are not supported", plugin)
+		return nil, "", fmt.Errorf("age plugin recipients (age1%s1...) are not supported", plugin)
 	case kind == "age":
 		recipient, err := age.ParseX25519Recipient(s)
 		if err != nil {

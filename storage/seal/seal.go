@@ -56,7 +56,7 @@ func (o Options) Check() error {
 		return fmt.Errorf("compression level %d must be between 1 and %d", o.Level, maxLevel)
 	}
 	if o.Recipients != nil && o.Recipients.Len() == 0 {
-		return errors.New("encryption was asked for, but no recipient given")
+		return errors.New("encryption was requested, but no recipient was given")
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ var Situations = []Situation{
 		b := c.Latest(status.Rehearsed)
 		b.Encryption = status.Stage{
 			Name: "encryption", Verdict: "not-comparable",
-			Detail: "the host files in the backup lack the key aescbc:key2 (31 objects)", LacksKeys: true,
+			Detail: "the host files in the backup do not contain encryption key aescbc:key2 (31 objects)", LacksKeys: true,
 		}
 		b.Rehearsal = append(b.Rehearsal, b.Encryption)
 	}},

@@ -19,7 +19,7 @@ const maxPrefix = 256
 func CheckPrefix(kind, prefix string) error {
 	switch {
 	case len(prefix) > maxPrefix:
-		return fail.Usagef("the prefix in the %s URL has %d bytes, and at most %d are allowed", kind, len(prefix), maxPrefix)
+		return fail.Usagef("the prefix in the %s URL is too long: %d bytes (limit: %d)", kind, len(prefix), maxPrefix)
 	case prefix != "" && storage.CheckKey(prefix) != nil:
 		return fail.WithHint(fail.Usagef("the prefix in the %s URL is invalid", kind),
 			"each part of the prefix may contain only A-Z a-z 0-9 . _ - and must not start with a dot")

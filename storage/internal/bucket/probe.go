@@ -47,7 +47,7 @@ func ClockTest(server storage.Clock, now func() time.Time) Test {
 		}
 		skew := now().Sub(at).Round(time.Second)
 		if skew.Abs() > maxSkew {
-			return "", fmt.Errorf("this host's clock and the server's are %v apart", skew.Abs())
+			return "", fmt.Errorf("this host's clock and the server's clock are %v apart", skew.Abs())
 		}
 		return fmt.Sprintf("within %v of the server's", max(skew.Abs(), time.Second)), nil
 	}}

@@ -26,7 +26,7 @@ type Source struct {
 }
 
 // ErrReplaced is the error of a read that cannot be resumed.
-var ErrReplaced = fail.Verificationf("the object was replaced while it was read")
+var ErrReplaced = fail.Verificationf("the object was replaced while it was being read")
 
 // Response is the response to [Source.Get].
 type Response struct {
@@ -108,7 +108,7 @@ func (r *reader) request() error {
 	ranged := r.at > 0 || r.end > 0
 	if ranged && !strings.HasPrefix(response.ContentRange, fmt.Sprintf("bytes %d-", r.at)) {
 		response.Body.Close()
-		return fmt.Errorf("%w: the server did not begin at the requested byte", storage.ErrUnavailable)
+		return fmt.Errorf("%w: the server did not return the requested byte range", storage.ErrUnavailable)
 	}
 	if r.body == nil {
 		r.etag, r.size = response.ETag, r.at+response.Length
@@ -131,7 +131,7 @@ func (r *reader) Read(p []byte) (int, error) {
 		case r.at == r.size: // an error after the last byte does not matter
 			r.err = r.verify()
 		case r.at > r.size:
-			r.err = fmt.Errorf("read %s: %w: more bytes than the server announced", r.Key, storage.ErrUnavailable)
+			r.err = fmt.Errorf("read %s: %w: received more bytes than the server announced", r.Key, storage.ErrUnavailable)
 		case err != nil:
 			r.err = r.resume(err)
 		}

@@ -101,7 +101,7 @@ func isNearby(host string) bool {
 func Cause(err *url.Error) string {
 	text := err.Err.Error()
 	if strings.HasPrefix(text, "invalid proxy address") { // the rest is the address, with its password
-		return "the URL of the proxy in the environment is malformed"
+		return "the proxy URL in the environment is malformed"
 	}
 	return text
 }
@@ -120,7 +120,7 @@ func (a Advice) Hint(err error) string {
 	}
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		if _, wrongName := errors.AsType[x509.HostnameError](e); wrongName {
-			return "the server's certificate is for another name: check the endpoint"
+			return "the server's certificate is for a different host name: check the endpoint"
 		}
 		return "the server's certificate is not trusted: " + a.Untrusted
 	}
@@ -128,7 +128,7 @@ func (a Advice) Hint(err error) string {
 		return "cannot resolve the server's name in DNS: " + a.Unknown
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
-		return "the server does not speak TLS: is the endpoint http:// ?"
+		return "the server is not using TLS: check whether the endpoint should start with http://"
 	}
 	if _, ok := errors.AsType[*net.OpError](err); ok {
 		return "check the endpoint and the network"

@@ -30,7 +30,7 @@ func Proxy(field *string) Setting {
 // LockFor is the setting lock-for.
 func LockFor(field *time.Duration) Setting {
 	return Setting{Name: "lock-for", Protects: true, Usage: "`TIME` for which an object is locked, such as 30d or 720h",
-		Want: "a duration such as 30d or 720h, of 100 years at most", Value: span(field, 0, time.Second, maxLock)}
+		Want: "a duration such as 30d or 720h (at most 100 years)", Value: span(field, 0, time.Second, maxLock)}
 }
 
 // Retries is the setting retries, which includes the first attempt.
@@ -40,7 +40,7 @@ func Retries(field *int) Setting {
 
 // Timeout is the setting timeout.
 func Timeout(field *time.Duration) Setting {
-	return Setting{Name: "timeout", Usage: "`TIME` without progress after which a connection is closed, such as 1m",
+	return Setting{Name: "timeout", Usage: "close a connection that has stalled for this `TIME`, such as 1m",
 		Want: "a duration from 1s to 1h", Value: span(field, DefaultTimeout, time.Second, time.Hour)}
 }
 

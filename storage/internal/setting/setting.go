@@ -43,7 +43,7 @@ func (q Query) Params() []storage.Param {
 func (q Query) Parse(raw string) error {
 	query, err := url.ParseQuery(raw)
 	if err != nil {
-		return fail.Usagef("the query of the %s URL is malformed", q.Kind)
+		return fail.Usagef("the query string in the %s URL is malformed", q.Kind)
 	}
 	for name, values := range query {
 		if err := q.set(name, values); err != nil {
