@@ -285,6 +285,18 @@ func TestLostDataIsNotSentAgainAfterTheRecovery(t *testing.T) {
 	s.run(time.Minute, "cp1 recovery data")
 }
 
+func TestADaemonThatSeesLostDataLastDoesNotSendItAgain(t *testing.T) {
+	s, _, cp2, _ := newSite(t)
+	before := s.now.Add(-time.Second)
+	cp2.local = func(c *status.Cluster) { c.Lost, c.Observed = nil, before }
+	s.change = in("data lost")
+	s.run(judgePeriod, "cp1 emergency data")
+	cp2.restart() // so that it reads the record
+	s.run(time.Minute)
+	cp2.local, s.active = healthy, "cp2"
+	s.run(time.Minute)
+}
+
 func TestDaemonsThatStartInAnOutageSendOneAlert(t *testing.T) {
 	s, _, _, _ := newSite(t)
 	for _, h := range s.hosts {

@@ -94,6 +94,7 @@ func (d *decision) reviewInherited(a *alert) {
 func (d *decision) doubt(a *alert, text string) {
 	switch now := d.view.now; {
 	case !d.isShared:
+	case d.view.Observed.Before(a.Since) && a.Since.Before(now): // this daemon has not observed the members since the problem began
 	case a.Doubted.IsZero():
 		mayBeGone := a.Confirmed.Before(d.changed) || a.Confirmed.Before(d.view.Since)
 		if mayBeGone || now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
