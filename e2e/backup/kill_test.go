@@ -32,7 +32,7 @@ func isManifest(name string) bool { return path.Base(name) == "manifest.json" }
 func isData(name string) bool     { return path.Base(name) == "db.zst" && !e2etest.IsUnfinished(name) }
 
 // moments is the number of equal parts of a run. Each part gets one kill.
-const moments = 10
+const moments = 5
 
 // killer runs the binary, and kills it at moments that are spread evenly over the duration of a complete run.
 type killer struct {

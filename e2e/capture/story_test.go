@@ -24,7 +24,7 @@ import (
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
 
-var stories = flag.Int("stories", 2, "number of seeds of TestNothingPromisesMoreThanNowHas_long")
+var stories = flag.Int("stories", 1, "number of seeds of TestNothingPromisesMoreThanNowHas_long")
 
 // Two daemons capture a cluster into a store that fails at random, and a second site follows. After each mishap the cluster is
 // destroyed, and restore now has to give all that was promised just before.

@@ -71,7 +71,7 @@ func StartClusterWithQuota(t *testing.T, version string, members int, quota int6
 // NewCluster starts a cluster below dir. The caller closes it, also if it comes with an error.
 func NewCluster(ctx context.Context, dir, version string, members int, quota int64) (*Cluster, error) {
 	tc, err := throwaway.New(throwaway.Options{
-		Parent: dir, Members: members, Command: []string{Tool("etcd" + version + "/etcd")},
+		Parent: dir, Members: members, Command: EtcdCommand(Tool("etcd" + version + "/etcd")),
 		Token: "e2e-" + filepath.Base(dir), Quota: quota, Now: time.Now,
 	})
 	if err != nil {

@@ -86,6 +86,12 @@ func PrintedFlags(t *testing.T, out, name string) []string {
 	return flags
 }
 
+// oneThread spares the cores: dozens of members share them, and each idle thread of Go looks for work.
+const oneThread = "GOMAXPROCS=1"
+
+// EtcdCommand returns the command line that runs an etcd binary as a member of a throwaway cluster.
+func EtcdCommand(program string) []string { return []string{"env", oneThread, "GOGC=" + GOGC, program} }
+
 // StartEtcd starts etcd 3.7 in a directory. It is killed at the end of the test.
 func StartEtcd(t *testing.T, dir string, args []string) *exec.Cmd {
 	t.Helper()
@@ -96,7 +102,7 @@ func StartEtcd(t *testing.T, dir string, args []string) *exec.Cmd {
 func StartEtcdOf(t *testing.T, version, dir string, args []string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(need.Built(t, version+"/etcd"), args...)
-	cmd.Dir = dir
+	cmd.Dir, cmd.Env = dir, append(cmd.Environ(), oneThread)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func newSite(t *testing.T, version string, members, hosts int) *site {
 	}
 	dir := t.TempDir()
 	c, err := throwaway.New(throwaway.Options{
-		Parent: dir, Members: members, Command: []string{need.Built(t, "etcd"+version+"/etcd")},
+		Parent: dir, Members: members, Command: e2etest.EtcdCommand(need.Built(t, "etcd"+version+"/etcd")),
 		Token: "e2e-" + filepath.Base(dir), Quota: e2etest.AmpleQuota, Now: time.Now, PeerProxy: s.net.proxy,
 	})
 	if err != nil {
