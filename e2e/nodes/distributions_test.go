@@ -184,7 +184,8 @@ func TestOtherTools(t *testing.T) {
 	n.eventually("etcdctl put a b")
 	n.must("etcdctl snapshot save " + db + "/snapshots/etcd-snapshot-w1-1; systemctl stop theirs")
 	_, config, _ := strings.Cut(blocksIn(t, "other-tools.md", "Proof for the snapshots of another tool", "yaml")[0], "webhook}\n")
-	for place, refusal := range map[string]string{"/home/core": "the service hides /home/core", "s3://theirs": "credentials from this shell"} {
+	for place, refusal := range map[string]string{"/home/core": "service from accessing /home/core",
+		"s3://theirs": "credentials from this shell"} {
 		n.write("/etc/etcdha/config.yaml", strings.Replace(config, db, place, 1))
 		n.prints("AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b etcdha init", 2, refusal)
 	}

@@ -20,7 +20,7 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	initBehindProxy(cp1, outside)
 
 	cp1.prints("etcdha init --hosts w9,cp1,w1,cp2,root@cp3:22", 11,
-		"/usr/local/bin/etcdha is installed", "w1: it belongs to another cluster", "etcdha init --hosts w9,w1")
+		"/usr/local/bin/etcdha is installed", "w1: that host belongs to another cluster", "etcdha init --hosts w9,w1")
 	outside.must("test ! -e /etc/etcdha")
 	for _, n := range []*node{cp1, cp2, cp3} {
 		n.must(`systemctl is-enabled etcdha && systemctl is-active etcdha && test -z "$(find /etc/etcdha -perm /077)"`)
@@ -40,7 +40,8 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	cp2.must("etcdha daemon --once verify --leader-elect=false")
 
 	cp2.must(`printf '[Service]\nInaccessiblePaths=/etc/etcdha/secrets\n' >/etc/systemd/system/etcdha.service.d/own.conf`)
-	cp1.prints("echo '# edited' >>/etc/etcdha/config.yaml; etcdha init --hosts cp2", 1, "cp2: as the service", "old content again")
+	cp1.prints("echo '# edited' >>/etc/etcdha/config.yaml; etcdha init --hosts cp2", 1, "cp2: as the service",
+		"rolled back to its previous content")
 	cp2.must("! grep -r -e edited -e 'Proof of' /etc/etcdha /run/systemd/system")
 	cp2.must("echo '# edited later' >>/etc/etcdha/config.yaml")
 	cp1.prints("etcdha init --hosts cp2", 11, "cp2: that host has newer files", "touch /etc/etcdha/config.yaml")

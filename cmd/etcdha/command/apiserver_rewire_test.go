@@ -132,7 +132,7 @@ func TestEtcdComesFromTheFile(t *testing.T) {
 	question := ""
 	swap(t, &console.Ask, func(_ context.Context, q string) (string, error) { question = q; return "no", nil })
 	_, _, err = w.run("rewire", "--etcd-servers", two)
-	w.wantError(err, nil, "the answer was not yes")
+	w.wantError(err, nil, "you did not type yes")
 	if !strings.HasPrefix(question, "Apply this change and let kubelet restart the apiserver?") {
 		t.Errorf("asked: %s", question)
 	}

@@ -38,7 +38,7 @@ if [[ $funcstack[1] == _etcdha ]]; then _etcdha "$@"; else compdef _etcdha etcdh
 func completionCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "completion",
-		Usage: "print the completion script of a shell: bash, zsh or fish",
+		Usage: "print the completion script for bash, zsh or fish",
 		UsageText: `source <(etcdha completion bash)
 etcdha completion fish > ~/.config/fish/completions/etcdha.fish`,
 		ArgsUsage: "SHELL",

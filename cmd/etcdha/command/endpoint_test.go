@@ -68,7 +68,7 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 		t.Errorf("printed\n%s, expected\n%s", &stdout, want)
 	}
 	if members[3].asked.Load() != 0 || !strings.Contains(stderr.String(),
-		endpoints[3]+" (skipped: "+endpoints[2]+" may still be hashing)\n") {
+		endpoints[3]+" (skipped: endpoint "+endpoints[2]+" may still be computing its hash)\n") {
 		t.Errorf("the last one was asked %d times:\n%s", members[3].asked.Load(), &stderr)
 	}
 }

@@ -19,8 +19,8 @@ func helpTopics() []*cli.Command {
 			UsageText: `etcdha member status
 etcdha member status --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379 \
   --cacert=ca.crt --cert=client.crt --key=client.key`,
-			Description: `On a host of a control plane, root needs none of these flags. etcdha uses the settings of
-the local apiserver, or else connects to the local etcd.
+			Description: `On a control-plane node, root needs none of these flags. etcdha uses the settings of the
+local apiserver, or else connects to the local etcd.
 
 Each flag can be set through two environment variables, such as ETCDHA_CACERT and etcdctl's
 ETCDCTL_CACERT for --cacert.`,
@@ -32,7 +32,7 @@ ETCDCTL_CACERT for --cacert.`,
 			UsageText: `age-keygen -o key.txt
 etcdha snapshot save --store /var/backups/etcd --encrypt-to age1...
 etcdha snapshot verify latest --store /var/backups/etcd --identity key.txt`,
-			Description: `A snapshot contains every Secret of the cluster. Commands that store backups take
+			Description: `A snapshot contains every Secret in the cluster. Commands that store backups take
 --encrypt-to (the public key that age-keygen prints), --recipients-file and --sign-key.
 Commands that read backups take --identity and --verify-key. Keep the private key in a safe
 place outside the cluster.

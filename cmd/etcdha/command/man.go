@@ -13,7 +13,7 @@ import (
 func manCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "man",
-		Usage:     "print the man page, which has the help of every command",
+		Usage:     "print the man page, which covers every command",
 		UsageText: "etcdha man > /usr/local/share/man/man1/etcdha.1",
 		Action: func(c *cli.Context) error {
 			_, err := io.WriteString(console.DataWriter(c.App.Writer), manPage(newApp(c.App.Version))) // the parser has added its flags to c.App

@@ -31,7 +31,7 @@ func Approve(ctx context.Context, yes bool, question string) error {
 		return err
 	}
 	if strings.TrimSpace(answer) != "yes" {
-		return fail.WithHint(errors.New("nothing was changed: the answer was not yes"), "add --yes to confirm")
+		return fail.WithHint(errors.New("nothing was changed: you did not type yes"), "add --yes to confirm")
 	}
 	return nil
 }

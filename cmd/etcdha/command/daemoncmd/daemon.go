@@ -57,7 +57,7 @@ func Command() *cli.Command {
 	o := new(daemonOptions)
 	return &cli.Command{
 		Name:  Name,
-		Usage: "run backups, rehearsals and more on schedules, for many clusters",
+		Usage: "run scheduled backups and other jobs for one or more clusters",
 		UsageText: `etcdha daemon --config etcdha.yaml
 etcdha daemon --config etcdha.yaml --once snapshot`,
 		Description: `Run it on every control-plane node: for each cluster, one instance is active, and another
@@ -71,12 +71,18 @@ SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 			&cli.StringFlag{
 				Name:        "accept",
 				Destination: &o.accept,
-				Usage:       "with --once verify-foreign: `NAME` of a snapshot to accept, because its data were deleted on purpose",
+				Usage: "with --once verify-foreign: `NAME` of a suspicious snapshot to accept; use it if you deleted the missing " +
+					"data on purpose",
 			},
-			&cli.DurationFlag{Name: "grace", Destination: &o.grace, Value: cronjobs.DefaultGrace, Usage: "`TIME` for running jobs to finish when the daemon stops"},
+			&cli.DurationFlag{
+				Name:        "grace",
+				Destination: &o.grace,
+				Value:       cronjobs.DefaultGrace,
+				Usage:       "`TIME` to wait for running jobs to finish when the daemon stops",
+			},
 			o.service.instanceFlag(), cmdline.DryRunFlag(), o.format.ResultFlag(),
 			&cli.BoolFlag{Name: "leader-elect", Destination: &o.leaderElect, Value: true,
-				Usage: "run a cluster's jobs only while this daemon is the active daemon for that cluster"},
+				Usage: "run a cluster's jobs only while this instance is the cluster's active daemon"},
 		}, o.service.electionFlags()),
 		Action:      cmdline.Action(runWithResult, o),
 		Subcommands: []*cli.Command{daemonCheckCommand(), daemonManifestCommand()},

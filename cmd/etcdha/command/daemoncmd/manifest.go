@@ -35,7 +35,7 @@ func daemonManifestCommand() *cli.Command {
 	o := new(manifestOptions)
 	return &cli.Command{
 		Name:      "manifest",
-		Usage:     "print Kubernetes objects that run the daemon of a configuration",
+		Usage:     "print Kubernetes manifests that run the daemon",
 		UsageText: "etcdha daemon manifest --config etcdha.yaml --image IMAGE | kubectl apply -f -",
 		Description: `The command installs nothing and prints no secrets. The configuration becomes a ConfigMap.
 The files that it refers to are mounted from Secrets or from the node. The commands that
@@ -45,7 +45,7 @@ explains where files have to be, and the reasons for the settings.`,
 			&cli.StringFlag{
 				Name:        "kind",
 				Destination: &o.kind,
-				Usage: "`DaemonSet` on the nodes of the control plane, or Deployment " +
+				Usage: "`DaemonSet` (on the control-plane nodes) or Deployment " +
 					"(default: DaemonSet if the configuration depends on the node)",
 			},
 			&cli.BoolFlag{
@@ -62,7 +62,7 @@ explains where files have to be, and the reasons for the settings.`,
 func CronJobCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "cronjob",
-		Usage:       "run the jobs of a configuration as Kubernetes CronJobs",
+		Usage:       "run the configured jobs as Kubernetes CronJobs",
 		Action:      cmdline.Group,
 		Subcommands: []*cli.Command{cronjobManifestCommand()},
 	}
@@ -106,7 +106,7 @@ func (o *manifestOptions) flags() []cli.Flag {
 			Name:        "credentials-secret",
 			Destination: &o.objects.CredentialsSecret,
 			Action:      cmdline.NotEmpty("credentials-secret"),
-			Usage:       "`NAME` of a Secret with the variables of the store, such as AWS_ACCESS_KEY_ID",
+			Usage:       "`NAME` of a Secret with the store's environment variables, such as AWS_ACCESS_KEY_ID",
 		},
 		&cli.StringFlag{
 			Name:        "pvc",
@@ -138,7 +138,7 @@ func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error
 		return fail.WithHint(fail.Usagef("no configuration given"), "give --store URL --schedule '0 * * * *' for kubeadm, or --config FILE")
 	case c.IsTyped("config"):
 		return fail.WithHint(fail.Usagef("--%s cannot be used with --config", o.kubeadm.names[typed]),
-			"put the setting into the file, or remove --config")
+			"move the setting to the configuration file, or remove --config")
 	}
 	return printObjects(c, o, o.readFlags, manifest.CronJobs)
 }
@@ -154,7 +154,7 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	file, text, err := readWithoutSecrets(o.config)
 	in := input{file: file, text: text}
 	if err == nil && file.Path == option.DefaultConfig {
-		in.warnings = []string{"# These objects replace the service of " + file.Path + ". Once they work, run on each node:",
+		in.warnings = []string{"# These objects replace the service that uses " + file.Path + ". Once they work, run on each node:",
 			"#   systemctl disable --now etcdha"}
 	}
 	return in, err

@@ -34,9 +34,9 @@ func (o *kubeadmOptions) flags() []cli.Flag {
 		[]cli.Flag{&cli.StringFlag{
 			Name:        "schedule",
 			Destination: &o.schedule,
-			Usage:       "cron `SCHEDULE` of the backups, such as '0 * * * *'",
+			Usage:       "cron `SCHEDULE` for the backups, such as '0 * * * *'",
 		}},
-		o.store.PlaceFlags("`URL` or directory of the backups; may be repeated"),
+		o.store.PlaceFlags("`URL` or directory for the backups; may be repeated"),
 		option.WithoutSettings(o.seal.KeyFlags()),
 		[]cli.Flag{option.WithFilesFlag(&o.files)},
 		o.keep.Flags(),
@@ -69,7 +69,7 @@ func (o *kubeadmOptions) config(c *cmdline.Call, hasVolume bool) (*config.File, 
 		return nil, nil, err
 	}
 	if slices.Contains([]string{"", "off", "false"}, o.schedule) {
-		return nil, nil, fail.WithHint(fail.Usagef("the backups have no schedule"), "for hourly backups, give --schedule '0 * * * *'")
+		return nil, nil, fail.WithHint(fail.Usagef("a backup schedule is required"), "for hourly backups, give --schedule '0 * * * *'")
 	}
 	if variable := cmdline.Env("sign-key")[0]; os.Getenv(variable) != "" {
 		return nil, nil, fail.WithHint(fail.Usagef("%s is set, but a CronJob needs a configuration file to sign backups", variable),
@@ -186,7 +186,7 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 		lines = append(lines, "# The backups are not encrypted. Add --encrypt-to RECIPIENT.")
 	}
 	if f.Clusters[0].Keep.Check() != nil {
-		lines = append(lines, "# Old backups are never removed. Add a rule such as --keep-daily 14.")
+		lines = append(lines, "# Old backups will never be removed. Add a rule such as --keep-daily 14.")
 	}
 	return lines
 }

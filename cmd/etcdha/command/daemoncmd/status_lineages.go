@@ -35,7 +35,7 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 	for _, l := range earlier {
 		changes := ""
 		if l.Changes == nil {
-			changes = "; its changes cannot be listed"
+			changes = "; its change log cannot be listed"
 		} else if *l.Changes > 0 {
 			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for changes"
 		}

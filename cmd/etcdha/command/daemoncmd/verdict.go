@@ -37,7 +37,7 @@ func StartVerdict(ctx context.Context, c *cmdline.Call, s option.Settings, limit
 		v, err := timer.Within(ctx, c.Log, 0, func() (status.Verdict, error) { return judgeConfigured(ctx, c, s) })
 		switch {
 		case ctx.Err() != nil:
-			done <- &Verdict{"unknown", fmt.Sprintf("a member or a store has not answered in %s", limit)}
+			done <- &Verdict{"unknown", fmt.Sprintf("a member or a store did not respond within %s", limit)}
 		case err != nil:
 			done <- &Verdict{"unknown", err.Error()}
 		default:

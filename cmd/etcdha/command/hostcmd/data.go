@@ -26,10 +26,10 @@ import (
 func setAsideCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "set-aside",
-		Usage:     "stop etcd, and rename its data before a restore or a join",
+		Usage:     "stop etcd and move its data aside before a restore or a join",
 		UsageText: "etcdha host set-aside",
-		Description: `The data stay in the data directory, as member.TIME. The command does not check quorum, so
-first run etcdha member what-if --lose NAME.`,
+		Description: `The member directory is renamed to member.TIME, not deleted. The command does not check
+quorum, so first run etcdha member what-if --lose NAME.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(setAside, struct{}{}),
 	}
@@ -67,15 +67,23 @@ func clearEventsCommand() *cli.Command {
 	o := new(restore.Options)
 	return &cli.Command{
 		Name:      "clear-events",
-		Usage:     "start the second etcd, " + etcdflags.Events + ", without data",
+		Usage:     "restart the etcd for Events, " + etcdflags.Events + ", with an empty db",
 		UsageText: "etcdha host clear-events --restore-id monday",
 		Description: `kube-apiserver does not start without the etcd listed in --etcd-servers-overrides. If most
-members of that etcd have lost their data, run this command on each of its hosts. Old data
-are renamed.`,
+members of that etcd have lost their data, run this command on each of its hosts. The old
+data is moved aside, not deleted.`,
 		Flags: []cli.Flag{
 			cmdline.DryRunFlag(),
-			&cli.StringFlag{Name: "restore-id", Destination: &o.RestoreID, Usage: "any `TEXT`, the same on each host, that distinguishes the new cluster from earlier ones"},
-			&cli.StringFlag{Name: "initial-cluster", Destination: &o.InitialCluster, Usage: "all members, `NAME=PEER-URL,...` (default: as in its manifest or unit)"},
+			&cli.StringFlag{
+				Name:        "restore-id",
+				Destination: &o.RestoreID,
+				Usage:       "any `TEXT` that distinguishes the new cluster from earlier ones; use the same value on every host",
+			},
+			&cli.StringFlag{
+				Name:        "initial-cluster",
+				Destination: &o.InitialCluster,
+				Usage:       "all members, as `NAME=PEER-URL,...` (default: from this etcd's manifest or systemd unit)",
+			},
 		},
 		Action: cmdline.Action(clearEvents, o),
 	}
@@ -85,7 +93,7 @@ are renamed.`,
 func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err error) {
 	setup, program, control := etcdflags.OfEvents("/"), host.Events(), option.HostControl(c, host.DefaultWait)
 	if setup.Path == "" {
-		return fail.Usagef("this host has no manifest and no unit of %s", program.Name)
+		return fail.Usagef("this host has no static pod manifest or systemd unit for %s", program.Name)
 	}
 	o.DataDir, o.WALDir, err = host.Directories(setup)
 	if user := program.User(ctx); user != "" && err == nil {
@@ -109,7 +117,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	if err := control.Start(ctx, program); err != nil {
 		return err
 	}
-	console.Printf(c.Stdout, "running without its old data: %s\n", program.Name)
+	console.Printf(c.Stdout, "started %s with an empty db\n", program.Name)
 	return nil
 }
 

@@ -22,7 +22,7 @@ import (
 func Command() *cli.Command {
 	return &cli.Command{
 		Name:   "host",
-		Usage:  "stop and start the etcd and the kube-apiserver of this host",
+		Usage:  "stop and start etcd and kube-apiserver on this host",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			stopCommand(), startCommand(), restartCommand(), logCommand(), setAsideCommand(), clearEventsCommand(),
@@ -63,10 +63,10 @@ func stopCommand() *cli.Command {
 		Usage: "stop a program, and keep it from restarting",
 		UsageText: `etcdha host stop etcd
 etcdha host stop apiserver etcd`,
-		Description: `A manifest is moved to /etc/kubernetes, and the container is stopped, even if kubelet is
-down. A unit is disabled and stopped. Stopping apiserver also stops kube-controller-manager
-and kube-scheduler. The command does not check quorum. On a live cluster, first run etcdha
-member what-if --lose NAME.`,
+		Description: `For a static pod, the manifest is moved to /etc/kubernetes, and the container is stopped,
+even if kubelet is down. A systemd unit is disabled and stopped. Stopping apiserver also
+stops kube-controller-manager and kube-scheduler. The command does not check quorum. On a
+live cluster, first run etcdha member what-if --lose NAME.`,
 	}, stop)
 }
 
@@ -76,9 +76,9 @@ func startCommand() *cli.Command {
 		Usage: "start a program from its manifest or unit, and enable it at boot",
 		UsageText: `etcdha host start etcd
 etcdha host start etcd apiserver`,
-		Description: `The command returns when the process runs, and does not wait for a quorum. If the process
-keeps exiting, the command prints its log. On a host that has lost its data, use etcdha
-member join instead: this etcd could start a new, empty cluster.`,
+		Description: `The command returns once the process is running, and does not wait for a quorum. If the
+process keeps exiting, the command prints its log. On a host that has lost its data, use
+etcdha member join instead, because starting etcd there could create a new, empty cluster.`,
 	}, start)
 }
 
@@ -113,7 +113,7 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 		case p.Exists(ctx):
 			stopped = append(stopped, arg)
 		default:
-			console.Printf(c.Stdout, "this host has no manifest and no unit of %s\n", p.Name)
+			console.Printf(c.Stdout, "this host has no static pod manifest or systemd unit for %s\n", p.Name)
 		}
 	}
 	if len(stopped) > 0 {

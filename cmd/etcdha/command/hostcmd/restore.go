@@ -13,13 +13,13 @@ import (
 func restoreCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "restore",
-		Usage:     "let k0s, k3s or RKE2 restore a snapshot, with the settings of this host",
+		Usage:     "restore a snapshot with k0s, k3s or RKE2, using this host's settings",
 		UsageText: "etcdha host restore etcd-snapshot.db",
 		ArgsUsage: "FILE",
 		Description: `First create FILE with snapshot get --kubernetes, and stop k0s, k3s or RKE2 on all hosts.
-Old data are renamed. k3s and RKE2 get the flags and variables of their unit. k0s gets its
-configuration, or its defaults. The command does not start the unit. All steps: docs/k0s.md,
-docs/k3s.md.`,
+The old data is moved aside. k3s and RKE2 run with the flags and variables from their
+systemd unit. k0s runs with its configuration file, or else its defaults. The command does
+not start the unit. For the full procedure, see docs/k0s.md or docs/k3s.md.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(restoreByInstaller, struct{}{}),
 	}

@@ -46,7 +46,7 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 	}
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
 		stop := strings.Join(i.Recovery.Stop, " && ")
-		return nil, fail.WithHint(fail.Unsafef("the etcd of %s is running", i.Name), "on every host: %s", stop)
+		return nil, fail.WithHint(fail.Unsafef("cannot restore while %s is running etcd", i.Name), "on every host: %s", stop)
 	}
 	if err := checkSettings(ctx, log, i); err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 	}
 	r := &installerRestore{by: i}
 	if r.program, err = exec.LookPath(i.Word()); err != nil {
-		return nil, fail.WithHint(err, "add the directory of %s to PATH", i.Word())
+		return nil, fail.WithHint(err, "add the directory that contains %s to PATH", i.Word())
 	}
 	r.snapshot, err = snapshotOutside(file, i.Recovery.Data)
 	return r, err
@@ -68,7 +68,7 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 	if i.Server.Unknown != nil {
 		return fmt.Errorf("read the settings of %s: %w", i.Name, i.Server.Unknown)
 	}
-	const foreign = "%s of %s is %s, which is not an address of this host"
+	const foreign = "%s in the %s settings is %s, which is not an address of this host"
 	hint := "the settings may come from another host: correct all addresses and names in " +
 		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and ")
 	names := i.Recovery.PeerAddress
@@ -79,7 +79,7 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 	for _, name := range i.Recovery.Own {
 		if address := i.Server.Value(name); isForeign(ctx, address) {
 			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
-				"%s\nif the address is right (for example, behind a NAT), remove the setting only for this command", hint)
+				"%s\nif the address is right (for example, behind a NAT), remove the setting until this command has finished", hint)
 		}
 	}
 	for _, name := range i.Recovery.Advertised {
@@ -145,7 +145,7 @@ func (r *installerRestore) putBack(old string, failure error) error {
 	data := r.by.Recovery.Data
 	_, _ = syscall.Rmdir(r.by.DataDir), syscall.Rmdir(data) // only if they are empty
 	if os.Rename(old, data) == nil {
-		return fail.WithHint(failure, "%s; the old data are back in %s", repeat, data)
+		return fail.WithHint(failure, "%s; the old data was moved back to %s", repeat, data)
 	}
 	return fail.WithHint(failure, "%s; do not start %s until then, because it could bootstrap an empty cluster", repeat, r.by.Name)
 }

@@ -51,7 +51,7 @@ func (s *setup) pack(ctx context.Context, f *config.File) (*bundle, error) {
 	for _, ref := range refs {
 		name, isInside := strings.CutPrefix(filepath.Clean(ref.Name), dir+"/")
 		if !isInside && ref.Kind == config.SecretFile {
-			s.doubt("hosts", "%s is outside of %s, and is not copied", ref.Name, dir)
+			s.doubt("hosts", "%s is outside %s, so it will not be copied to the other hosts", ref.Name, dir)
 		}
 		if !isInside || option.IsDir(ref.Name) {
 			continue
@@ -88,7 +88,7 @@ func refuseRecoveryKey(f *config.File, name string) error {
 	keys := publicHalves(name)
 	if slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool { return slices.Contains(keys, c.Encryption.RecoveryRecipient) }) {
 		return fail.WithHint(fail.Unsafef("%s contains the recovery key, which must not be copied to the nodes", name),
-			"give the nodes a key of their own: docs/keys.md")
+			"give the nodes a separate key; see docs/keys.md")
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
-const otherWay = "if the remote host has the correct files, run this command there and name this host: " + joinNode
+const otherWay = "if the remote host has the correct files, run this command there to copy them to this host: " + joinNode
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
@@ -133,7 +133,8 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	}
 	for _, recipient := range textfile.Entries(retired) {
 		if slices.Contains(sent, recipient) {
-			return fail.WithHint(fail.Unsafef("%s is a recipient here, but %s/%s on that host lists it as retired",
+			return fail.WithHint(fail.Unsafef("this host still encrypts backups to %s, but %s/%s on the remote host lists that key as "+
+				"no longer in use",
 				recipient, dir, retiredName), otherWay)
 		}
 	}
@@ -143,7 +144,7 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
 	for _, recipient := range recipientsOf(old) {
 		if !slices.Contains(accounted, recipient) {
-			return fail.WithHint(fail.Unsafef("that host's new backups would no longer be encrypted to %s", recipient),
+			return fail.WithHint(fail.Unsafef("new backups on the remote host would no longer be encrypted to %s", recipient),
 				otherWay+"\nif you have removed that key on purpose, run here: echo '%s' >>%s/%s", recipient, dir, retiredName)
 		}
 	}
@@ -161,7 +162,7 @@ func keepKeys(name string, old, sent []byte, isIdentity bool) ([]byte, error) {
 	hasKey := isIdentity || len(keys) > 0
 	canMerge := len(keys) > 0 && privateKeys.Match(sent)
 	if hasKey && !canMerge {
-		return nil, fail.WithHint(fail.Unsafef("%s contains a different private key, which would be lost", name),
+		return nil, fail.WithHint(fail.Unsafef("%s contains a different private key, which would be overwritten", name),
 			"put the new key in a separate file")
 	}
 	for _, key := range keys {

@@ -105,7 +105,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), secret})
 	}
 	if err := s.write(files, content); err != nil {
-		return fail.WithHint(err, "run it as root, or give --config FILE")
+		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	}
 	s.ok("keys", "%s stays here, for rehearsals; %s must be moved off this host", node.name, recovery.name)
 	s.ok("configuration", "%s", s.config)
@@ -121,7 +121,7 @@ func (s *setup) write(files []file, content string) error {
 	}
 	if own, _ := option.HasOwnConfig(s.config); !own {
 		if err := os.Rename(s.config, s.config+".packaged"); err == nil {
-			s.ok("package", "its unchanged configuration is now %s.packaged", s.config)
+			s.ok("package", "the unedited default configuration was renamed to %s.packaged", s.config)
 		}
 	}
 	return file{s.config, content}.create(secret)

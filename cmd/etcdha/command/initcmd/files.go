@@ -31,7 +31,8 @@ func (f file) create(mode fs.FileMode) error {
 	case err == nil && string(had) == f.content:
 		return nil
 	case err == nil:
-		return fail.WithHint(fail.Unsafef("%s exists with other content", f.name), "init overwrites nothing: remove that file if it is outdated")
+		return fail.WithHint(fail.Unsafef("%s exists with other content", f.name),
+			"init never overwrites files: remove that file if it is outdated")
 	}
 	if err := os.MkdirAll(filepath.Dir(f.name), mode|mode&0o444>>2); err != nil { // who may read it may enter
 		return err
@@ -69,7 +70,7 @@ func loadKey(name string) (key, error) {
 	recipients := identities.Recipients()
 	if len(recipients) == 0 {
 		return key{},
-			fail.WithHint(fail.Usagef("%s exists, and is not a key in age-keygen format", name), "give another --recovery-key FILE")
+			fail.WithHint(fail.Usagef("%s exists but is not a key in age-keygen format", name), "give another --recovery-key FILE")
 	}
 	content, err := textfile.Read(name)
 	return key{file{name, string(content)}, recipients[0]}, err

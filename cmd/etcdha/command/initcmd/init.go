@@ -61,10 +61,10 @@ func Command() *cli.Command {
 etcdha init --hosts cp2,cp3
 etcdha init --store s3://backups/etcd --print policy`,
 		Description: `The command finds etcd, checks the store, creates two keys, and writes a configuration. Then
-it takes a backup and rehearses it, as the service. The credentials of the store come from
-the usual variables. The command overwrites nothing on this host, and can be repeated.
---hosts copies the installation to other nodes, and starts the service on them and on this
-host. Repeat it after you change the configuration.`,
+it takes a backup and rehearses it, using the systemd service's settings. Store credentials
+come from the usual environment variables. The command overwrites nothing on this host, and
+can be repeated. --hosts copies the installation to other nodes, and starts the service on
+them and on this host. Repeat it after you change the configuration.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{
 				Name:        "webhook",
@@ -73,7 +73,12 @@ host. Repeat it after you change the configuration.`,
 				Usage:       "`URL` that is notified of failures",
 				EnvVars:     []string{"ETCDHA_WEBHOOK"},
 			},
-			&cli.StringFlag{Name: "webhook-template", Destination: &o.template, Action: cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"), Usage: "`slack`, teams or alertmanager (default: the event as JSON)"},
+			&cli.StringFlag{
+				Name:        "webhook-template",
+				Destination: &o.template,
+				Action:      cmdline.OneOf("webhook-template", "slack", "teams", "alertmanager"),
+				Usage:       "webhook message format: `slack`, teams or alertmanager (default: plain JSON)",
+			},
 			&cli.StringFlag{
 				Name:        "ping-url",
 				Destination: &o.pingURL,
@@ -134,7 +139,7 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 		return s.printOutcome(ctx)
 	case len(s.namedHosts()) > 0 && !s.wantsService():
 		return fail.WithHint(fail.Usagef("--hosts sets up the service, which needs systemd and %s", option.DefaultConfig),
-			"run it on a node, without --config and --print")
+			"run this command on a node, without --config and --print")
 	}
 	return s.run(ctx)
 }
@@ -143,7 +148,7 @@ func (s *setup) run(ctx context.Context) error {
 	exists, err := option.HasOwnConfig(s.config)
 	switch {
 	case err != nil:
-		return fail.WithHint(err, "run it as root, or give --config FILE")
+		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	case s.print == printPolicy:
 		return s.printPolicy(exists)
 	case exists:
@@ -260,12 +265,12 @@ func (s *setup) hasRecoveryKey(f *config.File) bool {
 
 func (s *setup) printReminders(f *config.File) {
 	if len(pingURLs(f)) == 0 {
-		console.Printf(s.out, "\nIf the last daemon or its host dies, no webhook is called. To be alerted, "+
-			"give a job the URL of a dead man's switch: pingUrlFile in %s.\n", s.config)
+		console.Printf(s.out, "\nIf all daemons are down, no webhook is called. To be alerted anyway, use a dead man's switch: set a "+
+			"job's pingUrlFile in %s.\n", s.config)
 	}
 	if s.hasRecoveryKey(f) {
-		console.Printf(s.out, "\nTake %s away: put it into your password manager, and delete it here. "+
-			"If all nodes are lost, only that key opens the backups.\n", s.recoveryKey)
+		console.Printf(s.out, "\nSave %s in your password manager, then delete it from this host. "+
+			"If all nodes are lost, only that key can decrypt the backups.\n", s.recoveryKey)
 	}
 }
 
@@ -279,7 +284,7 @@ func (s *setup) printNext(ctx context.Context, f *config.File) error {
 		console.PrintNext(s.out, "%s", nextForService(ctx))
 	case s.wantsService():
 		if others := otherHosts(ctx, f); len(others) > 0 {
-			console.Printf(s.out, "\nThis starts the service here, and sets up the other members over ssh:")
+			console.Printf(s.out, "\nTo start the service here and set up the other nodes over ssh:")
 			console.PrintNext(s.out, "etcdha init --hosts %s", text.Quote(strings.Join(others, ",")))
 			break
 		}

@@ -25,7 +25,8 @@ func TestEitherKeyOpensTheFirstBackup(t *testing.T) {
 	configure(t, etcdtest.Start(t, nil), webhook.URL+"/t0ken")
 	out, err := runInit(t)
 	expect.NoError(t, err)
-	expect.Contains(t, out, "restored and compared", "has accepted a test event", "Take "+recoveryKey+" away", "etcdha daemon --config")
+	expect.Contains(t, out, "restored and compared", "accepted a test event", "Save "+recoveryKey+" in your password manager",
+		"etcdha daemon --config")
 	equal(t, "the webhook got an event", events.Load() > 0, true)
 	equal(t, "shown secret", regexp.MustCompile("t0ken|AGE-SECRET-KEY").FindString(out+read(t, configFile)), "")
 	for _, name := range []string{"etc", configFile, nodeKey, recoveryKey, "etc/secrets/etcdha/webhook"} {
@@ -66,7 +67,7 @@ func TestAFurtherNodeKeepsTheRecoveryKey(t *testing.T) {
 
 	for file, want := range map[string]string{recoveryKey: "no such file", nodeKey: "node key", "other": "cannot decrypt", "both": "one key"} {
 		_, err = runInit(t, "--endpoints="+endpoint, "--store=backups", "--cluster=shop", "--recovery-key="+file)
-		expect.Contains(t, err, "this cluster has keys already", want)
+		expect.Contains(t, err, "this cluster already has backup keys", want)
 	}
 	equal(t, "files", filesHere(t), before)
 
@@ -80,10 +81,10 @@ func TestAMistakeOrADryRunWritesNothing(t *testing.T) {
 	endpoints := "--endpoints=" + etcdtest.Start(t, nil)
 	write(t, "notes.txt", "not a key")
 	for want, flags := range map[string][]string{
-		"no store given":                     nil,
-		"missing":                            {"--store=missing/backups"},
-		"produce an invalid configuration":   {"--store=backups", "--webhook=no-url"},
-		"notes.txt exists, and is not a key": {"--store=backups", "--recovery-key=notes.txt"},
+		"no store given":                    nil,
+		"missing":                           {"--store=missing/backups"},
+		"produce an invalid configuration":  {"--store=backups", "--webhook=no-url"},
+		"notes.txt exists but is not a key": {"--store=backups", "--recovery-key=notes.txt"},
 	} {
 		_, err := runInit(t, append(flags, endpoints)...)
 		expect.Contains(t, err, want)

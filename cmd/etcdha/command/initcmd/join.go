@@ -34,7 +34,7 @@ const installedProgram = "/usr/local/bin/etcdha"
 // join gives this host the installation that another one has sent. Every refusal comes before the first change.
 func (s *setup) join(ctx context.Context) error {
 	if !s.wantsService() {
-		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods: docs/kubernetes.md")
+		return fail.WithHint(fail.Usagef("systemd is not running on that host"), "run the daemon in pods instead; see docs/kubernetes.md")
 	}
 	name, in := os.Getenv(installationVariable), new(bundle)
 	data, err := textfile.Read(name)
@@ -130,7 +130,7 @@ func (s *setup) checkNotOlder(changes []change, identities []string) error {
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.
 func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []string, _ error) {
-	const hint = "if that installation is no longer needed, run there: mv %s %[1]s.old"
+	const hint = "if that installation is no longer needed, run on that host: mv %s %[1]s.old"
 	dir := filepath.Dir(s.config)
 	if exists, err := option.HasOwnConfig(s.config); err != nil || !exists {
 		return nil, err
@@ -167,8 +167,8 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 	}
 	for _, c := range f.Clusters { // the proof explains why a cluster does not answer
 		if got, want := clusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
-			return fail.WithHint(fail.Unsafef("it belongs to another cluster: its etcd cluster id is %x, not %x", got, want),
-				"name only nodes of this cluster")
+			return fail.WithHint(fail.Unsafef("that host belongs to another cluster: its etcd cluster id is %x, not %x", got, want),
+				"list only this cluster's nodes in --hosts")
 		}
 	}
 	return nil
@@ -190,7 +190,7 @@ func checkAddresses(ctx context.Context, name string) error {
 	}
 	for _, c := range f.Clusters {
 		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
-			return fail.WithHint(fail.Usagef("local is %s, which is not an address of that host", c.Local),
+			return fail.WithHint(fail.Usagef("the setting local is %s, which is not an address of that host", c.Local),
 				"all nodes share one configuration: set local to a loopback URL, or remove the setting so that each daemon finds its "+
 					"own member")
 		}
@@ -225,7 +225,7 @@ func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 		}
 		names = append(names, filepath.Base(c.name))
 	}
-	s.ok("configuration", "written: %s", cmp.Or(strings.Join(names, ", "), "nothing, it is up to date"))
+	s.ok("configuration", "written: %s", cmp.Or(strings.Join(names, ", "), "nothing (already up to date)"))
 	_, err := s.proveHost(ctx)
 	return err
 }
@@ -239,7 +239,7 @@ func (s *setup) undo(changes []change) (err error) {
 		}
 		failed := replaceDated(c.name, c.old, c.oldTime)
 		if err = errors.Join(err, failed); failed == nil {
-			s.doubt("configuration", "%s was rolled back and has its old content again", c.name)
+			s.doubt("configuration", "%s was rolled back to its previous content", c.name)
 		}
 	}
 	return err

@@ -72,7 +72,7 @@ func TestANodeNeverLosesAKey(t *testing.T) {
 	_, err = send(replaced, first)
 	expect.NoError(t, err)
 	_, err = send(first, replaced)
-	expect.Contains(t, err, retiredName+" on that host lists it as retired")
+	expect.Contains(t, err, retiredName+" on the remote host lists that key as no longer in use")
 
 	changes, err = send(installed{endpoint, recovery, other, ""}, first)
 	expect.NoError(t, err)
@@ -114,7 +114,7 @@ func TestTheProofRefusesAnotherVersion(t *testing.T) {
 	onlyProgram(t, "etcdha", "echo etcdha v1")
 	s := &setup{initOptions: &initOptions{program: "etcdha"}, Call: &cmdline.Call{Version: "v2"}}
 	_, err := s.runAsService(t.Context(), nil)
-	expect.Contains(t, err, "is etcdha v1, not v2")
+	expect.Contains(t, err, "reports etcdha v1, but this binary is version v2")
 }
 
 func TestAnAddressOfAnotherHostIsRefused(t *testing.T) {

@@ -57,7 +57,7 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	}
 	content, f, err := k.Config()
 	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
-		err = errors.New("the recovery key is not among its recipients")
+		err = errors.New("its configuration does not list the recovery key as a recipient")
 	}
 	if err != nil {
 		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.From.ID, err), unusableHint)
@@ -71,7 +71,7 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 		files = append(files, file{filepath.Join(filepath.Dir(s.config), name), string(secret)})
 	}
 	if err := s.write(files, content); err != nil {
-		return fail.WithHint(err, "run it as root, or give --config FILE")
+		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	}
 	s.ok("configuration", "%s", s.config)
 	return nil
@@ -91,7 +91,7 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s cannot decrypt backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
+			s.doubt("recipient", "%s is not a recipient of backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)
 		}
@@ -113,7 +113,7 @@ func (s *setup) printNotKept(set *settings) {
 	if set.Webhook == "" {
 		missing = slices.Insert(missing, 0, "the webhook")
 	}
-	s.doubt("installation", "some settings were not found in any backup that uses the current keys. If you need them, add them to %s: %s",
+	s.doubt("installation", "some settings could not be restored from the backups. If you need them, add them to %s: %s",
 		s.config, strings.Join(missing, ", "))
 }
 

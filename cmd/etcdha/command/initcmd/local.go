@@ -46,7 +46,7 @@ func (s *setup) loopbackOf(ctx context.Context, etcd etcdclient.Config, cluster 
 	etcd.Endpoints = []string{url}
 	there, err := snapshot.Connect(ctx, etcd, s.Log)
 	if err != nil {
-		s.Log.Debug("the loopback URL is not used", "error", err)
+		s.Log.Debug("cannot reach etcd on its loopback URL; not using that URL", "error", err)
 		return ""
 	}
 	defer there.Close()

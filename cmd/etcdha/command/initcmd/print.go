@@ -36,7 +36,8 @@ func (s *setup) printValues(f *config.File) error {
 	if _, err := io.WriteString(console.DataWriter(s.Stdout), values+kept); err != nil {
 		return err
 	}
-	console.Printf(s.out, "\nThe chart takes the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha --from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
+	console.Printf(s.out, "\nThe chart reads the keys from a Secret:\n  kubectl -n kube-system create secret generic etcdha "+
+		"--from-file=%s\n", text.Quote(filepath.Join(filepath.Dir(s.config), secretsDir)))
 	console.PrintNext(s.out, "helm install etcdha deploy/helm/etcdha -n kube-system --set image.repository=IMAGE --values FILE")
 	return nil
 }
@@ -68,7 +69,7 @@ func (s *setup) printPolicy(hasConfig bool) error {
 			}
 			statements = append(statements, rightsIn(settings)...)
 			if settings.LockMode != "" && !isAmazon(settings) {
-				console.Printf(s.out, "If %s is on MinIO, this policy does not limit how long an upload is locked.\n", settings.Bucket)
+				console.Printf(s.out, "If %s is on MinIO, this policy does not limit the Object Lock retention period.\n", settings.Bucket)
 			}
 		}
 	}

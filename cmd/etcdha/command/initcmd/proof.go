@@ -36,7 +36,7 @@ func (p proof) run(ctx context.Context) error {
 		return fail.WithHint(err, "correct the webhook in %s or in its secrets file, then repeat the command", p.config)
 	}
 	if len(service.File().Webhooks) > 0 {
-		p.report(snapshot.Check{Name: "webhook", Verdict: snapshot.Match, Detail: "has accepted a test event"})
+		p.report(snapshot.Check{Name: "webhook", Verdict: snapshot.Match, Detail: "accepted a test event"})
 	}
 	return nil
 }

@@ -106,7 +106,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	if err := copied.create(secret); err != nil {
 		return nil, err
 	}
-	stop := s.Waiting(func() string { return "back up and rehearse as the service" })
+	stop := s.Waiting(func() string { return "run a test backup and rehearsal under systemd" })
 	err = systemctl(ctx, proofLimit+unitLimit, "start", name)
 	stop()
 	if err != nil {
@@ -117,7 +117,7 @@ func (s *setup) runAsService(ctx context.Context, unit *systemdunit.Service) (*o
 	relayLog(ctx, s.Call, string(log))
 	o := new(outcome)
 	if err == nil && json.Unmarshal(result, o) != nil {
-		err = fmt.Errorf("%s did not start with the settings of the service, or was killed", program)
+		err = fmt.Errorf("%s failed to start with the systemd service's settings, or was killed", program)
 	}
 	return o, fail.WithHint(err, "journalctl -u %s shows the cause, and systemctl cat etcdha shows the settings", name)
 }
@@ -131,8 +131,9 @@ func (s *setup) checkVersion(ctx context.Context, program string) error {
 		return fmt.Errorf("%s version: %w", program, err)
 	}
 	if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
-		return fail.WithHint(fail.Usagef("the service would run %s, which is %s, not %s", program, version, s.Version),
-			"install the same version on all nodes, and run init with that program")
+		return fail.WithHint(fail.Usagef("the service would run %s, which reports %s, but this binary is version %s", program,
+			version, s.Version),
+			"install the same version on all nodes, and run init with the installed binary")
 	}
 	return nil
 }
@@ -160,7 +161,7 @@ func (o *outcome) err() error {
 	}
 	hints := []string{cmp.Or(o.Failure.Hint, "fix the error, then repeat the command")}
 	for _, dir := range o.Unwritable {
-		hints = append(hints, fmt.Sprintf("the service cannot write to %s: chown -R etcdha: %s", dir, text.Quote(dir)),
+		hints = append(hints, fmt.Sprintf("the service cannot write to %s; to fix that, run: chown -R etcdha: %s", dir, text.Quote(dir)),
 			"on shared storage, such as NFS with root_squash, set the owner on the file server. To see the ids, run: id etcdha")
 	}
 	missing := slices.DeleteFunc(networkVariables(), func(name string) bool { return slices.Contains(o.Variables, name) })

@@ -14,10 +14,10 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-const keptKeysHint = "to add this node, run on a node that has the service: " + joinNode + `
-if no such node is left, add your saved recovery key: --recovery-key FILE
+const keptKeysHint = "to add this node, run this on a node that is already set up: " + joinNode + `
+if no such node is left, pass your saved recovery key: --recovery-key FILE
 if init did not create the keys, write the configuration yourself: docs/daemon.md
-to begin again with new keys, use another name: --cluster NAME`
+to start over with new keys, use another name: --cluster NAME`
 
 // checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.
 // With the right key, it looks for their installation.
@@ -44,7 +44,7 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 }
 
 func hasKeys(why error) error {
-	return fail.WithHint(fail.Usagef("this cluster has keys already: %v", why), keptKeysHint)
+	return fail.WithHint(fail.Usagef("this cluster already has backup keys: %v", why), keptKeysHint)
 }
 
 // signed returns the backups that a --verify-key has signed, or all without that flag.

@@ -176,7 +176,7 @@ func (s *setup) writeDropIn(dirs []string) (changed bool, err error) {
 		if err := (file{dropInFile, content}).create(public); err != nil {
 			return false, err
 		}
-		s.ok("service", "%s lets the service read the certificates and keys of this host", dropInFile)
+		s.ok("service", "%s lets the service read this host's certificates and keys", dropInFile)
 	case len(missing) > 0:
 		if err := host.WriteFile(dropInFile, content); err != nil {
 			return false, err
@@ -212,7 +212,7 @@ func (s *setup) checkReadable(store config.Store) error {
 		return nil
 	}
 	if store.IsDirectory() && isHidden(u.Path+"/") {
-		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", u.Path),
+		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", u.Path),
 			"configure the other backup tool to write under /var, or bind-mount its directory there")
 	}
 	isExported := func(secret storage.Secret) bool { return kind.Credentials.Getenv(secret.Name) != "" }
@@ -234,7 +234,8 @@ func (s *setup) installUnit(ctx context.Context) error {
 	}
 	unit := strings.Replace(systemd.Unit, "=/usr/bin/etcdha ", "="+inUnit(self)+" ", 1)
 	if isHidden(self) {
-		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", self), "install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
+		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
+			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
 	}
 	return file{unitFile, unit}.create(public)
 }
@@ -251,7 +252,7 @@ func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, 
 // A share may refuse that, or map the users. The proof shows whether the service can write there.
 func giveToService(dir string) error {
 	if isHidden(dir) {
-		return fail.WithHint(fail.Usagef("the sandbox of the service hides %s", dir),
+		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", dir),
 			"set the store to a directory such as /var/backups/etcd in %s", option.DefaultConfig)
 	}
 	if err := mountpoint.Check(dir); err != nil {

@@ -11,8 +11,9 @@ import (
 func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "exported")
 	s := &setup{initOptions: &initOptions{config: configFile}}
-	expect.Contains(t, s.checkReadable(config.Store{URL: "/root"}), "the sandbox of the service hides /root")
-	expect.Contains(t, s.checkReadable(config.Store{URL: "/home/ann/etcd"}), "the sandbox of the service hides /home/ann/etcd")
+	expect.Contains(t, s.checkReadable(config.Store{URL: "/root"}), "systemd sandboxing prevents the service from accessing /root")
+	expect.Contains(t, s.checkReadable(config.Store{URL: "/home/ann/etcd"}),
+		"systemd sandboxing prevents the service from accessing /home/ann/etcd")
 	expect.Contains(t, s.checkReadable(config.Store{Name: "old", URL: "s3://bucket"}), "the store old uses credentials from this shell")
 	expect.NoError(t, s.checkReadable(config.Store{URL: "/homes/etcd"}))
 	expect.NoError(t, s.checkReadable(config.Store{URL: "s3://bucket", AccessKey: "configured"}))

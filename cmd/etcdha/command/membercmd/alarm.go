@@ -30,7 +30,7 @@ func AlarmCommand() *cli.Command {
 	list, disarm := new(alarmOptions), new(alarmOptions)
 	return &cli.Command{
 		Name:   "alarm",
-		Usage:  "list and disarm the alarms of a cluster",
+		Usage:  "list and disarm etcd alarms",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
 			{
@@ -42,14 +42,14 @@ func AlarmCommand() *cli.Command {
 			},
 			{
 				Name:      "disarm",
-				Usage:     "disarm the NOSPACE alarms, once there is space",
+				Usage:     "disarm NOSPACE alarms after you have freed space",
 				UsageText: "etcdha alarm disarm",
 				Description: `A CORRUPT alarm is disarmed only if all voters hold the same data. Otherwise, replace the
 member that etcdha alarm list names. A NOSPACE alarm comes back with the next write unless
 you free space first.`,
 				Flags: slices.Concat([]cli.Flag{
 					cmdline.DryRunFlag(),
-					forceFlag(&disarm.forceUnsafe, "also disarm CORRUPT alarms, and state the `REASON`"),
+					forceFlag(&disarm.forceUnsafe, "also disarm CORRUPT alarms; requires a `REASON`"),
 					disarm.format.Flag(),
 				}, disarm.cluster.Etcd.Flags()),
 				Action: cmdline.Action(disarmAlarms, disarm),
@@ -161,14 +161,15 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) {
 		switch {
 		case m.Ghost:
 		case m.Status == nil:
-			warn("%s is down: if its db is full, the alarm will return when it starts. In that case, "+
+			warn("%s is down: if its db is full, the alarm will return when the member starts. In that case, "+
 				"run etcdha member defrag and etcdha alarm disarm again", m.Label())
 		case m.Status.Full() && m.Learner:
-			warn("the db of %s is still %s of %s, and etcd does not defragment learners: the alarm will come back. "+
-				"First run etcdha member remove %s, and add the member again",
+			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. A learner cannot be defragmented: run "+
+				"etcdha member remove %s, then add the member again",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), text.Quote(m.Label()))
 		case m.Status.Full():
-			warn("the db of %s is still %s of %s: the alarm will come back. First run etcdha compact, then etcdha member defrag",
+			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. First run etcdha compact, then etcdha "+
+				"member defrag",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota))
 		}
 	}

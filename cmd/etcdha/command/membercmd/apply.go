@@ -40,10 +40,14 @@ etcdha member apply --target cluster.yaml`,
 		Description: `The YAML file contains a list named members. Each entry has name and peerURLs, and
 optionally zone and learner. If a store is configured, a verified backup is taken before the
 first step. After a crash, a timeout or a change by another operator, repeat the command: it
-continues from the present state.`,
+resumes from the current state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			&cli.StringFlag{Name: "target", Destination: &o.target, Usage: "`FILE` with the members that the cluster should have; - is stdin"},
-			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "take no backup before the first step"},
+			&cli.StringFlag{
+				Name:        "target",
+				Destination: &o.target,
+				Usage:       "`FILE` with the members that the cluster should have; use - for stdin",
+			},
+			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "do not take a backup before changing the members"},
 			option.SpoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
 		}, o.start.flags(), o.removal.flags(), o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the backup; may be repeated"))...),
 		Action: cmdline.Action(applyTarget, o),
@@ -78,13 +82,13 @@ func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func
 	}
 	if len(o.store.URLs.Value()) == 0 {
 		return func(context.Context) error {
-			fmt.Fprintln(c.Stderr, "no backup is taken first: no store is configured (--store or ETCDHA_STORE)")
+			fmt.Fprintln(c.Stderr, "continuing without a backup: no store is configured (--store or ETCDHA_STORE)")
 			return nil
 		}, nil
 	}
 	backup, err := o.openBackup(ctx, c)
 	if err != nil {
-		return nil, o.tolerate(ctx, c, "no backup is taken first", err)
+		return nil, o.tolerate(ctx, c, "continuing without a backup", err)
 	}
 	return func(ctx context.Context) error { return o.tolerate(ctx, c, "the backup has failed", backup(ctx)) }, nil
 }

@@ -161,10 +161,10 @@ etcdha member add m4 --peer-urls https://10.0.0.4:2380 --wait 10m`,
 		ArgsUsage: "NAME",
 		Description: `Like etcdctl, the command prints the settings for the new etcd and exits. With --wait, it
 waits until the new member has caught up, and promotes it. If the time runs out, a learner
-that never started is removed again, and a learner that has started stays. The exit code is
-then 1.`,
+that never started is removed, but one that has started is kept. In both cases the exit code
+is 1.`,
 		Flags: o.step.flags(append([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated"),
+			peerURLsFlag(&o.peerURLs, "peer `URL`s of the new member, comma separated"),
 			&cli.BoolFlag{Name: "learner", Destination: &o.learner,
 				Usage: "accepted for compatibility with etcdctl; every new member starts as a learner"},
 			waitFlag(&o.wait, 0, "wait up to `TIME` for the new member to catch up, then promote it"),
@@ -212,15 +212,15 @@ func replaceCommand() *cli.Command {
 	o := new(replaceOptions)
 	return &cli.Command{
 		Name:      "replace",
-		Usage:     "replace a member by a new one",
+		Usage:     "replace a member with a new one",
 		UsageText: "etcdha member replace m3 m4 --peer-urls https://10.0.0.4:2380",
 		ArgsUsage: "OLD NEW",
 		Description: `OLD is the name or id of the old member. NEW is the name of the new member, and may equal
 OLD. A dead member is removed before the new member is added. A live member is removed
 afterwards. While the command waits for the new etcd, it prints how to start it. After an
-interruption, repeat the command: it continues from the present state.`,
+interruption, repeat the command: it resumes from the current state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "`URL`s of the new member, comma separated (default: the old member's URLs)"),
+			peerURLsFlag(&o.peerURLs, "peer `URL`s of the new member, comma separated (default: the old member's URLs)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"),
 				Usage: "data `DIR` of the old member on this host; its data is renamed, not deleted, before the new member starts"},
 			&cli.StringFlag{

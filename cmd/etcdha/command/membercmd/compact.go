@@ -31,13 +31,13 @@ func CompactCommand() *cli.Command {
 	return &cli.Command{
 		Name:    "compact",
 		Aliases: []string{"compaction"}, // etcdctl's name
-		Usage:   "remove the history before a revision, as etcdctl does: by default, all of it",
+		Usage:   "remove the history before a revision (default: all history)",
 		UsageText: `etcdha compact
 etcdha compact 48213100`,
 		ArgsUsage: "[REVISION]",
 		Description: `Without REVISION, the command compacts up to the newest revision and waits for the
-compaction. Then member defrag can shrink the dbs. Objects stay as they are. Clients that
-watch from an older revision read everything again.`,
+compaction. Then member defrag can shrink the dbs. Current objects are not affected. Clients
+that watch from an older revision have to list their objects again.`,
 		Flags: append([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "physical", Destination: &o.physical, Usage: "with REVISION: wait until the history is removed from the db"},

@@ -39,7 +39,7 @@ func defrag(ctx context.Context, c *cmdline.Call, o *option.Members) error {
 		return err
 	}
 	defer m.Client.Close()
-	if c.Would("defragment the members of %s, one after the other", strings.Join(m.Endpoints, ", ")) {
+	if c.Would("defragment the members at %s, one at a time", strings.Join(m.Endpoints, ", ")) {
 		return nil
 	}
 	return membership.Defrag(ctx, membership.DefragOptions{
@@ -126,7 +126,7 @@ func defragEndpoints(ctx context.Context, c *cmdline.Call, o *endpointOptions) e
 		Observed: func(o *membership.Observation) { last = o },
 	})
 	if err == nil && finished < len(asked) {
-		err = fail.WithHint(fmt.Errorf("%d of %d members are not defragmented", len(asked)-finished, len(asked)), "etcdha member status")
+		err = fail.WithHint(fmt.Errorf("%d of %d members were not defragmented", len(asked)-finished, len(asked)), "etcdha member status")
 	}
 	if err := errors.Join(err, failed); err != nil {
 		return err

@@ -42,7 +42,8 @@ func (o *endpointOptions) flags(own ...cli.Flag) []cli.Flag {
 
 // everyMemberFlag is --cluster of etcdctl. In other commands, that is the name of a cluster in a store.
 func (o *endpointOptions) everyMemberFlag() cli.Flag {
-	return &cli.BoolFlag{Name: "cluster", Destination: &o.everyMember, Usage: "use all members of the cluster, not only those of --endpoints"}
+	return &cli.BoolFlag{Name: "cluster", Destination: &o.everyMember,
+		Usage: "use all members of the cluster, not only those in --endpoints"}
 }
 
 // EndpointCommand prints what etcdctl prints, so that scripts can parse it.
@@ -53,7 +54,7 @@ func EndpointCommand() *cli.Command {
 		Usage:  "query individual members, as etcdctl does",
 		Action: cmdline.Group,
 		Subcommands: []*cli.Command{
-			{Name: "health", Usage: "check whether each endpoint can commit, and how long it takes",
+			{Name: "health", Usage: "check whether each endpoint is healthy, and how fast it responds",
 				UsageText: "etcdha endpoint health --cluster", Flags: health.flags(), Action: cmdline.Action(endpointHealth, health)},
 			{Name: "status", Usage: "print the version, db size, leader and raft index of each endpoint",
 				UsageText: "etcdha endpoint status --cluster -w table",
@@ -87,9 +88,9 @@ func (o *endpointOptions) connection(ctx context.Context, c *cmdline.Call) (etcd
 	if err != nil {
 		var from string
 		if list, from, _ = listFromAny(ctx, m, false, config.CommandTimeout); from == "" {
-			return config, fmt.Errorf("fetch endpoints from the member list: %w", err)
+			return config, fmt.Errorf("cannot fetch endpoints from the member list: %w", err)
 		}
-		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list of %s\n", from)
+		fmt.Fprintf(console.Unheld(c.Stderr), "no quorum: using the member list from %s\n", from)
 	}
 	config.Endpoints = nil
 	for _, m := range list.Members {
@@ -202,7 +203,7 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 	busy := ""
 	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
 		if busy != "" {
-			return nil, fmt.Errorf("skipped: %s may still be hashing", busy)
+			return nil, fmt.Errorf("skipped: endpoint %s may still be computing its hash", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
 			return nil, err // it does not hash, either

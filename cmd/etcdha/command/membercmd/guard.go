@@ -42,12 +42,12 @@ func memberGuardCommand() *cli.Command {
 	o := new(guardOptions)
 	return &cli.Command{
 		Name:  "guard",
-		Usage: "prevent the etcd of this host from starting a new cluster on an empty disk",
+		Usage: "prevent this host's etcd from starting a new cluster on an empty disk",
 		UsageText: `etcdha member guard --dry-run
 etcdha member guard`,
-		Description: `After the loss of its disk, an etcd with --initial-cluster-state=new starts a new, empty
-cluster, and a kube-apiserver serves an empty Kubernetes from it. kubeadm starts the etcd of
-the first host like this. The command changes this host's etcd manifest or unit, and
+		Description: `If it loses its disk, an etcd with --initial-cluster-state=new starts a new, empty cluster,
+and kube-apiserver then reports that all objects are gone. kubeadm configures etcd this way
+on the first control-plane node. The command changes this host's etcd manifest or unit, and
 kubeadm's configuration in the cluster. A static pod then restarts. If it does not become
 healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
@@ -66,8 +66,8 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 		return err
 	}
 	if setup.Path == "" {
-		return fail.WithHint(errors.New("this host has no manifest and no unit of etcd"),
-			"run it on the host of a member; if another tool starts etcd, set --initial-cluster-state=existing in that tool")
+		return fail.WithHint(errors.New("this host has no static pod manifest or systemd unit for etcd"),
+			"run this command on an etcd host; if another tool starts etcd, set --initial-cluster-state=existing in that tool")
 	}
 	m, err := o.cluster.Open(ctx, c)
 	if err != nil {
@@ -90,9 +90,9 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 	if o.dryRun {
 		return nil
 	}
-	question := "Change it?"
+	question := "Apply this change?"
 	if g.restarts() {
-		question = fmt.Sprintf("Change it, and restart the etcd of %s?", g.member.Label())
+		question = fmt.Sprintf("Apply this change and restart etcd on %s?", g.member.Label())
 	}
 	if err := console.Approve(ctx, o.yes, question); err != nil {
 		return err
@@ -124,7 +124,8 @@ func (g *guard) plan(ctx context.Context) error {
 		return err
 	}
 	if g.member = host.Here(g.setup, o); g.member == nil {
-		return fail.WithHint(fail.Unsafef("the etcd of %s does not run as a member of this cluster, or its files cannot be read", g.setup.Path), "as root: etcdha member status")
+		return fail.WithHint(fail.Unsafef("the etcd defined in %s is not running as a member of this cluster, or its files cannot be "+
+			"read", g.setup.Path), "run as root: etcdha member status")
 	}
 	if health := o.Health(g.member); health != membership.Healthy {
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
@@ -152,7 +153,7 @@ func (g *guard) plan(ctx context.Context) error {
 	}
 	if f := host.FindAPIServer(); err == nil && f != nil && host.IsStacked(f) && host.APIServerReady(ctx, f) == nil {
 		g.stacked = f
-		g.warn("the kube-apiserver of this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
+		g.warn("kube-apiserver on this host uses only this etcd, so it will restart too, and be unavailable for about half a minute")
 	}
 	return err
 }
@@ -172,7 +173,8 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 	}
 	if client == nil {
 		if g.path != "" {
-			console.Printf(g.Stderr, "no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade undoes this change. Give --kubeconfig FILE\n")
+			console.Printf(g.Stderr, "no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo this change. "+
+				"To prevent that, pass --kubeconfig FILE\n")
 		}
 		return nil
 	}
@@ -217,7 +219,7 @@ func (g *guard) change(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		console.Printf(g.Stdout, "done: without its data, the etcd of %s does not start\n", g.member.Label())
+		console.Printf(g.Stdout, "done: etcd on %s will now refuse to start without its data\n", g.member.Label())
 	}
 	return err
 }
@@ -244,7 +246,7 @@ func (g *guard) restart(ctx context.Context, report *console.Stages) error {
 	})
 	switch {
 	case ctx.Err() != nil:
-		console.Printf(g.Stderr, "check whether the etcd of %s has become healthy with its new manifest: etcdha member status\n",
+		console.Printf(g.Stderr, "check whether etcd on %s has become healthy with its new manifest: etcdha member status\n",
 			g.member.Label())
 	case errors.Is(err, membership.ErrTakenBack):
 		return fail.WithHint(err, "to see why etcd did not start: tail /var/log/pods/kube-system_etcd-*/etcd/*.log")

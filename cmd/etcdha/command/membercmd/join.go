@@ -43,19 +43,24 @@ adds or replaces the member. The member then receives the data from the cluster,
 a voter when it has caught up. Without a quorum, nothing is started on an empty disk: the
 command waits. It may be repeated at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
-			peerURLsFlag(&o.peerURLs, "`URL`s of the member, comma separated (default: as in its manifest or unit, or this host's "+
-				"address on the route to the other members)"),
-			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"), Usage: "`DIR` of the member (default: as in its manifest or unit, or " + datadir.Default + ")"},
+			peerURLsFlag(&o.peerURLs, "peer `URL`s of the member, comma separated (default: from its manifest or unit, or else the "+
+				"address that this host uses to reach the other members)"),
+			&cli.StringFlag{
+				Name:        "data-dir",
+				Destination: &o.dataDir,
+				Action:      cmdline.NotEmpty("data-dir"),
+				Usage:       "data `DIR` of the member (default: from its manifest or unit, or " + datadir.Default + ")",
+			},
 			&cli.StringFlag{
 				Name:        "wal-dir",
 				Destination: &o.walDir,
 				Action:      cmdline.NotEmpty("wal-dir"),
-				Usage:       "`DIR` of the member's WAL, if it is outside --data-dir (default: as in its manifest or unit)",
+				Usage:       "`DIR` of the member's WAL, if it is outside --data-dir (default: from its manifest or unit)",
 			},
 			&cli.BoolFlag{
 				Name:        "set-aside",
 				Destination: &o.setAside,
-				Usage:       "rename data that the member cannot use, and fetch new data from the cluster",
+				Usage:       "if the member's data is unusable, move it aside and fetch a new copy from the cluster",
 			},
 			waitFlag(&o.wait, membership.DefaultWait, "`TIME` to wait for a quorum, and for the member to start and to catch up"),
 		}, o.start.flags())...),
@@ -174,9 +179,9 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 		if j.silence != nil {
 			err = fmt.Errorf("%s: %w", d.Why, j.silence)
 		}
-		hint := "etcd is not started, since it would bootstrap an empty cluster: start the other members, and repeat the command"
+		hint := "etcd was not started, because it would bootstrap an empty cluster: start the other members, then repeat the command"
 		if len(j.step.cluster.Others) == 0 && !j.IsSet("endpoints") {
-			hint = "give the client URLs of the other members: --endpoints"
+			hint = "pass the other members' client URLs with --endpoints"
 		}
 		return true, notYet{fail.WithHint(err, "%s", hint)}
 	}
@@ -221,7 +226,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 		j.ended++
 	}
 	if j.ended <= max(startPauses, j.runs) && cmdline.Now().Add(joinPause).Before(j.until) {
-		return true, notYet{errors.New("the member's etcd does not answer yet")}
+		return true, notYet{errors.New("etcd on this host is not responding yet")}
 	}
 	j.until = cmdline.Now().Add(j.wait)
 	return true, j.failedStart(ctx, seen.Owner, j.service.Explain(ctx, errors.New("etcd does not answer")))
@@ -230,7 +235,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 // setUp writes how the etcd is started that has its data, where nothing starts it: the host has a new system disk.
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
-		return notYet{fail.WithHint(fmt.Errorf("nothing on this host starts etcd: %s", d.Why),
+		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
 			"create %s based on another host's copy; this command creates the file itself if the other members have quorum", j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))

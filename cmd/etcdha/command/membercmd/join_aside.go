@@ -24,7 +24,7 @@ func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error
 		return j.putAside(ctx, owner, "prevent etcd from starting")
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-		`no damage was found in its data, so the member was not replaced
+		`no damage was found in the member's data, so the member was not replaced
 fix the cause, and repeat the command; for more of the log, run on its host: etcdha host log etcd
 if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
 }
@@ -40,7 +40,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 	dir := j.service.DataDir
 	if !j.setAside {
 		return fail.WithHint(fail.Unsafef("the data in %s %s", dir, why),
-			"to rename these data and fetch new data from the cluster: %s", j.withSetAside())
+			"to move the data aside and fetch a new copy from the cluster: %s", j.withSetAside())
 	}
 	if j.step.dryRun {
 		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)

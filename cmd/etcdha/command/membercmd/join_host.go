@@ -53,7 +53,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 			o.start.render, o.start.out = membership.RenderStaticPod, etcdflags.Manifest
 		}
 		if host.HasContent(o.start.out) {
-			return nil, fail.WithHint(fail.Usagef("%s does not say how etcd is started, or cannot be read", o.start.out),
+			return nil, fail.WithHint(fail.Usagef("%s cannot be read, or contains no etcd command", o.start.out),
 				"fix the file, or move it away")
 		}
 	}
@@ -72,12 +72,13 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	case j.walDir == "" && !walKnown:
 		return fail.WithHint(fail.Usagef("%s does not specify where etcd's WAL is on this host", setup.Path), "give --wal-dir")
 	case j.dataDir != "" && datadir.InUse(db) && !option.SameFile(db, datadir.In(j.dataDir).DB):
-		return fail.WithHint(fail.Usagef("the etcd of %s is running, but its data directory is not %s: it uses %s", setup.Path,
+		return fail.WithHint(fail.Usagef("the etcd defined in %s does not use %s: it is running with data directory %s", setup.Path,
 			j.dataDir, own), "omit --data-dir")
 	}
 	for _, other := range etcdflags.All("/") {
 		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
-			return fail.WithHint(fail.Usagef("%s belongs to %s, but the endpoints belong to %s", j.dataDir, other.Path, setup.Path),
+			return fail.WithHint(fail.Usagef("data directory %s belongs to the etcd in %s, but the endpoints point to the etcd in %s",
+				j.dataDir, other.Path, setup.Path),
 				"omit --data-dir")
 		}
 	}
@@ -122,7 +123,7 @@ func (j *joiner) damage(ctx context.Context) error {
 	}
 	plan, err := salvage.OpenWith(ctx, salvage.Options{Dirs: []string{j.service.DataDir}, WALDir: j.service.WALDir})
 	if err != nil {
-		j.Log.Debug("the data were not checked", "error", err)
+		j.Log.Debug("cannot check the data directory for damage", "error", err)
 		return nil
 	}
 	defer plan.Close()
