@@ -19,8 +19,8 @@ var accessChecks = []Check{
 		Why:   "If an apiserver is not ready, requests to it fail, and the other apiservers have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
 		Title: "every admission webhook that can reject requests is responding",
-		Why: "No Pod can start while a required webhook is down. If the webhook matches all objects, it also keeps nodes and leaders " +
-			"from renewing their leases."},
+		Why: "While such a webhook is down, all matching requests fail. If the webhook matches all objects, it also keeps nodes and " +
+			"leaders from renewing their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
 		Title: "kubeconfigs use an API address that keeps working if a node fails",
 		Why: "A kubeconfig with the address of one apiserver stops working when that node fails, even if the other apiservers are " +

@@ -45,7 +45,7 @@ var etcdChecks = []Check{
 		Title: "old revisions are removed from the databases",
 		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
 	{ID: "etcd-versions", Topic: topicEtcd, judge: judgeVersions,
-		Title: "all members run the same version, and it has no known upgrade bugs",
+		Title: "all members run the same version, with no known bug that blocks an upgrade",
 		Why:   "A half-finished upgrade keeps the cluster at the lower version. Some versions bring back removed members, or make a learner a voter, during an upgrade."},
 	{ID: "etcd-settings", Topic: topicEtcd, judge: judgeEtcdSettings,
 		Title: "all members have the same settings",
@@ -55,7 +55,7 @@ var etcdChecks = []Check{
 		Title: "etcd requires certificates from clients and peers",
 		Why:   "If no certificate is required, anyone who can reach etcd can read every Secret and delete the cluster."},
 	{ID: "etcd-listen", Topic: topicEtcd, judge: judgeListen,
-		Title: "etcd is reachable from other hosts, and only over TLS",
+		Title: "etcd listens where other hosts need it, and uses TLS except on loopback",
 		Why: "A port without TLS is exposed even if etcd does not advertise it. Other hosts cannot reach a member that listens only " +
 			"on loopback."},
 	{ID: "etcd-certificates", Topic: topicEtcd, judge: judgePortCertificates,

@@ -24,7 +24,7 @@ func judgeScheduled(o *observation, r *Result) {
 		r.warn(s.resume, "%s takes no backups: %s", s.name, s.paused)
 	}
 	if len(r.Findings) == 0 && !o.lacks(r, backups) {
-		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer was " +
+		r.needs("the backup schedule: the store shows no daemon activity, and no CronJob, cron job or systemd timer for backups was " +
 			"found. Run etcdha on the host that takes the backups")
 	}
 }

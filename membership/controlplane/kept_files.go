@@ -71,7 +71,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 		}
 	}
 	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster, because the local "+
-		"kube-apiserver's etcd servers are unreachable: %w", errors.Join(silent...)), keptHint)
+		"kube-apiserver's etcd servers could not be queried: %w", errors.Join(silent...)), keptHint)
 }
 
 const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"

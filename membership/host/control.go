@@ -232,7 +232,7 @@ func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 }
 
 func (c *Control) end(ctx context.Context, p *Program) error {
-	c.Waiting(fmt.Sprintf("%s is shutting down, and will be killed after %s", p.Name, p.grace))
+	c.Waiting(fmt.Sprintf("%s is shutting down, and will be killed if it is still running after %s", p.Name, p.grace))
 	return p.manager.end(ctx, c, p.grace)
 }
 

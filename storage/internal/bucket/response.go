@@ -35,7 +35,7 @@ func (e *foreignError) Error() string {
 	return "the response is not from " + string(e.protocol) + ": " + e.what
 }
 
-var errTooLong = errors.New("the server's response is too long")
+var errTooLong = errors.New("the server's response is too long or too slow")
 
 // IsForeign reports whether a response was refused by a [Protocol].
 func IsForeign(err error) bool {
