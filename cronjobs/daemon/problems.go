@@ -260,7 +260,7 @@ func (v view) ending(a *alert) (text string, isKnown bool) {
 	case notify.Data:
 		hasData := v.Revision > 0 && v.Lost == nil
 		wasRead := slices.ContainsFunc(v.Stores, func(s status.Store) bool { return s.InSight(v.now) })
-		return v.Name + ": the data loss is resolved: the data were restored, or a newer backup was accepted", hasData && wasRead
+		return v.Name + ": the data loss is resolved: the data was restored, or a newer backup was accepted", hasData && wasRead
 	}
 	isUnread := slices.ContainsFunc(v.Stores, func(s status.Store) bool {
 		return s.Read.IsZero() || s.Tampering.Err != "" && slices.Contains(a.Reasons, status.ReasonTampered)

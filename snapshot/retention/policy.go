@@ -55,7 +55,7 @@ func (p Policy) Check() error {
 	case p.Lineages < 0:
 		return fmt.Errorf("lineages: %v is negative", p.Lineages)
 	case !some:
-		return errors.New("it has no rule: at least one count must be above zero")
+		return errors.New("it has no rule: at least one count or duration must be above zero")
 	case p.Location == nil:
 		return errors.New("it has no time zone")
 	}
