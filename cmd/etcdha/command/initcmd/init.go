@@ -243,7 +243,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		return nil, err
 	}
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.doubt("guard", "this host's etcd would start a new, empty cluster if it lost its data; to prevent that, run: etcdha member guard")
+		s.doubt("guard", "this host's etcd would start even on an empty disk, which is unsafe; to prevent that, run: etcdha member guard")
 	}
 	return f, s.prove(ctx)
 }

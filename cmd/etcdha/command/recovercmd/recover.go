@@ -78,7 +78,7 @@ If the command is interrupted, run it again. With --at, the whole cluster is rol
 				Name:        "replace",
 				Destination: &o.replace,
 				Action:      cmdline.NoneEmpty("replace"),
-				Usage:       "allow recover to replace a different `CLUSTER` found on the hosts; that cluster's objects will be lost",
+				Usage:       "replace a different `CLUSTER` found on the hosts, and lose its objects; use the name that recover printed",
 			},
 			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),

@@ -94,7 +94,7 @@ func (s salvaged) printDamage(w io.Writer) {
 }
 
 func (s salvaged) printVerdict(w io.Writer) {
-	voters := fmt.Sprintf("%d of %d voters still have their newest raft log entries", s.Survivors, s.Voters)
+	voters := fmt.Sprintf("these directories contain the newest raft log entries of %d of %d voters", s.Survivors, s.Voters)
 	switch s.Verdict {
 	case salvage.Complete:
 		colour := console.Green
