@@ -169,7 +169,7 @@ func (r *run) goUntold(s Step) (bool, error) {
 	if r.last.able(s.ID) {
 		return false,
 			fail.WithHint(fail.Unsafef("%s: an alarm is active, so the kube-apiservers that use this member cannot be notified", s),
-				"clear the alarm first. To see it, run etcdha alarm list")
+				cureAlarm)
 	}
 	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy"
 	return true, nil

@@ -16,7 +16,7 @@ func withRemedy(err error, p Planned) error {
 	return err
 }
 
-const cureAlarm = "clear the alarm first: etcdha alarm list shows it"
+const cureAlarm = "clear the alarm first. To see it, run etcdha alarm list"
 
 // Remedy returns how to make a refused step safe, in words and commands, or "" if that is
 // unknown.

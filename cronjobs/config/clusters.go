@@ -183,8 +183,8 @@ func checkZone(r *reader, member string, v value) {
 	case !v.given():
 		r.wrong(v, "the zone name is missing", "write for example "+member+": a")
 	case v.text == "true" || v.text == "false":
-		r.wrong(v, "the zone name must be a string, not a boolean", `quote names such as "no", "on" and "off",
-			which are booleans in YAML 1.1`)
+		r.wrong(v, "the zone name must be a string, not a boolean",
+			`quote names such as "no", "on" and "off", which are booleans in YAML 1.1`)
 	}
 }
 

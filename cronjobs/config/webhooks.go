@@ -33,8 +33,8 @@ func checkTemplate(r *reader, v value) string {
 		return v.text
 	}
 	if err := payload.Check(v.text); err != nil {
-		r.wrong(v, v.describe(err), "write "+payload.Names+`, or a template that escapes each string with the json function,
-			as in '{"content": {{json .Text}}}'`)
+		r.wrong(v, v.describe(err), "write "+payload.Names+`, or a template that escapes each string with the json function, `+
+			`as in '{"content": {{json .Text}}}'`)
 	}
 	return v.text
 }

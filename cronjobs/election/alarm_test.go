@@ -325,8 +325,8 @@ func TestLogsWhoActsInstead(t *testing.T) {
 		w.finish()
 		_, text, _ := strings.Cut(log.String(), "level=")
 		if want := `WARN msg="an etcd alarm is blocking the election lock; leaving backups to another daemon" ` +
-			`cluster=production instance="the daemon on the same host as the voter with the lowest member " +
-				"id"`; strings.TrimSpace(text) != want {
+			`cluster=production instance="the daemon on the same host as the voter with the lowest member ` +
+			`id"`; strings.TrimSpace(text) != want {
 			t.Errorf("log:\n%s\nwant:\n%s", log.String(), want)
 		}
 	})

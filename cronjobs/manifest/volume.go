@@ -29,7 +29,7 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 		return map[string]any{directories[0].Name: source}, nil
 	}
 	return nil, fail.WithHint(fail.Usagef("%d stores are directories, but a volume holds only one store", len(directories)),
-		"keep one directory, or set storeVolumes in the Helm chart")
+		"use only one directory as a store, or set storeVolumes in the Helm chart")
 }
 
 // volumeSource returns the volume as the specification of a pod has it.

@@ -33,7 +33,7 @@ func TestInitOnSeveralHosts(t *testing.T) {
 	cp3.must("systemctl stop etcdha etcd")
 	cp1.prints(strings.ReplaceAll(blocks(t, "keys.md", "Replace the recovery key")[0], "cp2,cp3", "cp2"), 0, "warning: cp3")
 	cp1.must("etcdctl put /last 2")
-	cp1.prints("etcdha member remove cp3", 0, "If 192.0.2.3 leaves", "rm -rf /etc/etcdha")
+	cp1.prints("etcdha member remove cp3", 0, "If 192.0.2.3 is leaving", "rm -rf /etc/etcdha")
 
 	cp1.eventually(siteShell + "etcdha snapshot extract now --config /dev/null --store $(cat store) --identity etcdha-recovery-key.txt" +
 		" --prefix / | grep /last")

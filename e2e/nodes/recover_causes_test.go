@@ -58,7 +58,7 @@ rm /usr/bin/etcdha /usr/local/bin/etcdha; mount -o remount,bind,noexec /var`)
 	line := recoverLine + " --hosts=admin@" + to.name + ":2222"
 	from.prints(line, 1, "you must have a tty", "without requiretty")
 	to.must(`sed -i 1d /etc/sudoers.d/admin; printf '#!/bin/sh\necho Linux s390x\n' | install /dev/stdin /usr/local/bin/uname`)
-	from.prints(line, 1, "for Linux s390x", "install this version there")
+	from.prints(line, 1, "(Linux s390x)", "install this version there")
 	to.must("rm /usr/local/bin/uname")
 	if printed := from.prints(line, 0, "with 2 voters"); strings.Contains(printed, "no login") {
 		in.t.Error("the login has failed")

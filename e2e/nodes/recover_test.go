@@ -68,7 +68,7 @@ func (r *recovery) fromTheLog() {
 	r.logf("a damaged log is refused, and the moment before the damage is accepted")
 	damaged := strings.TrimSpace(r.cp1.must(segments + " | grep -vxFf proven | head -n 1"))
 	r.cp1.must(fmt.Sprintf("cp %s whole; tr -c '' '\\0' <whole >%[1]s", damaged))
-	r.cp1.prints(recoverLine+anyLoss, 10, ": --rev "+proven+"\n")
+	r.cp1.prints(recoverLine+anyLoss, 10, "add --rev "+proven+"\n")
 	r.cp1.recovers("--dry-run --rev "+proven, "--rev "+proven+" ")
 	r.cp1.must("cp whole " + damaged)
 

@@ -30,7 +30,7 @@ func rancher(name, root, unit, joinPort string) *Installer {
 		Log: "journalctl -u " + unit,
 		Members: "to change etcd members, add or remove " + name + " servers. To remove a server, run kubectl delete node NAME. " +
 			"To add a server, set server: and token: in " + config,
-		Configure: "with " + name + ", set flags as etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
+		Configure: "with " + name + ", set flags under etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
 		Renew: fmt.Sprintf("run on one server at a time: systemctl stop %s && %s certificate rotate && systemctl start %[1]s",
 			unit, word),
 		Recovery: rancherRecovery(name, root, unit, config, joinPort),
@@ -69,7 +69,7 @@ func k0s(root, _ string) *Installer {
 		Log: "journalctl -u k0scontroller",
 		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave " +
 			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
-		Configure: "with k0s, set flags as spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
+		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
 		Renew:     "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
 		Recovery:  k0sRecovery(root),
 	}
@@ -81,7 +81,7 @@ func talos(_, _ string) *Installer {
 
 		Log:       "talosctl logs etcd",
 		Members:   "to change etcd members, add or remove Talos control-plane nodes: talosctl etcd members, talosctl reset",
-		Configure: "with Talos, set flags as cluster.etcd.extraArgs and so on in the machine configuration",
+		Configure: "with Talos, set flags under cluster.etcd.extraArgs and so on in the machine configuration",
 		Renew:     "Talos renews the certificate: run talosctl reboot on one node at a time",
 	}
 }

@@ -118,7 +118,7 @@ func judge(address string, status int, body string) error {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fail.WithHint(fmt.Errorf("ask %s: %w (status %d)", address, errNotAllowed, status),
-			"if anonymous requests are disabled, the apiserver must accept its own --kubelet-client-certificate as a client certificate")
+			"if anonymous requests are disabled, etcdha logs in with the --kubelet-client-certificate, which the apiserver must trust")
 	case status == http.StatusOK && slices.Contains(lines(body), etcdPassed):
 		return nil
 	case status == http.StatusOK:

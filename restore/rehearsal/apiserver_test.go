@@ -113,7 +113,8 @@ func TestEncryptedValuesNeedTheirKeys(t *testing.T) {
 	s := newStage(t, 1)
 	s.serves(answers(0, 0))
 	checks, _, err := s.run(snap)
-	if !errors.Is(err, fail.ErrUsage) || len(checks) > 0 || !strings.Contains(err.Error(), "by aescbc:v1:first") || !strings.Contains(fail.Hint(err), "--encryption-provider-config") {
+	isRefused := errors.Is(err, fail.ErrUsage) && strings.Contains(err.Error(), "with aescbc:v1:first")
+	if !isRefused || len(checks) > 0 || !strings.Contains(fail.Hint(err), "--encryption-provider-config") {
 		t.Errorf("checks %+v, error %v, hint %q", checks, err, fail.Hint(err))
 	}
 	if n := len(s.started()); n != 0 {

@@ -131,7 +131,7 @@ func (l *log) readFile(name string, isLast bool) error {
 	case used > end, end == 0:
 		l.damage = append(l.damage, walDamage(file, end, isLast && !isCut && end > 0))
 	case isCut:
-		return fmt.Errorf("the file was cut off at byte %d, or the next file is missing", end)
+		return fmt.Errorf("the WAL file was cut off at byte %d, or the next WAL file is missing", end)
 	}
 	return nil
 }

@@ -279,7 +279,8 @@ func TestEncryptedAtRest(t *testing.T) {
 			t.Errorf("%s: %+v", provider, result)
 		}
 		_, result := s.extract("secrets/"+provider, "", kubernetes.ExtractOptions{})
-		if result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `encrypted with key "key1" of `+provider) || !strings.Contains(fail.Hint(result.Errors[0]), "--encryption-config") {
+		if result.Unread != 1 || !strings.Contains(result.Errors[0].Error(), `encrypted with key "key1" (provider `+provider) ||
+			!strings.Contains(fail.Hint(result.Errors[0]), "--encryption-config") {
 			t.Errorf("%s without its key: %+v", provider, result)
 		}
 		s.put(key, "k8s:enc:"+provider+":v1:key1:short")

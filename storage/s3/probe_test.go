@@ -51,7 +51,7 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 	found := probed(t, s)
 	for name, detail := range map[string]string{
 		"checksums": "a corrupted upload is refused",
-		"abort":     "leaves nothing behind",
+		"abort":     "an aborted upload leaves nothing behind",
 		"multipart": "a multipart upload never replaces an object, and a corrupted upload is refused",
 		"clock":     "within",
 	} {

@@ -56,7 +56,7 @@ var told = map[string]string{
 	"leader-unreachable":     "is the leader, but is unreachable from this host",
 	"learner-ready":          "has caught up, but is still a learner",
 	"lists-differ":           "has another member list",
-	"member-behind":          "m3 is behind by 4711 entries",
+	"member-behind":          "m3 is behind by 4711 raft log entries",
 	"member-cut-off":         "is responding, but cannot reach the leader",
 	"member-down":            "m2 does not answer: https://",
 	"member-error":           untold("the cluster in memory has no other error than a missing leader"),

@@ -62,7 +62,7 @@ command waits. It may be repeated at any time.`,
 				Destination: &o.setAside,
 				Usage:       "if the member's data is unusable, move it aside and fetch a new copy from the cluster",
 			},
-			waitFlag(&o.wait, membership.DefaultWait, "`TIME` to wait for a quorum, and for the member to start and to catch up"),
+			waitFlag(&o.wait, membership.DefaultWait, "maximum `TIME` to wait for quorum, or for the member to become ready"),
 		}, o.start.flags())...),
 		Action: cmdline.Action(joinMember, o),
 	}

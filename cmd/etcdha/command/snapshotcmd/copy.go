@@ -122,7 +122,7 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 func (o *copyOptions) encryption(c *cmdline.Call) (snapshot.CopyOptions, error) {
 	if !o.seal.Encrypts() {
 		if c.IsTyped("sign-key") {
-			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: an unchanged copy keeps its signature")
+			return snapshot.CopyOptions{}, fail.Usagef("--sign-key needs --encrypt-to: only a re-encrypted copy is signed again")
 		}
 		return snapshot.CopyOptions{}, nil
 	}
