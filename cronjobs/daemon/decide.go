@@ -92,9 +92,11 @@ func (d *decision) reviewInherited(a *alert) {
 
 // doubt asks other daemons to confirm an alert, and ends it if none does.
 func (d *decision) doubt(a *alert, text string) {
-	switch now := d.view.now; {
+	now := d.view.now
+	isUnobserved := d.view.Observed.Before(a.Since) && a.Since.Before(now) // the members were last observed before the problem began
+	switch {
 	case !d.isShared:
-	case d.view.Observed.Before(a.Since) && a.Since.Before(now): // this daemon has not observed the members since the problem began
+	case isUnobserved && a.Event.Subject != notify.Election:
 	case a.Doubted.IsZero():
 		mayBeGone := a.Confirmed.Before(d.changed) || a.Confirmed.Before(d.view.Since)
 		if mayBeGone || now.Sub(a.Confirmed) >= min(a.Confirmed.Sub(a.Since), maxDoubtPause) {
