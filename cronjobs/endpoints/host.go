@@ -33,7 +33,7 @@ func Fit(f *config.File, isOfService bool) {
 		listening:  etcdflags.Values(setup.Flags, "listen-client-urls"),
 		advertised: etcdflags.Values(setup.Flags, "advertise-client-urls"),
 	}
-	n.client, _ = host.FindEtcd(host.FindAPIServer(), setup, host.CertificatesDir())
+	n.client, _ = host.OwnConnection()
 	for i := range f.Clusters {
 		if c := &f.Clusters[i]; len(c.Endpoints) > 0 {
 			n.fit(c, isOfService && c.Name == f.HostCluster)

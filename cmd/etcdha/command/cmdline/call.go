@@ -95,6 +95,7 @@ type Line struct {
 
 func newLine(c *cli.Context) Line {
 	l := Line{Name: c.Command.HelpName, Args: c.Args().Slice(), Typed: make(map[string][]string), switches: make(map[string]bool)}
+	set := c.LocalFlagNames() // IsSet would search all flags for each flag
 	for _, flag := range c.Command.Flags {
 		name := flag.Names()[0]
 		l.Flags = append(l.Flags, name)
@@ -102,7 +103,7 @@ func newLine(c *cli.Context) Line {
 		for _, alias := range flag.Names() {
 			l.Typed[name] = append(l.Typed[name], Given(c, alias)...)
 		}
-		if c.IsSet(name) {
+		if slices.ContainsFunc(flag.Names(), func(alias string) bool { return slices.Contains(set, alias) }) {
 			l.set = append(l.set, name)
 		}
 	}
