@@ -227,6 +227,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	follower := e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	last := c.Put("/a", "1")
 	standbyHas(t, site, last)
+	wait.Until(t, "the follower has reported its standby", follower.Saying("the standby is ready")) // until then, a signal interrupts it
 	follower.AskToEnd()
 	follower.UntilEnded()
 	c.Stop()
