@@ -177,7 +177,8 @@ func TestAnApiserverThatDoesNotFollow(t *testing.T) {
 	began := c.Now()
 	_, err := op.Run(t.Context(), membership.Remove("m3"))
 	used, is := errors.AsType[*membership.StillUsed](err)
-	if !is || !slices.Equal(used.Hosts, []string{"192.0.2.22"}) || errors.Is(err, fail.ErrUnsafe) ||
+	namesHost := is && slices.Equal(used.Hosts, []string{"192.0.2.22"})
+	if !namesHost || errors.Is(err, fail.ErrUnsafe) ||
 		err.Error() != "remove m3: after 1m0s, m3 may still be used by kube-apiserver on 192.0.2.22" {
 		t.Errorf("error %v", err)
 	}

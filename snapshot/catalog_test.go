@@ -162,7 +162,7 @@ func TestProblemsAreListed(t *testing.T) {
 		{"of a newer etcdha", sumAdded(`{"format":2,"backup":"in another form"`), snapshot.ErrNewerFormat, "manifest: unknown format 2"},
 		{"without a format", sumAdded(`{"x":1`), snapshot.ErrNewerFormat, "manifest: unknown format 0"},
 		{"moved here from another id", change(func(m *snapshot.Manifest) { m.ID = "20260101T000000Z-r8-beef" }),
-			fail.ErrVerification, `manifest of "20260101T000000Z-r8-beef" is stored under id "20260102T000000Z-r8-beef"`},
+			fail.ErrVerification, `backup id "20260101T000000Z-r8-beef", but is stored under id "20260102T000000Z-r8-beef"`},
 		{"moved here from another life", change(func(m *snapshot.Manifest) { m.Cluster.Lineage = "c1-bbbbbbbb" }),
 			fail.ErrVerification, "manifest of prod/c1-bbbbbbbb lies under prod/" + life},
 		{"moved here from another cluster", change(func(m *snapshot.Manifest) { m.Cluster.Name = "test" }),

@@ -148,8 +148,8 @@ func TestVerifyNeedsSpaceForTheSpool(t *testing.T) {
 		return nil, errDown
 	}}
 	_, spool, err := k.catalog.VerifyBackup(t.Context(), k.backup, t.TempDir(), newClock().Now)
-	if err == nil || spool != nil || !strings.Contains(err.Error(), "no room in ") || !strings.Contains(fail.Hint(err),
-		"a spool directory with more free space") {
+	isRefused := err != nil && strings.Contains(err.Error(), "no room in ")
+	if !isRefused || spool != nil || !strings.Contains(fail.Hint(err), "a spool directory with more free space") {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))
 	}
 }

@@ -130,10 +130,10 @@ func TestAStoreAtANewPlace(t *testing.T) {
 func TestNothingIsKeptInDoubt(t *testing.T) {
 	h := newOldHost(t)
 	for want, change := range map[string][]string{
-		"<nil>":                 {"recoveryRecipient: RECOVERY,", ""},
-		"the same private keys": {"signKeyFile: sign", "signKeyFile: bank"},
-		"UNSET is not set":      {"HOOK", "UNSET"},
-		"no such file":          {"File: password", "File: missing"},
+		"<nil>":               {"recoveryRecipient: RECOVERY,", ""},
+		"share a private key": {"signKeyFile: sign", "signKeyFile: bank"},
+		"UNSET is not set":    {"HOOK", "UNSET"},
+		"no such file":        {"File: password", "File: missing"},
 	} {
 		m, err := h.seal(t, change...)
 		expect.Contains(t, fmt.Sprint(err), want)

@@ -69,9 +69,10 @@ func k0s(root, _ string) *Installer {
 		Log: "journalctl -u k0scontroller",
 		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave " +
 			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
-		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config + ", then: systemctl restart k0scontroller",
-		Renew:     "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
-		Recovery:  k0sRecovery(root),
+		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config +
+			", then: systemctl restart k0scontroller",
+		Renew:    "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
+		Recovery: k0sRecovery(root),
 	}
 }
 
