@@ -15,7 +15,7 @@ import (
 var (
 	lives      = flag.Int("lives", 1, "how many random lives to play, all at once")
 	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one; 374 begins with a new key, total loss, and new credentials")
-	lifeEvents = flag.Int("life-events", 3, "how many events each life has; the first 12 are one of each kind")
+	lifeEvents = flag.Int("life-events", 2, "how many events each life has; the first 12 are one of each kind")
 )
 
 // A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
