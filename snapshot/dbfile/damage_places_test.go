@@ -44,7 +44,7 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 			_, i := m.bucket("key")
 			m.root.key(i)[2] = 'z'
 			return m.root.id
-		}, `no bucket "key"`},
+		}, `its bbolt bucket "key" is missing`},
 		{"page number", func(m places) int { put64(m.leaf.b, 999); return m.leaf.id }, "header says that it is page 999"},
 		{"page type", func(m places) int { put16(m.leaf.b[8:], 3); return m.leaf.id }, "expected a branch or leaf page, found type 0x3"},
 		{"leaf as branch", func(m places) int { put16(m.leaf.b[8:], branchPage); return m.leaf.id }, "element 0 starts at byte"},
