@@ -223,7 +223,7 @@ func (c *Catalog) putSame(ctx context.Context, key string, data []byte) error {
 func (c *Catalog) holdsSame(ctx context.Context, key string, data []byte) error {
 	there, err := c.readSmall(ctx, key)
 	if err == nil && !bytes.Equal(there, data) {
-		err = fail.Verificationf("%s was read back with different content", key)
+		err = fail.Verificationf("object %s was read back with different content", key)
 	}
 	return err
 }

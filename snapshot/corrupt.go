@@ -35,7 +35,7 @@ func (c *Cluster) withoutCorrupt(ctx context.Context, members []*Member) ([]*Mem
 		wrong := !slices.Contains(right, m.ID)
 		if wrong {
 			c.log.Warn("member not used", "member", m.String(), "reason",
-				"a CORRUPT alarm is active, and its data may differ from the majority")
+				"a CORRUPT alarm is active, and this member's data may differ from the majority")
 		}
 		return wrong
 	}), nil

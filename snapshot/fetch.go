@@ -99,8 +99,8 @@ func needsIdentity(b *Backup, err error) error {
 		return err
 	}
 	return fail.WithHint(err, "give an identity (private key) for one of these recipients: %s\n"+
-		"to print the fingerprint of an age key: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64; for an ssh key: "+
-		"ssh-keygen -lf FILE",
+		"to print the fingerprint of an age key: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64\n"+
+		"to print the fingerprint of an ssh key: ssh-keygen -lf FILE",
 		strings.Join(b.Encryption.Recipients, ", "))
 }
 

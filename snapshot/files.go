@@ -188,8 +188,8 @@ func (o *SaveOptions) checkFilesOptions() error {
 	if o.Files == nil || len(o.Catalogs) > 0 && o.Seal.Recipients != nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with a cluster's keys "+
-		"can become its administrator"),
+	return fail.WithHint(fail.Usagef("host files can be saved only in an encrypted backup, because anyone with a cluster's "+
+		"private keys can become its administrator"),
 		"encrypt the backup in the store with --encrypt-to")
 }
 
@@ -198,7 +198,7 @@ func (c *Catalog) readFiles(ctx context.Context, b *Backup) ([]byte, error) {
 	sealed, err := c.readSmall(ctx, path.Join(b.prefix, b.Files.Name))
 	if errors.Is(err, storage.ErrNotExist) {
 		return nil, fail.WithHint(fail.Verificationf("backup %s: its host files are missing", b.ID),
-			"older versions of etcdha copied only the snapshot")
+			"older versions of etcdha copied only the snapshot of a backup, without its host files")
 	}
 	if err != nil {
 		return nil, err

@@ -89,7 +89,7 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 	if len(nearest) == 0 {
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
-	hint := "the nearest ones: " + strings.Join(nearest, ", ")
+	hint := "the nearest available revisions: " + strings.Join(nearest, ", ")
 	if before != nil && after == nil {
 		hint = stillLive + ". " + hint
 	}
@@ -97,8 +97,8 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 }
 
 // stillLive is for a moment after the newest backup.
-const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave it running. Run etcdha snapshot save with the same " +
-	"--store and --cluster, then repeat this command"
+const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave the cluster running. " +
+	"Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
 // ResolveTime finds the first backup that was taken after a time. If any backup has that moment in its history, this one
 // has. live is that of [Catalog.Resolve].

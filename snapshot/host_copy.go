@@ -122,7 +122,7 @@ func checkNotOlder(db *os.File, head []byte) error {
 	}
 	newest, err := dbfile.Transaction(db)
 	if err == nil && newest < held {
-		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member was at %d", newest, held)
+		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member was at transaction %d", newest, held)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", db.Name(), err)

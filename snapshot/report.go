@@ -136,7 +136,7 @@ func (c *Catalog) Conclude(ctx context.Context, b *Backup, r Report) error {
 		return errors.Join(failed, err)
 	}
 	if err != nil {
-		return fmt.Errorf("passed, but the report could not be saved: %w", err)
+		return fmt.Errorf("the checks passed, but the report could not be saved: %w", err)
 	}
 	return nil
 }

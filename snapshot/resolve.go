@@ -130,7 +130,7 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 // whyNone explains why ref means no backup although the store has some. It returns nil if there is nothing to explain.
 func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
-		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious: %s %s", ref, b.ID, b.Suspicious),
+		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious: backup %s %s", ref, b.ID, b.Suspicious),
 			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
@@ -138,7 +138,7 @@ func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {
-		return fail.WithHint(fail.Usagef("no backup %q: %w", ref, found.Passed[0].Reason), "to use that backup, specify its id")
+		return fail.WithHint(fail.Usagef("no backup matches %q: %w", ref, found.Passed[0].Reason), "to use that backup, specify its id")
 	}
 	return nil
 }

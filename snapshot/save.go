@@ -64,7 +64,7 @@ func (o *SaveOptions) fill() error {
 	}
 	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
-			return fail.Usagef("a backup needs a store, and a cluster name that is a valid directory name without slashes; got %q",
+			return fail.Usagef("a backup needs a store, and a cluster name that is a valid directory name without slashes; got the name %q",
 				c.Cluster)
 		}
 	}
@@ -222,8 +222,8 @@ func (s *save) verify(ctx context.Context) error {
 		return err
 	}
 	if had, has := s.Member.Status.Header.Revision, s.verified.Report.CurrentRevision(); has < had {
-		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but %s was already at %d: the snapshot came from "+
-			"another member", has, s.Member, had),
+		return fail.WithHint(fail.Verificationf("the snapshot ends at revision %d, but member %s was already at revision %d: "+
+			"the snapshot came from another member", has, s.Member, had),
 			"a proxy may send each request to a different member: use the client URLs of the members themselves")
 	}
 	s.compareLive(ctx)
@@ -248,7 +248,8 @@ func (s *save) compareLive(ctx context.Context) {
 		s.live = liveResult{NotAsked, "not wanted"}
 		return
 	case s.LiveHash == LiveAuto && estimate > maxAutoHashTime:
-		s.live = liveResult{NotAsked, fmt.Sprintf("would stop %s from applying writes for about %.1f s", s.Member, estimate.Seconds())}
+		s.live = liveResult{NotAsked,
+			fmt.Sprintf("the comparison would stop %s from applying writes for about %.1f s", s.Member, estimate.Seconds())}
 		s.Log.Info("live check skipped", "reason", s.live.detail)
 	default:
 		start := s.Now()

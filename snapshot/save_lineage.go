@@ -102,8 +102,7 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
 	case p.before != nil:
 		s.Log.Warn("starting a new lineage: the store has backups with this cluster name from before a restore, or from another cluster. "+
-			"Give each "+
-			"cluster its own name",
+			"If several clusters share the name, give each cluster its own name",
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
 	}
 	return p, err

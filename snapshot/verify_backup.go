@@ -69,7 +69,8 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	}
 	if err := errors.Join(damaged...); err != nil {
 		check.Verdict, check.Detail = Mismatch,
-			err.Error()+": find the cause, then remove the damaged report or hold by hand. The remaining checks cover the backup itself"
+			err.Error()+": find the cause, then manually remove the damaged metadata (a report or a hold). "+
+				"The remaining checks cover the backup itself"
 	}
 	return Checks{check}, nil
 }

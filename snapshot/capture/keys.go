@@ -35,8 +35,8 @@ func (c *capture) checkProtection(ctx context.Context) error {
 		return err
 	case err == nil && b.Encryption != nil && c.Seal.Recipients == nil:
 		return fail.WithHint(fail.Usagef("backup %s is encrypted, but the captured changes would be stored unencrypted", b.ID),
-			"set the same recipients as for the backups, with --encrypt-to or with encryption in the configuration. To stop "+
-				"encrypting, take an unencrypted backup first")
+			"set the same recipients as for the backups, with --encrypt-to or the encryption setting in the configuration. "+
+				"To stop encrypting, take an unencrypted backup first")
 	case newest.Signed && c.SignKey == nil && c.status.Err == nil:
 		c.Log.Warn("the backups are signed, but the captured changes are not, so a restore with --verify-key will refuse the changes",
 			"hint", "use the same signing key as for the backups")

@@ -138,7 +138,7 @@ func (l *Log) CheckDeletion(ctx context.Context) error {
 	case errors.Is(err, storage.ErrLocked):
 		return fail.WithHint(fail.Usagef("store %s locks its objects without keeping versions, so change log segments cannot be "+
 			"merged", l.Store),
-			"use lock-mode instead of a policy on the whole container, or capture to a second store")
+			"use the store's lock-mode setting instead of a lock policy on the whole container, or capture the changes to a second store")
 	case err != nil:
 		return fmt.Errorf("a capture needs permission to delete objects under %s: %w", l.prefix(), err)
 	}

@@ -86,7 +86,7 @@ func (i *inspection) prepare(ctx context.Context) error {
 	i.report.Revision = last
 	i.kv, err = i.file.newKVHash(ctx, &i.report.Content, last, i.report.CompactRevision)
 	if errors.Is(err, ErrNoBucket) {
-		err = corrupt(i.file.meta.root, "the db was in use, but its bbolt bucket %q is missing", BucketKey)
+		err = corrupt(i.file.meta.root, "the db has been used by etcd, but its bbolt bucket %q is missing", BucketKey)
 	}
 	if i.report.FinishedCompact != i.report.CompactRevision {
 		i.history = newKeySet()

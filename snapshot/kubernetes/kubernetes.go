@@ -59,7 +59,7 @@ func decode(value []byte) (*object, error) {
 		return nil, err
 	}
 	if o.GetKind() == "" || o.GetAPIVersion() == "" {
-		return nil, errors.New("not an object of Kubernetes")
+		return nil, errors.New("not a Kubernetes object")
 	}
 	if o.GetKind() == "CustomResourceDefinition" {
 		definition, err := decodeDefinition(value)

@@ -33,8 +33,8 @@ func kubeadmCommand() *cli.Command {
 		UsageText: `etcdha apiserver kubeadm --topology external --dry-run
 etcdha apiserver kubeadm --topology stacked`,
 		Description: `kubeadm upgrade and kubeadm join write the manifests of all nodes from this configuration.
-etcd.external gets the servers and certificates of the apiserver on this host. etcd.local
-gets the settings that the members share. No manifest changes, and nothing restarts.`,
+This command fills etcd.external with the servers and certificates of this host's apiserver,
+or etcd.local with the members' shared settings. It edits no manifest and restarts nothing.`,
 		Flags: append([]cli.Flag{
 			fileFlag(&o.file),
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},

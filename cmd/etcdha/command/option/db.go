@@ -122,7 +122,7 @@ type OpenDB struct {
 func (o *DB) Open(ctx context.Context, c *cmdline.Call, from string, state *State) (*OpenDB, error) {
 	if o.Now {
 		if from != "" {
-			return nil, fail.Usagef("--now takes a new snapshot: omit %s", from)
+			return nil, fail.Usagef("--now takes a new snapshot: omit the argument %s", from)
 		}
 		return o.Take(ctx, c)
 	}

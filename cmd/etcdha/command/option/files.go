@@ -73,8 +73,8 @@ func ReadTarget(name string, stdin io.Reader) (membership.Target, error) {
 // WithFilesFlag returns --with-files.
 func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
-		Usage: "`FILE` to include in an encrypted backup; may be repeated. Use kubeadm, k3s, rke2, " +
-			"k0s or kubespray to include that installer's CAs, keys and configuration"}
+		Usage: "`FILE` to include in an encrypted backup; may be repeated. Instead of a file, name an installer " +
+			"(kubeadm, k3s, rke2, k0s or kubespray) to include its CAs, private keys and configuration"}
 }
 
 // ReadKeptFiles reads the files of [Settings.KeptFiles]; nil if there are none. If that has skipped some, they are marked as incomplete.

@@ -37,7 +37,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 	}
 	if keys.Lineage != "" {
 		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the lineage, because snapshot save determines it "+
-			"automatically", o.Cluster), "give the name alone")
+			"automatically", o.Cluster), "pass only the cluster name")
 	}
 	for _, url := range wanted {
 		catalog := *keys

@@ -28,7 +28,7 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 		return
 	}
 	if o.Deletes || meansUnnamed(c.Args, unnamed, o.index(ctx, c, given, o.Cluster)) {
-		o.dropName(c, "using this store's backups under the cluster name "+DefaultName)
+		o.dropName(c, "using the backups that this store holds under the cluster name "+DefaultName)
 		return
 	}
 	c.Log.Warn("the store also has backups of this cluster under the name "+DefaultName, "hint", "to use those: --cluster "+DefaultName)

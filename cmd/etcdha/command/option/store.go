@@ -137,7 +137,7 @@ func (o *Store) KeepOne(c *cmdline.Call) (string, error) {
 		return "", fail.Usagef("--store is given %d times, but %s accepts only one store", len(all), c.Name)
 	}
 	if len(all) > 1 {
-		c.Log.Warn("using only the cluster's first store", "hint", "for the next one: --store "+text.Quote(all[1]))
+		c.Log.Warn("using only the cluster's first store", "hint", "to use the second store, pass --store "+text.Quote(all[1]))
 		o.URLs = *cli.NewStringSlice(all[0])
 	}
 	return all[0], nil
@@ -182,7 +182,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	var err error
 	if catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value()); err != nil {
 		if o.Settings.File != "" {
-			err = fail.WithHint(err, "give --verify-key FILE, or ignore %s with --config %s", o.Settings.File, os.DevNull)
+			err = fail.WithHint(err, "give --verify-key FILE, or ignore the settings in %s with --config %s", o.Settings.File, os.DevNull)
 		}
 		return nil, err
 	}

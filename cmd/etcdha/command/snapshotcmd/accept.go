@@ -59,7 +59,8 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	case 1:
 		fmt.Fprintf(c.Stdout, "%s is accepted: \"latest\" can now select this backup and later ones\n", accepted[0])
 	default:
-		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" selects them\n", accepted[0], english.Plural(n-1, "later backup", ""))
+		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" can now select them\n", accepted[0],
+			english.Plural(n-1, "later backup", ""))
 	}
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
 	return nil

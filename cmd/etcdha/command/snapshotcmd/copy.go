@@ -92,7 +92,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return fmt.Errorf("--to: %w", err)
 	}
 	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
-		return fail.WithHint(fail.Usagef("--to is the source store, and backups cannot be changed in place"),
+		return fail.WithHint(fail.Usagef("--to names the source store, but backups cannot be changed in place"),
 			"write the encrypted copies to another directory or prefix")
 	}
 	o.warn(ctx, c, backups, to, seal)
@@ -114,7 +114,8 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
 		c.Log.Warn("copying backups only: captured changes are not copied",
-			"hint", "to keep the changes in both stores, run a capture for each; to save the newest state: etcdha snapshot get now FILE")
+			"hint", "to keep the changes in both stores, run a capture for each store. "+
+				"To save the newest state to a file, run: etcdha snapshot get now FILE")
 	}
 }
 

@@ -50,7 +50,8 @@ func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("%s already exists: a single argument names the output file, not the source", c.Args[0]),
-				"to read from this file: etcdha snapshot get %s NEW-FILE, with the same flags; to replace it, remove it first",
+				"to read from this file, run with the same flags: etcdha snapshot get %s NEW-FILE\n"+
+					"to replace the file, remove it first",
 				text.Quote(c.Args[0]))
 		}
 		return getMoment(ctx, c, o, "", c.Args[0])

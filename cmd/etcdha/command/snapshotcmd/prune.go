@@ -37,10 +37,10 @@ func pruneCommand() *cli.Command {
 etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --apply`,
 		Description: `The command always keeps the newest backup, the newest re-verified backup, and the newest
 rehearsed one. It also keeps backups that are held, locked by the store, or dated in the
-future. Backups of other lineages of the cluster are removed only by --keep-lineages; select
-a lineage with --cluster NAME/LINEAGE. Files of interrupted saves and copies are removed
-after a day. Without --keep-moments, only the changes captured after the two newest
-remaining backups are kept.`,
+future. Backups of other lineages of the cluster are removed only by --keep-lineages. To
+prune a specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and
+copies are removed after a day. Without --keep-moments, only the changes captured after the
+two newest remaining backups are kept.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},

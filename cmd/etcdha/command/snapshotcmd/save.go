@@ -194,7 +194,8 @@ func (o *saveOptions) chooseTarget(c *cmdline.Call, s *snapshot.SaveOptions) err
 		return err
 	}
 	if protects && len(c.Args) > 0 {
-		c.Log.Info("the file is neither encrypted nor signed: the keys in the environment apply only to stores", "file", c.Args[0])
+		c.Log.Info("the file is neither encrypted nor signed: the encryption and signing keys in the environment apply only to stores",
+			"file", c.Args[0])
 	}
 	return o.seal.Compress(s)
 }
