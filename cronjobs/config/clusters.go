@@ -181,7 +181,7 @@ func snapshotFrom(r *reader, v value) (string, bool) {
 func checkZone(r *reader, member string, v value) {
 	switch {
 	case !v.given():
-		r.wrong(v, "the zone name is missing", "write for example "+member+": a")
+		r.wrong(v, "the zone name is missing", "add the member's zone, as in "+member+": zone-a")
 	case v.text == "true" || v.text == "false":
 		r.wrong(v, "the zone name must be a string, not a boolean",
 			`quote names such as "no", "on" and "off", which are booleans in YAML 1.1`)

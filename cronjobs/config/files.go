@@ -46,7 +46,7 @@ func (r *reader) checkFiles(all []Cluster) {
 		case first != "":
 			r.fail(c.Line, fmt.Sprintf("backups of clusters %s and %s would both include the %s files from the daemon's host",
 				first, c.Name, c.WithFiles[word]),
-				"set the files key only for the cluster that runs on the daemon's host")
+				`set "files" only for the cluster that runs on the daemon's host`)
 		default:
 			first = c.Name
 		}

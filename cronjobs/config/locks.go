@@ -33,7 +33,7 @@ func (r *reader) checkLocks(c *Cluster) {
 		r.wrong(at, "none of the cluster's stores uses object locks", "add lock-mode and lock-for to the URL of a store")
 	case prune < 0:
 		r.wrong(at, "object locks cannot be extended, because the prune job has no schedule",
-			`write prune: {schedule: "30 5 * * *"} below jobs`)
+			`in the jobs section, add prune: {schedule: "30 5 * * *"}`)
 	case slices.ContainsFunc(locked, func(s Store) bool { return s.LockFor() < 2*c.Jobs[prune].Schedule.Interval() }):
 		r.wrong(at, "lock-for must be long enough to span two runs of the prune job", "raise lock-for, or prune more often")
 	}

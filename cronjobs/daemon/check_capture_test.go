@@ -10,7 +10,7 @@ import (
 )
 
 func TestCheckOfCapture(t *testing.T) {
-	const works = "match the active daemon captures every change to s3; --once and CronJobs do not capture\n"
+	const works = "match the active daemon saves every etcd change in s3; --once and CronJobs do not capture changes\n"
 	for want, change := range map[string]func(*config.Cluster){
 		works: func(*config.Cluster) {},
 		"":    func(c *config.Cluster) { c.Capture, c.Keep.Moments = nil, 0 },

@@ -31,7 +31,7 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 	case len(c.Encryption.IdentityFiles) > 0:
 		t.warn("encryption", "identityFiles is set, but not recipients: backups are not encrypted")
 	case remote:
-		t.warn("encryption", "backups contain every Secret of the cluster and leave this host unencrypted; set recipients to encrypt them")
+		t.warn("encryption", "backups contain every Secret of the cluster and are uploaded unencrypted; set recipients to encrypt them")
 	}
 	for _, j := range c.Jobs {
 		if err := schedule.Doubt(j.Spec); err != nil {
@@ -54,13 +54,13 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 func (t *Checked) capture(c config.Cluster) {
 	if len(c.Capture) == 0 {
 		if c.Keep.Moments > 0 {
-			t.warn("capture", "keep.moments is set, but capture is off: all backups in that period are kept, but the changes between "+
-				"them are not recorded")
+			t.warn("capture", "keep.moments is set, but capture is off: the changes between backups are not recorded, "+
+				"although all backups in the keep.moments period are kept")
 		}
 		return
 	}
-	t.add("capture", "the active daemon captures every change to "+strings.Join(c.Capture,
-		", ")+"; --once and CronJobs do not capture", nil)
+	t.add("capture", "the active daemon saves every etcd change in "+strings.Join(c.Capture, ", ")+
+		"; --once and CronJobs do not capture changes", nil)
 	switch {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "the prune job has no schedule: captured changes are never removed")

@@ -58,8 +58,8 @@ func checkNewestOpens(ctx context.Context, v *vault) error {
 		return nil
 	}
 	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
-		return fail.WithHint(fmt.Errorf("those after backup %s: %w", newest.ID, seal.ErrNoIdentity),
-			"add the matching private key to identityFiles, or stop the capture that encrypts to a different key")
+		return fail.WithHint(fmt.Errorf("cannot decrypt the change log after backup %s: %w", newest.ID, seal.ErrNoIdentity),
+			"add the matching private key to identityFiles, or stop the process that is capturing changes with a different key")
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 		return c.save(ctx, w.Now(), false)
 	})
 	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
-		return "", fail.WithHint(errors.New("the backup lacks an encryption-at-rest key that later changes need, and a new backup "+
+		return "", fail.WithHint(errors.New("the backup lacks an encryption-at-rest key that later changes need, and taking a new backup "+
 			"failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}

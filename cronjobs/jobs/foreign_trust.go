@@ -49,8 +49,8 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	}
 	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
-			"make a copy of snapshot %s before the other backup tool deletes it\nif the data was deleted on purpose, run this with "+
-				"the daemon's --config: "+
+			"make a copy of snapshot %s before the other backup tool deletes it\nif the data was deleted on purpose, run this command, "+
+				"adding the daemon's --config flag: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
 	kept, failed := split(ask(ctx, w, storeWait, func(ctx context.Context, s *shelf) (struct{}, error) {

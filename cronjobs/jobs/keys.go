@@ -115,7 +115,8 @@ func (w *Worker) checkKeys() error {
 	if !slices.ContainsFunc(w.verifyKeys, func(key ed25519.PublicKey) bool { return key.Equal(own) }) {
 		return fail.WithHint(fail.Usagef("verifyKeyFiles does not include the public key for signKeyFile: the daemon would reject its own "+
 			"backups"),
-			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem; earlier keys may remain in verifyKeyFiles")
+			"to create the public key: openssl pkey -in SIGN.pem -pubout -out VERIFY.pem\n"+
+				"add that file to verifyKeyFiles; you can keep the earlier keys in the list")
 	}
 	return nil
 }

@@ -174,7 +174,8 @@ func (w *Worker) defrag(ctx context.Context, run cronjobs.Run) (string, error) {
 		},
 	})
 	if err == nil && len(done) == 0 {
-		return strings.Join(append([]string{"no member would free at least 1 MiB and 10% of its db"}, warned...), "; "), nil
+		return strings.Join(append([]string{"nothing to defragment: no member would free at least 1 MiB and 10% of its db"},
+			warned...), "; "), nil
 	}
 	return strings.Join(done, ", "), err
 }

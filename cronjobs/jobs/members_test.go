@@ -129,7 +129,8 @@ func TestDefrag(t *testing.T) {
 	if !regexp.MustCompile(`^m\d from \d+ MiB to \d+ KiB, m\d from \d+ MiB to \d+ KiB$`).MatchString(summary) {
 		t.Errorf("summary %q", summary)
 	}
-	if summary = w.mustDo(jobname.Defrag, w.slot()); summary != "no member would free at least 1 MiB and 10% of its db" {
+	const nothingToFree = "nothing to defragment: no member would free at least 1 MiB and 10% of its db"
+	if summary = w.mustDo(jobname.Defrag, w.slot()); summary != nothingToFree {
 		t.Errorf("with nothing to free: %q", summary)
 	}
 }

@@ -126,7 +126,7 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 			done = append(done, v.name+": "+summary)
 		}
 		if err != nil && late && ctx.Err() == nil {
-			err = fmt.Errorf("this store used up its share of the time until the job's deadline: %w", err)
+			err = fmt.Errorf("timed out on this store (the job's time is divided among the stores): %w", err)
 		}
 		if err != nil {
 			failed = append(failed, v.failed(err))

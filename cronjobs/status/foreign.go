@@ -22,7 +22,7 @@ func (j *judgement) foreignStore() {
 		j.addCaused(Danger, lines(s.Hint, "once the other backup tool has taken a snapshot, run: etcdha daemon --once verify-foreign"),
 			s.Err, "the other backup tool has no recent snapshot")
 	default:
-		hint := cmp.Or(s.Hint, "check whether that tool's store is reachable from this host")
+		hint := cmp.Or(s.Hint, "check whether the other backup tool's store is reachable from this host")
 		j.addCaused(Warning, hint, s.Err, "cannot find a verified snapshot from the other backup tool")
 	}
 }

@@ -18,7 +18,7 @@ func (j *judgement) protection() {
 			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be detected", s.Name)
 		}
 		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {
-			j.add(Warning, "give it a new SAS", "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))
+			j.add(Warning, "give the store a new SAS token", "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))
 		}
 	}
 }

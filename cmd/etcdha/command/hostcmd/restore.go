@@ -35,7 +35,7 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 		return err
 	}
 	i := r.by
-	if c.Would("set aside %s, and let %s restore %s", i.Recovery.Data, i.Name, file) {
+	if c.Would("move %s aside, and use %s to restore the snapshot %s", i.Recovery.Data, i.Name, file) {
 		return nil
 	}
 	if err := r.run(ctx, option.AsideSuffix(), console.Verbatim(c.Stderr)); err != nil {

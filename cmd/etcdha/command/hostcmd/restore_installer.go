@@ -147,7 +147,8 @@ func (r *installerRestore) putBack(old string, failure error) error {
 	if os.Rename(old, data) == nil {
 		return fail.WithHint(failure, "%s; the old data was moved back to %s", repeat, data)
 	}
-	return fail.WithHint(failure, "%s; do not start %s until then, because it could bootstrap an empty cluster", repeat, r.by.Name)
+	return fail.WithHint(failure, "%s; do not start %s before the restore succeeds, because it could bootstrap an empty cluster",
+		repeat, r.by.Name)
 }
 
 // command returns the installer with the variables of its unit.

@@ -107,7 +107,7 @@ func (s *setup) writeNew(set *settings, content string, node, recovery key) erro
 	if err := s.write(files, content); err != nil {
 		return fail.WithHint(err, "run this command as root, or pass --config FILE")
 	}
-	s.ok("keys", "%s stays here, for rehearsals; %s must be moved off this host", node.name, recovery.name)
+	s.ok("keys", "the node key %s stays here for rehearsals; the recovery key %s must be moved off this host", node.name, recovery.name)
 	s.ok("configuration", "%s", s.config)
 	return nil
 }

@@ -81,6 +81,6 @@ func newKey(name string) (key, error) {
 	if err != nil {
 		return key{}, err
 	}
-	content := fmt.Sprintf("# Opens backups of etcd: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
+	content := fmt.Sprintf("# Decrypts etcd backups: etcdha ... --identity FILE\n# public key: %s\n%s\n", identity.Recipient(), identity)
 	return key{file{name, content}, identity.Recipient().String()}, nil
 }

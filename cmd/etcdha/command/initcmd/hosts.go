@@ -43,7 +43,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	}
 	for _, store := range f.Stores {
 		if store.IsDirectory() {
-			s.doubt("store", "unless %s is on shared storage, each node will see only the backups and change log that it wrote", store.URL)
+			s.doubt("store", "unless %s is on shared storage, each node will see only its own backups and change log", store.URL)
 		}
 	}
 	var failed, hints []string

@@ -190,8 +190,8 @@ func checkAddresses(ctx context.Context, name string) error {
 	}
 	for _, c := range f.Clusters {
 		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
-			return fail.WithHint(fail.Usagef("the setting local is %s, which is not an address of that host", c.Local),
-				"all nodes share one configuration: set local to a loopback URL, or remove the setting so that each daemon finds its "+
+			return fail.WithHint(fail.Usagef(`the "local" setting is %s, which is not an address of that host`, c.Local),
+				`all nodes share one configuration: set "local" to a loopback URL, or remove the setting so that each daemon finds its `+
 					"own member")
 		}
 	}
@@ -225,7 +225,7 @@ func (s *setup) tryChanges(ctx context.Context, changes []change) error {
 		}
 		names = append(names, filepath.Base(c.name))
 	}
-	s.ok("configuration", "written: %s", cmp.Or(strings.Join(names, ", "), "nothing (already up to date)"))
+	s.ok("configuration", "files written: %s", cmp.Or(strings.Join(names, ", "), "none (already up to date)"))
 	_, err := s.proveHost(ctx)
 	return err
 }

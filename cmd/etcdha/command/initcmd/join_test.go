@@ -114,7 +114,7 @@ func TestTheProofRefusesAnotherVersion(t *testing.T) {
 	onlyProgram(t, "etcdha", "echo etcdha v1")
 	s := &setup{initOptions: &initOptions{program: "etcdha"}, Call: &cmdline.Call{Version: "v2"}}
 	_, err := s.runAsService(t.Context(), nil)
-	expect.Contains(t, err, "reports etcdha v1, but this binary is version v2")
+	expect.Contains(t, err, `whose version is "etcdha v1", but this binary is version v2`)
 }
 
 func TestAnAddressOfAnotherHostIsRefused(t *testing.T) {

@@ -91,7 +91,8 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s is not a recipient of backup %s: make sure that this key is yours", recipient, k.backups[i].ID)
+			s.doubt("recipient", "%s is not a recipient of backup %s, but will be able to decrypt new backups: make sure that this key is yours",
+				recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)
 		}

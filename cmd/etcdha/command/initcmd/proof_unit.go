@@ -131,7 +131,7 @@ func (s *setup) checkVersion(ctx context.Context, program string) error {
 		return fmt.Errorf("%s version: %w", program, err)
 	}
 	if version := strings.TrimSpace(string(printed)); version != "etcdha "+s.Version {
-		return fail.WithHint(fail.Usagef("the service would run %s, which reports %s, but this binary is version %s", program,
+		return fail.WithHint(fail.Usagef("the service would run %s, whose version is %q, but this binary is version %s", program,
 			version, s.Version),
 			"install the same version on all nodes, and run init with the installed binary")
 	}

@@ -66,7 +66,8 @@ func (s *setup) checkStore(ctx context.Context, set *settings) (err error) {
 	}})
 	stop()
 	if err := cmp.Or(err, missing); err != nil {
-		return fail.WithHint(err, "etcdha storage check shows each test, and etcdha init --print policy shows the required S3 permissions")
+		return fail.WithHint(err, "to see the result of each test: etcdha storage check\n"+
+			"to see the required S3 permissions: etcdha init --print policy")
 	}
 	s.ok("store", "%s", store)
 	s.warnOfStore(set)
@@ -138,7 +139,7 @@ func (set *settings) addCredentials(c storage.Credentials) {
 
 func (s *setup) warnOfStore(set *settings) {
 	if !set.Remote {
-		s.Log.Warn("prefer a bucket: backups in a directory are lost with its disk, and all nodes must share the directory")
+		s.Log.Warn("the store is a directory: all nodes must share it, and the backups are lost if its disk fails; prefer a bucket")
 	}
 	if set.Secrets["sessionTokenFile"] != "" {
 		s.Log.Warn("backups will stop when these credentials expire: use long-lived credentials for the service")
