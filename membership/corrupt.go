@@ -217,4 +217,4 @@ func (o *Observation) which(holds func(*Member) bool) []*Member {
 }
 
 const byBackup = "compare the members with an older backup: etcdha snapshot verify latest --live=all --store=URL; " +
-	"remove the members that differ (with --force-unsafe REASON) before you add new members"
+	"then remove the members that differ from the backup (with --force-unsafe REASON) before you add new members"

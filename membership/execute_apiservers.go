@@ -95,7 +95,7 @@ func (r *run) withdrawn(ctx context.Context, plan []Planned) (bool, error) {
 	}
 	d.failures++
 	if d.failures >= lockAttempts || ctx.Err() != nil || errors.Is(err, fail.ErrUnsafe) {
-		return false, fmt.Errorf("withdraw %s from the kube-apiservers: %w", removal.Name, err)
+		return false, fmt.Errorf("cannot tell the kube-apiservers to stop using %s: %w", removal.Name, err)
 	}
 	r.Reporter.Waiting(removal, err.Error())
 	return false, r.Sleep(ctx, pause)
@@ -188,7 +188,7 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
 	defer cancel()
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
-		return fmt.Errorf("let kube-apiservers use %s again: %w", strings.Join(names, ", "), err)
+		return fmt.Errorf("cannot let kube-apiservers use %s again: %w", strings.Join(names, ", "), err)
 	}
 	return nil
 }

@@ -115,7 +115,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 		op.ForceUnsafe = force
 		_, err := op.Run(t.Context(), membership.Remove("m3"))
 		want := hostOfM1 + " and https://192.0.2.2:2379 belong to two clusters with the same id: " +
-			"https://192.0.2.2:2379 has a different member list, m2 is in it; m3 is in it"
+			"https://192.0.2.2:2379 has a different member list, m2 is in that list; m3 is in that list"
 		if err == nil || err.Error() != want || !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || len(c.Changes())+len(client.other.Changes()) > 0 {
 			t.Errorf("error %v\nwant  %s", err, want)
 		}

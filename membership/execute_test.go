@@ -155,7 +155,7 @@ func TestUnsafeStepIsRefusedFirst(t *testing.T) {
 		},
 		{
 			"m1\nm2\nm3 stopped\nm4 stopped", membership.Remove("m3"),
-			"remove m3: no leader answers, so the state of the 4 voters is unknown (quorum is 3)",
+			"remove m3: no leader is responding, so the state of the 4 voters is unknown (quorum is 3)",
 			"see which members you can recover from: etcdha member status",
 		},
 		{

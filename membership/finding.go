@@ -123,7 +123,7 @@ func (o *Observation) oneMore(count quorum.Count) string {
 
 // hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.
 const hadOthers = "if the cluster had more members before, this etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
-	"and find the other members with etcdha audit\nif not:\n"
+	"and find the other members with etcdha audit\nif the cluster never had more members:\n"
 
 // quorumLost lists the members that can still be read, the newest raft log first.
 func quorumLost(o *Observation) []Finding {
@@ -199,16 +199,16 @@ func difference(l, other *List) string {
 		i := slices.IndexFunc(other.Members, func(o Listed) bool { return o.ID == m.ID })
 		switch {
 		case i < 0:
-			words = append(words, m.Label()+" is in it")
+			words = append(words, m.Label()+" is in that list")
 		case other.Members[i].Learner != m.Learner:
-			words = append(words, fmt.Sprintf("%s is a %s in it", m.Label(), m.role()))
+			words = append(words, fmt.Sprintf("%s is a %s in that list", m.Label(), m.role()))
 		case !slices.Equal(other.Members[i].PeerURLs, m.PeerURLs):
-			words = append(words, fmt.Sprintf("%s has the peer URLs %s in it", m.Label(), strings.Join(m.PeerURLs, ",")))
+			words = append(words, fmt.Sprintf("%s has the peer URLs %s in that list", m.Label(), strings.Join(m.PeerURLs, ",")))
 		}
 	}
 	for _, m := range other.Members {
 		if !slices.ContainsFunc(l.Members, func(o Listed) bool { return o.ID == m.ID }) {
-			words = append(words, m.Label()+" is not in it")
+			words = append(words, m.Label()+" is not in that list")
 		}
 	}
 	return strings.Join(words, "; ")

@@ -57,7 +57,7 @@ func (o *Observation) otherCluster(f Foreign) Finding {
 		Text: fmt.Sprintf("%s belongs to another cluster, %x, with revision %d in raft term %d. This cluster is %x", f.Endpoint,
 			f.ClusterID, f.Revision, f.RaftTerm, o.ClusterID),
 		Remedy: "pass the endpoints of only one cluster. If an etcd with old flags and an empty disk bootstrapped the other cluster, " +
-			"stop that etcd. To count its keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
+			"stop that etcd. To count the other cluster's keys: etcdctl get / --prefix --count-only -w fields --endpoints=" + f.Endpoint}
 	if newest == nil {
 		return found
 	}

@@ -54,7 +54,8 @@ func TestFindings(t *testing.T) {
 			"warning quorum-at-limit: etcd has only one voter. If it fails, the cluster stops -> if the cluster had more members " +
 				"before, this " +
 				"etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
-				"and find the other members with etcdha audit\nif not:\netcdha member add NAME --peer-urls=URL --wait 10m",
+				"and find the other members with etcdha audit\nif the cluster never had more members:\n" +
+				"etcdha member add NAME --peer-urls=URL --wait 10m",
 		}},
 		{"four voters", "m1 leader\nm2\nm3\nm4", []string{
 			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> etcdha member add NAME --peer-urls=URL " +

@@ -32,7 +32,7 @@ func (o *Observation) named(who string) (*Member, error) {
 			return m, nil
 		}
 	}
-	return nil, fail.WithHint(fail.Usagef("no member %q", who), "there are %s", o.labels())
+	return nil, fail.WithHint(fail.Usagef("no member %q", who), "the members are %s", o.labels())
 }
 
 // absent returns a note if no member has this name or id.
@@ -207,5 +207,5 @@ func (o *Observation) checkFree(peerURLs []string, m *Member) error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("peer URL %s belongs to member %s", strings.Join(other.PeerURLs, ","), other.Label()),
-		"replace that member, or give the new one another host or port")
+		"replace that member, or give the new member another host or port")
 }

@@ -143,7 +143,7 @@ func (r replacement) next(o *Observation) (Step, bool, error) {
 func (r replacement) check(o *Observation) error {
 	if m := o.find(func(m *Member) bool { return m.Name == r.name }); m != nil {
 		return fail.WithHint(fail.Usagef("member %s already exists at %s", m.Name, strings.Join(m.PeerURLs, ",")),
-			"give the new member another name, or stop the old one first")
+			"give the new member another name, or stop the old member first")
 	}
 	return o.checkJoin(r.peerURLs)
 }

@@ -77,11 +77,11 @@ func TestReplace(t *testing.T) {
 		},
 		{
 			name: "a live one by one of its name", cluster: threeVoters, goal: membership.Replace("m3", "m3", []string{url(4)}),
-			wantErr: "member m3 already exists at https://192.0.2.3:2380 | give the new member another name, or stop the old one first",
+			wantErr: "member m3 already exists at https://192.0.2.3:2380 | give the new member another name, or stop the old member first",
 		},
 		{
 			name: "by a name that somebody has", cluster: threeVoters, goal: membership.Replace("m3", "m2", []string{url(4)}),
-			wantErr: "member m2 already exists at https://192.0.2.2:2380 | give the new member another name, or stop the old one first",
+			wantErr: "member m2 already exists at https://192.0.2.2:2380 | give the new member another name, or stop the old member first",
 		},
 		{
 			name: "a typing error", cluster: threeVoters, goal: membership.Replace("m33", "m4", nil),
@@ -136,7 +136,7 @@ func TestReplaceIsContinued(t *testing.T) {
 		{
 			name: "the new URLs are another member's", cluster: "m1 leader\nm2\nm3\nm5 peer=" + url(4),
 			goal:    membership.Replace("m3", "m4", []string{url(4)}),
-			wantErr: "peer URL https://192.0.2.4:2380 belongs to member m5 | replace that member, or give the new one another host or port",
+			wantErr: "peer URL https://192.0.2.4:2380 belongs to member m5 | replace that member, or give the new member another host or port",
 		},
 	})
 }

@@ -85,11 +85,11 @@ func TestAdd(t *testing.T) {
 		{name: "it is there, and more was not asked for", cluster: threeVoters + "\nm4 learner never-started", goal: m4},
 		{
 			name: "its URL is taken", cluster: threeVoters, goal: membership.Add("m4", []string{url(2)}, false),
-			wantErr: "peer URL https://192.0.2.2:2380 belongs to member m2 | replace that member, or give the new one another host or port",
+			wantErr: "peer URL https://192.0.2.2:2380 belongs to member m2 | replace that member, or give the new member another host or port",
 		},
 		{
 			name: "one of its URLs is taken", cluster: threeVoters, goal: membership.Add("m4", []string{url(4), url(2)}, false),
-			wantErr: "peer URL https://192.0.2.2:2380 belongs to member m2 | replace that member, or give the new one another host or port",
+			wantErr: "peer URL https://192.0.2.2:2380 belongs to member m2 | replace that member, or give the new member another host or port",
 		},
 		{
 			name: "its name is taken", cluster: threeVoters, goal: membership.Add("m2", []string{url(4)}, false),
@@ -127,13 +127,15 @@ func TestOneMember(t *testing.T) {
 		{name: "promote", cluster: learner, goal: membership.Promote("m4"), want: "promote m4"},
 		{name: "promote what votes", cluster: learner, goal: membership.Promote("m3")},
 		{name: "promote by id", cluster: "m1 leader\nm4 learner id=deadbeef00000004", goal: membership.Promote("deadbeef00000004"), want: "promote m4"},
-		{name: "promote nobody", cluster: learner, goal: membership.Promote("m5"), wantErr: `no member "m5" | there are m1, m2, m3, m4`},
+		{name: "promote nobody", cluster: learner, goal: membership.Promote("m5"), wantErr: `no member "m5" | the members are m1, m2, m3, m4`},
 
 		{name: "remove", cluster: threeVoters, goal: membership.Remove("m2"), want: "remove m2"},
 		{name: "remove the dead", cluster: "m1 leader\nm2 stopped\nm3", goal: membership.Remove("m2"), want: "remove m2"},
 		{name: "remove the leader", cluster: threeVoters, goal: membership.Remove("m1"), want: "move-leader m2, remove m1"},
-		{name: "remove a typing error", cluster: threeVoters, goal: membership.Remove("m22"), wantErr: `no member "m22" | there are m1, m2, m3`},
-		{name: "remove a short word that is hex", cluster: threeVoters, goal: membership.Remove("db"), wantErr: `no member "db" | there are m1, m2, m3`},
+		{name: "remove a typing error", cluster: threeVoters, goal: membership.Remove("m22"),
+			wantErr: `no member "m22" | the members are m1, m2, m3`},
+		{name: "remove a short word that is hex", cluster: threeVoters, goal: membership.Remove("db"),
+			wantErr: `no member "db" | the members are m1, m2, m3`},
 		{
 			name: "remove one of two of a name", goal: membership.Remove("m2"),
 			cluster: "m1 leader\nm2 id=aaaaaaaa00000001\nm2 id=aaaaaaaa00000002 peer=https://192.0.2.9:2380 client=https://192.0.2.9:2379",
@@ -144,7 +146,7 @@ func TestOneMember(t *testing.T) {
 		{name: "update what is so", cluster: threeVoters, goal: membership.Update("m2", []string{url(2)})},
 		{
 			name: "update to what another has", cluster: threeVoters, goal: membership.Update("m2", []string{url(3)}),
-			wantErr: "peer URL https://192.0.2.3:2380 belongs to member m3 | replace that member, or give the new one another host or port",
+			wantErr: "peer URL https://192.0.2.3:2380 belongs to member m3 | replace that member, or give the new member another host or port",
 		},
 
 		{name: "move the leader", cluster: threeVoters, goal: membership.MoveLeader("m3"), want: "move-leader m3"},

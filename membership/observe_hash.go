@@ -46,7 +46,7 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 				first = err
 			}
 			found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: m.Label(),
-				Text: fmt.Sprintf("%s gave no hash: %v", m.Label(), err)})
+				Text: fmt.Sprintf("%s did not return a hash: %v", m.Label(), err)})
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),

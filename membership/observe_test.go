@@ -112,7 +112,7 @@ func TestOutdatedList(t *testing.T) {
 	if got, want := seen(o), "m1 leader able, m2 able, m4 (the member is cut off from the leader)"; got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
-	if got := texts(membership.Findings(o), "lists-differ"); !slices.Equal(got, []string{"m4 has another member list: m3 is in it"}) {
+	if got := texts(membership.Findings(o), "lists-differ"); !slices.Equal(got, []string{"m4 has another member list: m3 is in that list"}) {
 		t.Errorf("findings: %q", got)
 	}
 }
@@ -132,7 +132,7 @@ func TestListWithoutQuorum(t *testing.T) {
 		if lost := texts(found, "quorum-lost"); len(lost) != 1 || !strings.Contains(lost[0], "newest first: m2 (term 4, index 100001), m4 (term 4, index 100000)") {
 			t.Errorf("findings: %q", lost)
 		}
-		if lists := texts(found, "lists-differ"); !slices.Equal(lists, []string{"m4 has another member list: m3 is in it"}) {
+		if lists := texts(found, "lists-differ"); !slices.Equal(lists, []string{"m4 has another member list: m3 is in that list"}) {
 			t.Errorf("findings: %q", lists)
 		}
 		if len(o.Lists) != 2 {

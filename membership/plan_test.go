@@ -67,11 +67,11 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"quorum is lost", "m1\nm2 stopped\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
 			add m4 0: 0/3 0/3 0/3
-			  add a learner: no leader answers, so the state of the 3 voters is unknown (quorum is 2); ` +
+			  add a learner: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
 			heal m4 0: 0/3 0/3 0/3
 			promote m4 0: 0/3 0/4 0/4
-			  promote m4: no leader answers, so the state of the 3 voters is unknown (quorum is 2); ` +
+			  promote m4: no leader is responding, so the state of the 3 voters is unknown (quorum is 2); ` +
 				`see which members you can recover from: etcdha member status
 			  4 voters can lose 1, the same fault tolerance as 3 voters`,
 		},

@@ -69,7 +69,8 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 	case server.Scheme != "https":
 		return nil, errors.New("its server does not use https")
 	case config.Insecure:
-		return nil, fail.WithHint(errors.New("it has insecure-skip-tls-verify, which accepts any server"), "name the CA: certificate-authority")
+		return nil, fail.WithHint(errors.New("it has insecure-skip-tls-verify, which accepts any server"),
+			"set certificate-authority in the kubeconfig instead")
 	}
 	config.Timeout = kubeTimeout
 	client, err := rest.HTTPClientFor(config)

@@ -43,7 +43,7 @@ func TestKubeconfigThatIsRefused(t *testing.T) {
 	k := startKubernetes(t, external)
 	ca := "certificate-authority: ca.crt"
 	for name, c := range map[string]struct{ cluster, user, want, hint string }{
-		"no verification": {"insecure-skip-tls-verify: true", "token: s3cret", "insecure-skip-tls-verify", "name the CA"},
+		"no verification": {"insecure-skip-tls-verify: true", "token: s3cret", "insecure-skip-tls-verify", "set certificate-authority"},
 		"a program":       {ca, "exec: {command: aws, apiVersion: client.authentication.k8s.io/v1}", "credential plugin", "admin.conf"},
 		"a plugin":        {ca, "auth-provider: {name: oidc}", "credential plugin", "admin.conf"},
 		"no key":          {ca, "client-certificate: ca.crt", "client-key", ""},

@@ -237,7 +237,7 @@ func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 }
 
 // registryRole is the hint for a user who lacks permissions in etcd.
-const registryRole = `the etcd user must be allowed to write etcdha/ and to read the apiserver addresses: ` +
+const registryRole = `the etcd user must be allowed to write keys under etcdha/ and to read the apiserver addresses: ` +
 	`etcdctl role grant-permission ROLE readwrite etcdha/ --prefix. ` +
 	`Also grant read on /registry/services/endpoints/default/kubernetes and /registry/masterleases/ --prefix`
 

@@ -105,7 +105,7 @@ func (c *rewrite) attempt(ctx context.Context, servers []string) (err error) {
 	if err := c.unchanged(); err != nil {
 		return err
 	}
-	c.Reporter.Doing("check the etcd servers with the apiserver's certificate")
+	c.Reporter.Doing("check the etcd servers, using the apiserver's certificate")
 	answers, err := c.askServers(ctx)
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		i := slices.IndexFunc(m.Members, func(m Member) bool { return m.ID == added.MemberID })
 		switch {
 		case i >= 0 && m.Members[i].Withdrawn:
-			return fail.WithHint(fail.Unsafef("%s is withdrawn", m.Members[i].Label()), "that member is about to be removed: omit %s",
+			return fail.WithHint(fail.Unsafef("%s is marked for removal", m.Members[i].Label()), "that member is about to be removed: omit %s",
 				added.server)
 		case i >= 0 && m.Members[i].Learner:
 			return fail.Unsafef("%s is a learner", m.Members[i].Label())
@@ -205,7 +205,7 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case own != nil: // there is nothing to lose
-		c.Reporter.Done("none found, but this apiserver is not ready either")
+		c.Reporter.Done("no other ready apiserver was found, but this apiserver is not ready either")
 		return nil
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, fmt.Errorf("no other apiserver is ready: %w", errors.Join(errs...))),

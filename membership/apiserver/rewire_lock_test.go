@@ -24,7 +24,7 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 		"the lock is that of another etcd": {func(n *node, _ *Site) { n.LockedIn = 0xc7 },
 			"the lock was taken in cluster c7, but the servers belong to cluster c1", fail.ErrUnsafe},
 		"an addition was withdrawn": {func(n *node, _ *Site) { n.Withdrawn = five[4:] },
-			"10.0.0.5 is withdrawn", fail.ErrUnsafe},
+			"10.0.0.5 is marked for removal", fail.ErrUnsafe},
 		"another list is right by now": {func(_ *node, s *Site) {
 			s.Recheck = func(m *Membership) error {
 				if len(m.Members) != len(five) {
@@ -74,7 +74,7 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 func TestTry(t *testing.T) {
 	for want, trouble := range map[string]func(n *node){
 		"":                                 func(*node) {},
-		"10.0.0.5 is withdrawn":            func(n *node) { n.Withdrawn = five[4:] },
+		"10.0.0.5 is marked for removal":   func(n *node) { n.Withdrawn = five[4:] },
 		"no other apiserver is ready":      func(n *node) { n.DownOther = true },
 		"rejected this client":             func(n *node) { n.BadCert = five[3:] },
 		"the lock was taken in cluster c7": func(n *node) { n.LockedIn = 0xc7 },

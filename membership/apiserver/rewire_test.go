@@ -29,7 +29,8 @@ func TestRewire(t *testing.T) {
 	wantStages(t, n.stages,
 		"check the etcd servers", "= they belong to cluster c1", "wait for the lock", "= locked", "look for another",
 		"= 192.0.2.11:6443 is ready",
-		"keep a copy", "= "+n.copies(), "write "+n.path(), "= written", "wait for kube-apiserver with "+strings.Join(five, ","), "= ready after ")
+		"keep a copy", "= "+n.copies(), "write "+n.path(), "= written",
+		"wait for kube-apiserver to run with "+strings.Join(five, ","), "= ready after ")
 	wantStages(t, n.waits, "process 4712 is still running with a different --etcd-servers list", "127.0.0.1:6443 is not ready: etcd failed")
 
 	// The copy is the old file, readable only by its owner.

@@ -33,7 +33,7 @@ func (c *rewrite) goal() goal { return goal{servers: c.record.To, old: c.record.
 
 // await waits until a process has reached the goal.
 func (c *rewrite) await(ctx context.Context, g goal, timeout time.Duration) error {
-	c.Reporter.Doing("wait for kube-apiserver with " + strings.Join(g.servers, ","))
+	c.Reporter.Doing("wait for kube-apiserver to run with " + strings.Join(g.servers, ","))
 	began := c.Now()
 	for {
 		p, why := c.settled(ctx, g)

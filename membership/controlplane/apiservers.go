@@ -167,7 +167,8 @@ func (a *Apiservers) CheckExcused(ctx context.Context) error {
 	}
 	for _, host := range a.Excused {
 		if !slices.ContainsFunc(endpoints, func(e apiserver.Endpoint) bool { return e.Called(host) }) {
-			return fail.WithHint(fail.Usagef("--unconfirmed %s: no kube-apiserver has this name or address", text.Quote(host)), "there are %s", strings.Join(known, ", "))
+			return fail.WithHint(fail.Usagef("--unconfirmed %s: no kube-apiserver has this name or address", text.Quote(host)),
+				"the known kube-apiservers are %s", strings.Join(known, ", "))
 		}
 	}
 	return nil

@@ -165,7 +165,7 @@ func TestExcusedHosts(t *testing.T) {
 	r := &registry{}
 	_ = r.Report(t.Context(), on("cp-1", true, 3))
 	mistyped, _ := newApiservers(r, "cp-11")
-	if err := mistyped.CheckExcused(t.Context()); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "there are cp-1" {
+	if err := mistyped.CheckExcused(t.Context()); !errors.Is(err, fail.ErrUsage) || fail.Hint(err) != "the known kube-apiservers are cp-1" {
 		t.Errorf("%v, hint %q", err, fail.Hint(err))
 	}
 	a, _ := newApiservers(r, "cp-1")
@@ -205,8 +205,8 @@ func TestFindWithdrawn(t *testing.T) {
 	_ = r.Withdraw(t.Context(), apiserver.Withdrawal{ID: 3, Who: "alice", Since: began}, apiserver.Withdrawal{ID: 9, Who: "bob"})
 	o := &membership.Observation{HasQuorum: true, Members: []membership.Member{{Listed: m3}}}
 	found := controlplane.FindWithdrawn(t.Context(), r, o)
-	if len(found) != 1 || found[0].Text != "m3 was marked for removal by alice at 2026-03-01T12:00:00Z, "+
-		"which tells kube-apiservers to stop using it" {
+	if len(found) != 1 || found[0].Text != "m3 was marked for removal by alice at 2026-03-01T12:00:00Z. "+
+		"The mark tells kube-apiservers to stop using the member" {
 		t.Errorf("%+v", found)
 	}
 	if o.HasQuorum = false; len(controlplane.FindWithdrawn(t.Context(), r, o)) > 0 {

@@ -164,7 +164,7 @@ func (r *Rewiring) Report(ctx context.Context, site *apiserver.Site, f *etcdserv
 		return nil
 	}
 	if slices.ContainsFunc(observed.Members, func(m apiserver.Member) bool { return m.Withdrawn }) {
-		return fmt.Errorf("%w, which could not be written: %w", ErrAwaited, err)
+		return fmt.Errorf("%w, but the report could not be saved: %w", ErrAwaited, err)
 	}
 	return err
 }

@@ -140,10 +140,10 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 		}
 		found = append(found, membership.Finding{
 			Severity: membership.Notice, Code: "withdrawn", Member: m.Label(),
-			Text: fmt.Sprintf("%s was marked for removal by %s at %s, which tells kube-apiservers to stop using it", m.Label(), mark.Who,
-				mark.Since.UTC().Format(time.RFC3339)),
+			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
+				m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
 			Remedy: "if that removal has stopped, resume it: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, " +
-				"interrupt the removal while it waits",
+				"interrupt that command while it waits for the kube-apiservers",
 		})
 	}
 	return found

@@ -65,7 +65,8 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 	for _, p := range programs {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
 		if errors.Is(err, errLimit) {
-			return fail.WithHint(fail.As(fail.ErrUnsafe, err), "stop that %s, or start the container runtime if it is stopped, and repeat the command", p.Name)
+			return fail.WithHint(fail.As(fail.ErrUnsafe, err),
+				"stop that %s, or start the container runtime if the runtime is stopped. Then repeat the command", p.Name)
 		}
 		if err != nil {
 			return err

@@ -95,7 +95,7 @@ func withData(s Seen) Decision {
 			Why: "this host has etcd data that may be newer than the data on member " + o.Listed()[0].Label() + ": " +
 				"was that member's cluster bootstrapped on an empty disk?"}
 	case !own:
-		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this one is %x", s.Owner.Cluster, o.ClusterID)}
+		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this cluster is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to member %x, which was removed", s.Owner.Member)}
 	case hasBootstrapped(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
@@ -129,11 +129,11 @@ func withoutData(o *membership.Observation, peerURLs []string) Decision {
 	m := at(o, peerURLs)
 	switch {
 	case m == nil:
-		return Decision{Action: Join, Why: "it is not a member yet"}
+		return Decision{Action: Join, Why: "this host's etcd is not a member yet"}
 	case m.Status != nil:
 		return mistaken(m)
 	case m.Learner && !m.Started():
-		return Decision{Action: Join, Why: "it was added, but has never started"}
+		return Decision{Action: Join, Why: "this host's member was added, but has never started"}
 	}
 	return Decision{Action: Remove, Member: m.ID, Why: m.Label() + " has lost its data"}
 }

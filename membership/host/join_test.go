@@ -40,8 +40,8 @@ func TestDecide(t *testing.T) {
 
 		{"m1 leader\nm2\nm3 stopped", empty, host.Remove, "m3 has lost its data"},
 		{"m1 leader\nm2\nm3 learner stopped", empty, host.Remove, "m3 has lost its data"},
-		{"m1 leader\nm2\nm3 learner never-started", empty, host.Join, "it was added, but has never started"},
-		{"m1 leader\nm2", empty, host.Join, "it is not a member yet"},
+		{"m1 leader\nm2\nm3 learner never-started", empty, host.Join, "this host's member was added, but has never started"},
+		{"m1 leader\nm2", empty, host.Join, "this host's etcd is not a member yet"},
 		{"m1 leader\nm2\nm3", empty, host.Mistaken, "m3 is running"},
 		{"m1\nm2 stopped\nm3 stopped", empty, host.Wait, "no quorum: 3 voters, 1 answers"},
 		{"", empty, host.Wait, "no other member is responding"},

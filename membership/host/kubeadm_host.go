@@ -61,7 +61,7 @@ func ThisNode(ctx context.Context, peerURLs []string, old []netip.AddrPort) (Kub
 	}
 	i := slices.IndexFunc(own, func(address string) bool { return IsAt(ctx, peerURLs[0], []string{address}) })
 	if i < 0 {
-		return n, fail.WithHint(fail.Usagef("peer URL %s does not point to this host", peerURLs[0]), "its addresses are %s",
+		return n, fail.WithHint(fail.Usagef("peer URL %s does not point to this host", peerURLs[0]), "this host's addresses are %s",
 			strings.Join(own, ", "))
 	}
 	n.Address, err = netip.ParseAddr(own[i])

@@ -97,7 +97,7 @@ func (s *Service) join(cluster string) error {
 		return err
 	}
 	if isGuarded(s.Setup) {
-		if err := WriteFile(s.guardNote(), "etcdha member join guards the etcd of this host again when it has its data.\n"); err != nil {
+		if err := WriteFile(s.guardNote(), "etcdha member join will reapply etcdha member guard once etcd has its data.\n"); err != nil {
 			return err
 		}
 	}

@@ -68,7 +68,7 @@ func (r *Refusal) why() string {
 	case NoQuorum:
 		c := r.State.Count()
 		if r.State.Leader == 0 && c.Able+c.Corrupt == 0 { // the others may see one, and have quorum
-			return fmt.Sprintf("no leader answers, so the state of the %s is unknown (quorum is %d)", plural(c.Voters, "voter"),
+			return fmt.Sprintf("no leader is responding, so the state of the %s is unknown (quorum is %d)", plural(c.Voters, "voter"),
 				c.Quorum())
 		}
 		return fmt.Sprintf("quorum is lost: %d of %s %s, quorum is %d", c.Able+c.Corrupt, plural(c.Voters, "voter"), takePart(c), c.Quorum())

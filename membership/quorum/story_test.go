@@ -84,7 +84,7 @@ func TestRefusals(t *testing.T) {
 		{"m1, m2 down, m3 down", remove(3), quorum.NoQuorum,
 			"remove m3: quorum is lost: 1 of 3 voters takes part, quorum is 2", "heal m2"},
 		{"m1 down, m2 down, m3 down", remove(3), quorum.NoQuorum,
-			"remove m3: no leader answers, so the state of the 3 voters is unknown (quorum is 2)", "heal m1, heal m2"},
+			"remove m3: no leader is responding, so the state of the 3 voters is unknown (quorum is 2)", "heal m1, heal m2"},
 		{"m1, m2, m3", remove(3), quorum.NoLeader,
 			"remove m3: no leader answers", "nothing"},
 

@@ -126,7 +126,7 @@ func inVariable(src *source, a systemdunit.Assignment) (*File, error) {
 func checkList(src *source, line int, value string) error {
 	if strings.Contains(value, "$") && !strings.Contains(value, "@") {
 		return src.refuse(line, fmt.Sprintf("the server list contains %q, which systemd does not expand", value),
-			"write ${NAME} or the server URLs in ExecStart=")
+			"in ExecStart=, write the variable as ${NAME}, or list the server URLs")
 	}
 	if len(Split(value)) == 0 {
 		return src.refuse(line, "the list is empty", "edit the file by hand")

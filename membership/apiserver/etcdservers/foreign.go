@@ -171,7 +171,7 @@ var owners = []owner{
 	}, {
 		content: topKey(`services`),
 		also:    regexp.MustCompile(`(?m)^ +kube-api:`),
-		reason:  "is a cluster.yml of RKE",
+		reason:  "is an RKE cluster.yml",
 		instead: "edit nodes or services.etcd.external_urls in this file, then run `rke up`",
 	}, {
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
@@ -181,7 +181,7 @@ var owners = []owner{
 	}, {
 		content: topKey(`services`),
 		also:    regexp.MustCompile(`(?m)^ +image:`),
-		reason:  "is a file of Docker Compose",
+		reason:  "is a Docker Compose file",
 		instead: "edit the file by hand and run `docker compose up -d`, one host at a time",
 	}, {
 		content: regexp.MustCompile(`(?m)^#cloud-config\b|^variant: *["']?(fcos|flatcar|openshift)\b|^\s*\{?\s*"ignition" *: *\{`),

@@ -154,7 +154,7 @@ func (c *configuration) readEndpoints() error {
 			return c.refuse("httpEndpoints", "etcd.external.httpEndpoints "+err.Error(), instead)
 		}
 		if !slices.Equal(http, c.servers) {
-			return c.refuse("httpEndpoints", "etcd.external.httpEndpoints has other URLs than "+ExternalEndpoints,
+			return c.refuse("httpEndpoints", "etcd.external.httpEndpoints has different URLs from "+ExternalEndpoints,
 				"change both lists by hand")
 		}
 		c.copies = 2

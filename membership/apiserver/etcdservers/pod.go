@@ -84,7 +84,7 @@ func findContainer(src *source, all []corev1.Container) (*container, error) {
 	case unread != nil:
 		return nil, unread
 	case len(with) > 1:
-		return nil, src.refuse(line, "several containers have "+FlagName, "give each its own Pod")
+		return nil, src.refuse(line, "several containers have "+FlagName, "put each container into its own Pod")
 	case len(with) == 1 && with[0].isAPIServer():
 		return with[0], nil
 	case len(with) == 1:
@@ -115,7 +115,8 @@ func (c *container) read(src *source) error {
 	script, rest, ok := shellScript(words)
 	switch {
 	case ok && slices.ContainsFunc(rest, mentionsFlag):
-		return src.refuse(src.lineWith(flagMention), FlagName+" is an argument of a shell script", "write the command out")
+		return src.refuse(src.lineWith(flagMention), FlagName+" is an argument of a shell script",
+			"write the full kube-apiserver command in the manifest")
 	case ok:
 		var err error
 		if words, err = readCommandLine(script, c.env); err != nil {
@@ -125,7 +126,7 @@ func (c *container) read(src *source) error {
 		if i := slices.IndexFunc(words, braces.MatchString); i >= 0 {
 			return src.refuse(src.lineWith(braces),
 				"is a template, or needs a shell: kubelet does not expand "+braces.FindString(words[i]),
-				"render it, or write $(NAME)")
+				"render the template, or write the variable as $(NAME)")
 		}
 	}
 	c.words = words

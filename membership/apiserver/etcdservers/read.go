@@ -47,7 +47,7 @@ func Read(fsys fs.FS, name string) (*File, error) {
 		return f, nil
 	}
 	if systemdunit.IsDropIn(name) {
-		return nil, src.refuse(0, "does not contain the server list for "+cmp.Or(f.Unit, "its unit"), "give "+f.Path)
+		return nil, src.refuse(0, "does not contain the server list for "+cmp.Or(f.Unit, "its unit"), "pass "+f.Path+" instead")
 	}
 	if err := foreign(&f.source); err != nil {
 		return nil, err

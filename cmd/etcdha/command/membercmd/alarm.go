@@ -45,7 +45,7 @@ func AlarmCommand() *cli.Command {
 				Usage:     "disarm NOSPACE alarms after you have freed space",
 				UsageText: "etcdha alarm disarm",
 				Description: `A CORRUPT alarm is disarmed only if all voters hold the same data. Otherwise, replace the
-member that etcdha alarm list names. A NOSPACE alarm comes back with the next write unless
+member reported by etcdha alarm list. A NOSPACE alarm comes back with the next write unless
 you free space first.`,
 				Flags: slices.Concat([]cli.Flag{
 					cmdline.DryRunFlag(),

@@ -25,8 +25,8 @@ func defragCommand() *cli.Command {
 		Name:      "defrag",
 		Usage:     "defragment every voter, one at a time, the leader last",
 		UsageText: "etcdha member defrag",
-		Description: `A member serves no requests while its db is rewritten, which takes about as long as writing
-it to the disk. A member is defragmented only if all other members are healthy. The leader
+		Description: `A member serves no requests while its db is rewritten. This takes about as long as writing
+the db to disk. A member is defragmented only if all other members are healthy. The leader
 transfers leadership before it is defragmented. etcd does not defragment learners.`,
 		Flags:  append(append([]cli.Flag{o.ZoneFlag()}, o.Etcd.Flags()...), cmdline.DryRunFlag()),
 		Action: cmdline.Action(defrag, o),

@@ -155,14 +155,14 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
 		if j.step.dryRun {
-			console.Printf(j.Stderr, "it would start etcd unless it is already running: %s\n", d.Why)
+			console.Printf(j.Stderr, "this command would start etcd unless it is already running: %s\n", d.Why)
 			return false, nil
 		}
 		return j.startWithData(ctx, seen, d)
 	case host.Refuse:
 		return true, j.putAside(ctx, seen.Owner, d.Why)
 	case host.Mistaken:
-		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "give its --data-dir")
+		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:
 		console.Printf(j.Stderr, "%s\n", d.Why)
 		j.removed = true
@@ -236,7 +236,8 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
 		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
-			"create %s based on another host's copy; this command creates the file itself if the other members have quorum", j.start.out)}
+			"create %s based on another host's copy. If the other members have quorum, this command creates the file for you",
+			j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))
 	report := newStepReporter(&memberChange{Call: j.Call, stepOptions: &j.step, start: j.start, dataDir: j.service.DataDir, walDir: j.service.WALDir})

@@ -43,7 +43,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 			"to move the data aside and fetch a new copy from the cluster: %s", j.withSetAside())
 	}
 	if j.step.dryRun {
-		console.Printf(j.Stderr, "it would set aside the data in %s, which %s\n", dir, why)
+		console.Printf(j.Stderr, "this command would set aside the data in %s, which %s\n", dir, why)
 		return nil
 	}
 	if err := j.service.Stop(ctx); err != nil {

@@ -44,7 +44,7 @@ func (o *stepOptions) flags(own ...cli.Flag) []cli.Flag {
 func forceFlag(reason *string, usage string) *cli.StringFlag {
 	return &cli.StringFlag{Name: "force-unsafe", Destination: reason, Usage: usage, Action: func(_ *cli.Context, reason string) error {
 		if cmdline.IsBlank(reason) {
-			return fail.WithHint(fail.Usagef("--force-unsafe: its reason is empty"),
+			return fail.WithHint(fail.Usagef("--force-unsafe: the reason is empty"),
 				"run the command without --force-unsafe, and follow the hint that it prints")
 		}
 		return nil
