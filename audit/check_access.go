@@ -125,8 +125,8 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 			continue
 		}
 		if o.mayBalance() && at == o.servers[0].place() {
-			r.needs("proof that %s is a load balancer: it is the only address behind the Service default/kubernetes, and it matches no "+
-				"node", at)
+			r.needs("proof that %s is a load balancer: it is the only address behind the Service default/kubernetes, "+
+				"and no node has this address", at)
 			continue
 		}
 		add := r.fail

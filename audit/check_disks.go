@@ -59,7 +59,7 @@ func judgeDisks(o *observation, r *Result) {
 		case d.sync >= slowWrite:
 			r.warn(remedy, "member %s has a slow disk: each write takes %s", d.member, d.sync.Round(time.Millisecond))
 		case d.sync == 0 && d.answer >= slowWrite && fastest < slowWrite:
-			r.warn(remedy, "%s takes %s for each write (another member takes %s): its disk or its network is slow", d.member,
+			r.warn(remedy, "member %s has a slow disk or network: each write takes %s, compared with %s on another member", d.member,
 				d.answer.Round(time.Millisecond), fastest.Round(time.Millisecond))
 		}
 	}

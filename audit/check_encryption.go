@@ -16,7 +16,7 @@ func judgeEncryption(o *observation, r *Result) {
 			r.warn(remedy, "%s on %s leaves new Secrets unencrypted: it has no rule for Secrets, or its first provider is identity",
 				value, c.node)
 		case !known:
-			r.needs("%s on %s: run etcdha there, as root", value, c.node)
+			r.needs("the encryption configuration %s on %s: run etcdha there, as root", value, c.node)
 		}
 	}
 }

@@ -206,11 +206,11 @@ func judgePorts(o *observation, r *Result) {
 		}
 		switch {
 		case p.plain:
-			r.fail("give https:// URLs, certificates, "+flags+" to "+p.member, "%s answers without TLS at %s", p.member, p.url)
+			r.fail("configure "+p.member+" with https:// URLs, certificates, "+flags, "%s answers without TLS at %s", p.member, p.url)
 		case p.open:
-			r.fail("give "+flags+" to "+p.member, "%s accepts clients without a certificate at %s", p.member, p.url)
+			r.fail("configure "+p.member+" with "+flags, "%s accepts clients without a certificate at %s", p.member, p.url)
 		case p.cert == nil:
-			r.needs("an answer of %s at %s", p.member, p.url)
+			r.needs("a response from %s at %s", p.member, p.url)
 		case !p.refused:
 			r.needs("proof that %s refuses clients without a certificate at %s: that port does not serve HTTP (is "+
 				"--listen-client-http-urls set?)", p.member, p.url)

@@ -71,9 +71,9 @@ func judgeKeptFiles(o *observation, r *Result) {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
 			"in the daemon's configuration, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
 			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
-			"only %s is known to have the cluster's keys: %s, and the private key of each CA", hosts[0], list)
+			"only %s is known to have the private key of each CA and these files: %s", hosts[0], list)
 		return
 	}
-	r.needs("a backup outside of this host with the private key of each CA and these files: %s (%s). If you have copies elsewhere, "+
-		"pass --skip %s=WHERE", list, save, r.ID)
+	r.needs("a backup outside of this host with the private key of each CA and these files: %s (to take one: %s). "+
+		"If you have copies elsewhere, pass --skip %s=WHERE", list, save, r.ID)
 }

@@ -80,7 +80,7 @@ func judgeUpgradeRelease(o *observation, r *Result) {
 	for _, u := range upgrades {
 		if who := old[u.to]; len(who) > 0 {
 			r.warn(fmt.Sprintf("upgrade every member to etcd %s or later before upgrading to %s: %s", u.release, u.to, u.guide()),
-				"%s: the upgrade to etcd %s needs %s or later", strings.Join(who, ", "), u.to, u.release)
+				"%s: too old to upgrade to etcd %s, which requires %s or later", strings.Join(who, ", "), u.to, u.release)
 		}
 	}
 }

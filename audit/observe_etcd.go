@@ -22,7 +22,7 @@ func (o *observation) observeEtcd(ctx context.Context, options Options) error {
 		return errors.New("etcd's client URLs: pass --endpoints")
 	}
 	if err := o.observeMembers(ctx, options); err != nil {
-		return fmt.Errorf("an answer of etcd: --endpoints (%w)", err)
+		return fmt.Errorf("a response from etcd: check --endpoints (%w)", err)
 	}
 	for _, m := range o.etcd.Members {
 		for _, u := range m.ClientURLs {

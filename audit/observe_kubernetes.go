@@ -58,7 +58,7 @@ func openKube(file string) (*kube, error) {
 		}
 	}
 	if err := textfile.CheckSize(rules.GetLoadingPrecedence()...); err != nil {
-		return nil, fmt.Errorf("the Kubernetes API, by a kubeconfig (%w)", err)
+		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, nil).ClientConfig()
 	if clientcmd.IsEmptyConfig(err) {
@@ -68,7 +68,7 @@ func openKube(file string) (*kube, error) {
 		if data, readErr := textfile.Read(file); readErr == nil && textfile.PastedSpace(string(data)) != "" {
 			err = fmt.Errorf("%w; it has %s", err, textfile.PastedSpace(string(data)))
 		}
-		return nil, fmt.Errorf("the Kubernetes API, by a kubeconfig (%w)", err)
+		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
 	config.Timeout = answerTimeout
 	client, err := rest.HTTPClientFor(config)

@@ -48,7 +48,7 @@ func (u *users) refusal(file string, info fs.FileInfo) string {
 	switch {
 	case u == nil:
 	case u.reading != nil && (isShared(u.reading) || u.ownerOf(u.reading) != u.ownerOf(info)):
-		return "named in " + u.reading.Name() + ", which another user can write"
+		return "referenced by " + u.reading.Name() + ", which another user can write"
 	case !u.hasOnlyLinksOf(u.ownerOf(info), file):
 		return "behind a symlink that another user owns"
 	}

@@ -54,6 +54,6 @@ func IsWord(word string) bool {
 
 // Refusal returns the error for a command that would change what the installer manages.
 func (i *Installer) Refusal() error {
-	return fail.WithHint(fail.Unsafef("%s manages etcd on this host (detected from %s), so etcdha does not change it", i.Name, i.Mark),
+	return fail.WithHint(fail.Unsafef("%s manages etcd on this host (detected from %s), so etcdha does not change etcd here", i.Name, i.Mark),
 		"%s\nfor a restore: %s", i.Members, i.Page)
 }

@@ -59,7 +59,7 @@ func k0sRecovery(root string) *Recovery {
 
 		Start: []string{"systemctl start --no-block k0scontroller"}, Stop: []string{"systemctl stop k0scontroller"},
 		StartRestored: start,
-		RestoreNote:   "If k0s has a configuration file, set this host's addresses and the old externalAddress there.",
+		RestoreNote:   "If k0s has a configuration file, use this host's addresses in that file, and the same externalAddress as before.",
 		Rejoin:        []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start}, // with a CA, earlier versions do not join
 		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
 			"of this host's unit.** The first controller lacks that flag: add it, and run `systemctl daemon-reload`. " +

@@ -75,7 +75,7 @@ func (h Host) ServiceOf(file string) (*Service, error) {
 	switch {
 	case dropin || linked && ok:
 	case ok && !s.where.same(main, file):
-		return nil, &Error{Path: file, Reason: "is overridden by " + main, Hint: "give " + main}
+		return nil, &Error{Path: file, Reason: "is overridden by " + main, Hint: "specify " + main + " instead"}
 	default:
 		main = file
 	}
@@ -89,7 +89,7 @@ func (s *Service) load(main, named string) error {
 		return err
 	}
 	if IsDropIn(named) && !slices.Contains(names, named) {
-		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "give " + s.Name}
+		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "specify " + s.Name + " instead"}
 	}
 	if main == "" {
 		return s.addAll(names)

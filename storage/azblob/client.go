@@ -53,7 +53,7 @@ func (s *store) newClient(l login) (*container.Client, error) {
 	case byKey:
 		if l.account == "" {
 			return nil, fail.WithHint(fail.Usagef("an account key is set, but the storage account name is missing"),
-				"set account in the URL, or AZURE_STORAGE_ACCOUNT")
+				"add account=NAME to the store URL, or set AZURE_STORAGE_ACCOUNT")
 		}
 		key, err := container.NewSharedKeyCredential(l.account, strings.Trim(l.credentials[byKey], `"' `))
 		if err != nil {
@@ -131,7 +131,7 @@ func check(response *http.Response) error {
 		return protocol.CheckObject(response)
 	}
 	if response.StatusCode == http.StatusNotModified { // the SDK would take it for an empty blob
-		return protocol.Foreign("it has status 304 Not Modified, which the request did not allow")
+		return protocol.Foreign("it has status 304 Not Modified, which is not a valid response to this request")
 	}
 	if err := protocol.CheckDocument(response); err != nil && (!bucket.IsForeign(err) || !slices.Contains(passing, response.StatusCode)) {
 		return err

@@ -136,7 +136,8 @@ func (e *tokenError) Error() string {
 }
 
 const (
-	wrongIdentity    = "check auth, tenant-id, client-id and the credentials; docs/storage.md lists the variables for each method"
+	wrongIdentity = "check the credentials, and the auth, tenant-id and client-id settings; " +
+		"docs/storage.md lists the variables for each method"
 	wrongCredentials = "check the account, and its key or SAS; a SAS may have expired, or this host's clock may be wrong"
 	archived         = "the blob is in the archive tier, perhaps because of a lifecycle rule: rehydrate it first, which takes hours"
 )
@@ -148,7 +149,7 @@ var hints = map[string]string{
 	"InvalidAuthenticationInfo": wrongCredentials + "; a token must come from the account's tenant",
 	"AuthorizationFailure":      "the account's network rules may be blocking this host. If they are not, " + wrongCredentials,
 	"AuthorizationPermissionMismatch": "these credentials lack a required permission: an identity needs a data role such as Storage " +
-		"Blob Data Contributor, even if it is Owner. A SAS needs the permissions rcwdl",
+		"Blob Data Contributor, even if it has the Owner role. A SAS needs the permissions rcwdl",
 	"KeyBasedAuthenticationNotPermitted": "the account does not allow access with account keys: use an Azure identity (see auth in " +
 		"docs/storage.md)",
 	"AccountIsDisabled":    "the owner has disabled this account",
@@ -159,7 +160,7 @@ var hints = map[string]string{
 }
 
 var network = bucket.Advice{
-	Foreign:   "a proxy or a login page may be responding instead of Azure: check endpoint and the proxy",
+	Foreign:   "a proxy or a login page may be responding instead of Azure: check the proxy and the endpoint setting",
 	Untrusted: "set ca-file to the CA that signed the server's certificate",
 	Unknown:   "check the account name or the endpoint",
 }

@@ -119,7 +119,7 @@ func (l *login) locate(s settings, c connection) error {
 		return fail.Usagef("AZURE_STORAGE_ACCOUNT must be 3 to 24 lowercase letters and digits")
 	case l.endpoint == "" && l.account == "":
 		return fail.WithHint(fail.Usagef("no storage account is set for container %s", s.container),
-			"set account in the URL, AZURE_STORAGE_ACCOUNT, or AZURE_STORAGE_CONNECTION_STRING")
+			"add account=NAME to the store URL, or set AZURE_STORAGE_ACCOUNT or AZURE_STORAGE_CONNECTION_STRING")
 	}
 	l.endpoint = cmp.Or(l.endpoint, publicEndpoint(l.account))
 	return nil

@@ -28,7 +28,7 @@ func (l login) tokens(o azcore.ClientOptions) (azcore.TokenCredential, error) {
 		return azidentity.NewAzureCLICredential(&azidentity.AzureCLICredentialOptions{TenantID: l.tenantID})
 	case l.tenantID == "" || l.clientID == "":
 		return nil, fail.WithHint(fail.Usagef("the tenant id or the client id is not set"),
-			"set tenant-id and client-id in the URL, or AZURE_TENANT_ID and AZURE_CLIENT_ID")
+			"set tenant-id and client-id in the URL, or set AZURE_TENANT_ID and AZURE_CLIENT_ID")
 	case l.method == bySecret:
 		return azidentity.NewClientSecretCredential(l.tenantID, l.clientID, l.credentials[bySecret],
 			&azidentity.ClientSecretCredentialOptions{ClientOptions: o, DisableInstanceDiscovery: true})

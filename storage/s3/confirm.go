@@ -29,7 +29,7 @@ func (u *upload) confirm(ctx context.Context, object *s3.HeadObjectOutput) error
 	}
 	// Ceph 16 drops the lock of an upload in parts, and accepts it afterwards.
 	if err := u.setLock(ctx, u.key, object.VersionId, u.LockMode, u.lockUntil); err != nil {
-		return fmt.Errorf("%w; lock it afterwards: %s", ignored, err.Error())
+		return fmt.Errorf("%w; locking the object after the upload also failed: %s", ignored, err.Error())
 	}
 	return nil
 }

@@ -114,11 +114,11 @@ const (
 		"configuration"
 	noCredentials = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use a profile or this host's role. For the daemon, you can " +
 		"configure keys for each store"
-	wrongRegion = "the bucket is in another region: set region, and update endpoint if you use one"
+	wrongRegion = "the bucket is in another region: set region to match, and update the endpoint setting if you use it"
 )
 
 var network = bucket.Advice{
-	Foreign:   "a proxy or a login page may be responding instead of S3: check endpoint, path-style and the proxy",
+	Foreign:   "a proxy or a login page may be responding instead of S3: check the proxy, and the endpoint and path-style settings",
 	Untrusted: "set ca-file or AWS_CA_BUNDLE to the CA that signed the server's certificate",
 	Unknown:   "check the endpoint, or set path-style if the server does not support bucket names in host names",
 }

@@ -39,7 +39,7 @@ etcdha snapshot save --store 's3://bucket/prefix?region=eu-central-1'
 etcdha snapshot list --store s3://bucket/prefix --s3-endpoint https://s3.example.com:9000`,
 		Text: `Each flag can also be set in the URL or environment: for --s3-region, use region=eu-central-1 or
 ETCDHA_S3_REGION. Credentials are found in the usual places: in AWS_ACCESS_KEY_ID and
-AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance.`,
+AWS_SECRET_ACCESS_KEY, in the files of the AWS CLI, or from the instance role.`,
 		Lock: "lock-mode=COMPLIANCE&lock-for=30d; the bucket needs Object Lock, and the credentials need s3:GetObjectRetention",
 	},
 	Parse: func(u *url.URL) (short, place string, err error) {

@@ -78,7 +78,7 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 	return "", failed(ctx, err)
 }
 
-const withoutCondition = "etcdha checks for an existing object before and after each write instead; backups have unique names"
+const withoutCondition = "instead, etcdha checks for an existing object before and after each write. Backups have unique names"
 
 // unprotected returns the store without encryption and lock, which have their own
 // findings.
@@ -138,7 +138,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	}
 	if s.LockMode != "" {
 		if err := alone.putInParts(ctx, key+"-parts"); err != nil {
-			return "", fmt.Errorf("upload in parts: %w", err)
+			return "", fmt.Errorf("multipart upload: %w", err)
 		}
 	}
 	lock, err := s.lock(ctx, key)

@@ -39,7 +39,7 @@ func LoadBalancerCommand() *cli.Command {
 		Name:      "loadbalancer",
 		Usage:     "print a configuration for an apiserver load balancer, or test one",
 		UsageText: "etcdha loadbalancer --render haproxy > new && mv new haproxy.cfg",
-		Description: `It finds the apiservers through the Kubernetes API. The command only prints to stdout and
+		Description: `The command finds the apiservers through the Kubernetes API. It only prints to stdout and
 installs nothing. The comments in the file describe the remaining setup.`,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "render", Destination: &o.render, Action: cmdline.OneOf("render", loadbalancer.HAProxy,
