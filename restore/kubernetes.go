@@ -15,7 +15,7 @@ import (
 )
 
 const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host stop apiserver); " +
-	"its caches and controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check"
+	"otherwise, its caches and the controllers would act on objects that etcd no longer has. --apiserver-stopped skips this check"
 
 // CheckNoAPIServer returns [fail.ErrUnsafe] if a kube-apiserver runs on this host or
 // answers at url. url may be "". An apiserver that keeps running during a restore serves

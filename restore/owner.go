@@ -79,7 +79,8 @@ func (o *Owner) take(path string) error {
 		return nil
 	}
 	if err := os.Lchown(path, o.UID, o.GID); err != nil {
-		return fail.WithHint(fmt.Errorf("give %s to uid %d: %w", path, o.UID, err), "run as root, or set --owner to your own user")
+		return fail.WithHint(fmt.Errorf("change the owner of %s to uid %d: %w", path, o.UID, err),
+			"run as root, or set --owner to your own user")
 	}
 	return nil
 }

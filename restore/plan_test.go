@@ -43,7 +43,7 @@ func TestInvalidCluster(t *testing.T) {
 		{"a bump that is not marked", change(func(o *restore.Options) { o.BumpRevision = 1000 }),
 			"--bump-revision and --mark-compacted go together", "--kubernetes sets both"},
 		{"a bump beyond all revisions", change(func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = math.MaxInt64-6, true }),
-			"is too large", "1000000000 is what Kubernetes needs"},
+			"is too large", "Kubernetes needs a bump of 1000000000"},
 		{"a mark without a bump", change(func(o *restore.Options) { o.MarkCompacted = true }),
 			"--bump-revision and --mark-compacted go together", "--kubernetes sets both"},
 	}

@@ -56,7 +56,7 @@ func (was *Snapshot) compareRevision(revision int64) snapshot.Check {
 	switch {
 	case revision < was.revision:
 		check.Verdict = snapshot.Mismatch
-		check.Detail += ": this cluster was not restored from it"
+		check.Detail += ": this cluster was not restored from the snapshot"
 	case was.Kubernetes && revision < max(was.highest, was.revision+raised):
 		check.Verdict = snapshot.Mismatch
 		check.Detail += ": the revision was not bumped, so controllers and kubelets will miss changes; restore again with --kubernetes"

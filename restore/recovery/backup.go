@@ -138,7 +138,7 @@ func (v *View) PassedOver() []string {
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)
 		if v.Backup.suspects(h.Backup) {
-			backups = append(backups, fmt.Sprintf("on %s, backup %s, whose lineage another host marks as suspicious", h.Name, h.Backup.ID))
+			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host marks its lineage as suspicious", h.Backup.ID, h.Name))
 		}
 	}
 	slices.Sort(backups)

@@ -77,8 +77,8 @@ func (p *Plan) beforeReturn() string {
 	case len(empty) == 0:
 		return "\nif a missing host is just powered off, start it instead, and repeat the command"
 	}
-	return fmt.Sprintf("\nan empty member could vote for a leader with outdated data. Before you start a missing host, run on %s: "+
-		"etcdha host stop etcd", names(empty))
+	return fmt.Sprintf("\na member without data could help to elect a leader that has outdated data. "+
+		"Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }
 
 // OpenRisks returns the risks that the options do not accept, and the flags to append to a command line that does.

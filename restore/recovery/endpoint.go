@@ -119,7 +119,7 @@ func (r *Recovery) guardEndpoint(ctx context.Context, v *View, step *Step) error
 func (v *View) EndpointTasks(e Endpoint) []Task {
 	switch ready := v.readyAPIServers(); {
 	case e.fails() && len(v.Target) > 0:
-		why := "Users and nodes cannot reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check it"
+		why := "Users and nodes cannot reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check the endpoint"
 		return []Task{{Why: why, Command: v.checkAgain()}}
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
 		why := "Only " + names(ready) + " has tried the endpoint, and some load balancers do not let a host reach itself. Check the " +
@@ -137,7 +137,7 @@ func (v *View) EndpointErr(e Endpoint) error {
 	return fail.WithHint(fmt.Errorf("the cluster is up, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
 		"the data needs no further recovery: point the load balancer or the DNS name only at %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
-			"then check it: %s", names(v.readyAPIServers()), v.checkAgain())
+			"then check the endpoint: %s", names(v.readyAPIServers()), v.checkAgain())
 }
 
 func (v *View) readyAPIServers() []*Host {

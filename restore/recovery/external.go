@@ -21,7 +21,7 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
-		"repeat the command; if ConfigMaps are encrypted or have another prefix, first remove kubeadm from the PATH of the hosts,\n"+
+		"repeat the command\nif ConfigMaps are encrypted or use another etcd key prefix, first remove kubeadm from the PATH of the hosts,\n"+
 			"and then set up each node with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }
 

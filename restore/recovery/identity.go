@@ -99,8 +99,8 @@ func (v *View) CheckStore() error {
 	}
 	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, h.identity(),
 		v.Backup.identity()),
-		"use the --store and --cluster of these hosts, or use --config /dev/null without a store\nto restore that backup on new hosts, "+
-			"add --target FILE")
+		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+
+			"to restore the store's backup on new hosts, add --target FILE")
 }
 
 // strangerToBackup returns a host that shows that the backup is of another cluster, and how.

@@ -96,5 +96,5 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 		return fail.WithHint(err, installer.KeepKeys)
 	}
 	return fail.WithHint(err,
-		"each new host needs the key in its --encryption-provider-config file, at the old path\n%sFILE", inOtherBackup)
+		"each new host needs the key in its --encryption-provider-config file, and that file must be at its old path\n%sFILE", inOtherBackup)
 }

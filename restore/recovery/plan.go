@@ -51,7 +51,7 @@ var ErrNoData = errors.New("no backup is known")
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s, and %w", names(s.hosts), ErrNoData),
-			"specify the backup store: --store URL; or %s", takeWhatIsLeft(s.hosts[0]))
+			"specify the backup store with --store URL\nor %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
 		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3")

@@ -47,7 +47,7 @@ func (v *View) Faults() (all []error) {
 		}
 		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
 			all = append(all, fail.WithHint(fmt.Errorf("%s: ignoring old data that was moved aside: %s", h.Name, strings.Join(old, ", ")),
-				"if that is the newest data, stop etcd and give the directory its original name"))
+				"if that is the newest data, stop etcd and rename the directory back to its original name"))
 		}
 		for _, c := range h.Certificates {
 			all = append(all, fmt.Errorf("%s: %s %s", h.Name, c.File, c.Fault))
@@ -147,7 +147,7 @@ func (v *View) Diagnosis() string {
 
 func (v *View) describeServing(s *source) string {
 	if unknown := v.where(func(h *Host) bool { return h.Etcd.ClientErr != nil }); len(unknown) > 0 {
-		return "The cluster serves. The state of " + names(unknown) + " is not known."
+		return "The cluster serves requests. The state of " + names(unknown) + " is not known."
 	}
 	var without []string
 	for _, m := range v.approvedRoster().Members {

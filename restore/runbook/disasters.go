@@ -105,7 +105,7 @@ func (c *Cluster) quorumLost() Disaster {
 
 // stopAll returns the steps that stop everything.
 func (c *Cluster) stopAll() []Step {
-	stopped := Step{Note: "If its data directory was empty, etcd may have bootstrapped a separate cluster.", On: RunningMembers,
+	stopped := Step{Note: "An etcd that started with an empty data directory may have bootstrapped a separate cluster.", On: RunningMembers,
 		Commands: c.Etcd.Stop}
 	if len(c.Members) == 1 {
 		stopped.Note, stopped.On = "", OneMember
@@ -205,7 +205,7 @@ const (
 		"first export ETCDHA_ENCRYPTION_CONFIG with the path of its --encryption-provider-config file."
 
 	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
-		"Without a capture, @2026-11-20T02:40:00Z takes the last backup before that time."
+		"If changes were not captured, use @2026-11-20T02:40:00Z, which selects the last backup before that time."
 )
 
 // withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.

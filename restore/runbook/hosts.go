@@ -17,8 +17,8 @@ func (c *Cluster) hostsLost() Disaster {
 		Title: "All etcd hosts are lost, and you have new hosts",
 		When: "These steps restore the newest backup on the first new host, with the changes that were captured after it. " +
 			"The other hosts then join. " + ifDamaged +
-			" Find the newest BACKUP with etcdha snapshot list. If there are several lineages, the heading above that backup is its " +
-			"LINEAGE. " +
+			" Set BACKUP to the newest backup that etcdha snapshot list shows. " +
+			"If there are several lineages, set LINEAGE to the heading above that backup. " +
 			"Each host needs etcdha, and the store settings above. " +
 			"Set ADDRESS and FIRST to the address of the first host.",
 	}
@@ -58,8 +58,8 @@ func (c *Cluster) hostsLost() Disaster {
 		return d
 	}
 	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. This applies even if " +
-		"certificatesDir differs, because the restore writes that path into " + c.Etcd.File + ". If yours are elsewhere, copy them " +
-		"there as " +
+		"certificatesDir differs, because the restore writes that path into " + c.Etcd.File + ". " +
+		"If your certificates are elsewhere, copy them to " + kubeadm.PKI + "/etcd as " +
 		"ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {
 		d.When += " The kube-apiservers on the lost hosts must be replaced too. First install a manifest or unit and certificates for " +

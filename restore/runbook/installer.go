@@ -22,7 +22,8 @@ func (c *Cluster) installerDisasters() []Disaster {
 	}}
 	if len(c.Members) > 2 {
 		all = append(all, Disaster{
-			Title: "A member is lost, but the others are working", When: "Remove its member first. The " + plain(c.Installer.Members) + ".",
+			Title: "A member is lost, but the others are working",
+			When:  "First remove the lost member from the cluster. Note: " + plain(c.Installer.Members) + ".",
 			Steps: []Step{{Note: r.RejoinNote, On: LostMember, Commands: slices.Concat(r.Stop, r.Rejoin)}},
 		})
 	}

@@ -141,7 +141,7 @@ func (c *Cluster) writeStep(w io.Writer, s Step) {
 			return
 		}
 		if s.On != ServingAPIServers && len(c.APIServers) > 0 {
-			names = " (seen when this was written: " + plain(strings.Join(c.APIServers, ", ")) + ")" // a stopped one is not seen
+			names = " (found when this runbook was written: " + plain(strings.Join(c.APIServers, ", ")) + ")" // a stopped one is not seen
 		}
 	}
 	if s.Note != "" {

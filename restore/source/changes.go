@@ -72,7 +72,8 @@ func (s *Source) verifyChanges(ctx context.Context, dir string) (*Opened, error)
 // DescribeChanges says which changes were applied, and how far the cluster's own hashes prove them. It needs Replayed.
 func (s *Source) DescribeChanges() string {
 	r := s.Replayed
-	text := fmt.Sprintf("%s up to %d, of %s", english.Plural(int(r.Revision-r.Base), "revision", ""), r.Revision, r.Time.UTC().Format(time.RFC3339))
+	text := fmt.Sprintf("%s up to %d, as of %s", english.Plural(int(r.Revision-r.Base), "revision", ""), r.Revision,
+		r.Time.UTC().Format(time.RFC3339))
 	if r.Mismatch != "" {
 		return text + "; NOT PROVEN: " + r.Mismatch
 	}

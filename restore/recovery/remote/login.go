@@ -164,10 +164,11 @@ func (d Destination) explain(status, said string) error {
 		return fail.WithHint(errors.New(said), "log in as root, or configure passwordless sudo without requiretty on that host")
 	case statusNoExec:
 		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: %s are full, read-only, or mounted with noexec", copyDirs),
-			"install this version there")
+			"install this version of etcdha on that host")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
-		"if the host is off, start it\nthis must work without a prompt: ssh %s true; for another user or port: --hosts USER@%s:PORT",
+		"if the host is off, start it\nthis command must work without a prompt: ssh %s true\n"+
+			"for another user or port: --hosts USER@%s:PORT",
 		strings.Join(d.arguments(), " "), d.Host)
 }
 

@@ -52,7 +52,8 @@ func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere
 			"etcdha init"+hostsFlag(s.Missing))
 	default:
 		i, where := chooseHost(s.Missing, isHere)
-		why := "The etcdha service is missing on these hosts. Backups, capture and alerts have stopped, unless it runs elsewhere.\n" +
+		why := "The etcdha service is missing on these hosts. " +
+			"Backups, change capture and alerts have stopped, unless the service runs elsewhere.\n" +
 			"Run " + where + ", with the recovery key and the store's credentials"
 		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
 		o.result.reportTask(c, why, o.initLine(c, v.Backup)+start)

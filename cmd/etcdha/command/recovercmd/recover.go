@@ -194,7 +194,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		return nil, o.unusable
 	case isTrial: // it lists the store among the obstacles
 	case v.StoresAreImplied && !errors.Is(err, recovery.ErrNoData):
-		c.Log.Warn("using only the data on the hosts: no backup in the stores configured in "+o.store.Settings.File+" can be used",
+		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
 			"error", why)
 	case v.StoresAreImplied:
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")

@@ -84,7 +84,7 @@ func readKeys(flag string, files []string) (keys [][]byte, _ error) {
 func (o *recoverOptions) addSeal(b *remote.Backups) (err error) {
 	recipients := []byte(strings.Join(o.seal.Recipients.Value(), "\n") + "\n")
 	if bytes.Contains(recipients, []byte(config.Placeholder)) {
-		return fail.Usagef("a recipient refers to an environment variable that is not set")
+		return fail.Usagef("an encryption recipient refers to an environment variable that is not set")
 	}
 	for _, file := range o.seal.RecipientFiles.Value() {
 		data, err := textfile.Read(file)

@@ -86,7 +86,8 @@ func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFi
 			return err
 		}
 	}
-	return fail.WithHint(fail.Usagef("backup %s does not keep %s", id, o.print), "omit --print to list the files in the backup")
+	return fail.WithHint(fail.Usagef("backup %s does not contain the file %s", id, o.print),
+		"omit --print to list the files in the backup")
 }
 
 // placeAll prints the state of each file of a backup.

@@ -47,8 +47,8 @@ func kubeadmConfigCommand() *cli.Command {
 etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
 		ArgsUsage: "[FILE|ID|DIR]",
 		Description: `The output contains the cluster's kubeadm and kubelet settings, and the name, address and
-port of this host. With it, kubeadm init keeps the etcd data and does not change restored
-objects. DIR is the data directory of a stopped member.`,
+port of this host. With this configuration, kubeadm init keeps the etcd data and does not
+change restored objects. DIR is the data directory of a stopped member.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "name", Destination: &o.member, Action: cmdline.NotEmpty("name"),
 				Usage: "`NAME` of the etcd member (default: the name stored in DIR, or the node name)"},

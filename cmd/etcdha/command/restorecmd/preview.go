@@ -183,9 +183,9 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	case len(p.Gone) == 0:
 		console.Printf(w, "\nEvery object in %s is also in the snapshot, possibly in an older version\n", present)
 	default:
-		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", and exists at "+text.Line(present), p.Gone)
+		printCounts(w, console.Paint(w, console.Red, "Will be gone")+", but currently exists at "+text.Line(present), p.Gone)
 	}
-	printHazards(w, p, ". --without TYPE/NAME, or --without "+webhooks+", leaves them out")
+	printHazards(w, p, ". To omit these objects, add --without TYPE/NAME or --without "+webhooks)
 }
 
 // printHazards prints what can keep the restored cluster from working. remedy is appended to the sentence about blockers.
@@ -204,7 +204,8 @@ func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	}
 	for i, v := range p.Volumes {
 		if i == 0 {
-			fmt.Fprintf(w, "\n%s. Stop the Pods that write to them now:\n", console.Paint(w, console.Red, "Volumes are claimed twice"))
+			fmt.Fprintf(w, "\n%s. Stop the Pods that currently write to these volumes:\n",
+				console.Paint(w, console.Red, "Volumes are claimed twice"))
 		}
 		console.Printf(w, "  %s: claimed by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
 	}

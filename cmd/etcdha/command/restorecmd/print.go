@@ -33,7 +33,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	}
 	console.Printf(w, "Restored %s into %s\n\n", name, dataDirOf(o))
 	console.Printf(w, "  member     %s %x of cluster %x\n", o.Name, r.MemberID, r.ClusterID)
-	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified as it was written\n", r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
+	fmt.Fprintf(w, "  content    revision %d, %s, HashKV %08x, verified during the restore\n",
+		r.Report.Revision, text.Count(r.Report.TotalKeys, "key"), r.Report.HashKV)
 	if src.Backup != nil && src.Backup.Kind == snapshot.KindEmergency {
 		fmt.Fprintf(w, "  %s\n",
 			console.Paint(w, console.Yellow,

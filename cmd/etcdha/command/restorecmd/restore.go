@@ -212,7 +212,7 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 		return err
 	}
 	o.result.setSource(src, revision)
-	c.Would("restore %s into %s; --preview compares it with the live cluster", name, dataDirOf(o.member))
+	c.Would("restore %s into %s; --preview compares the snapshot with the live cluster", name, dataDirOf(o.member))
 	printUnknownVersion(c.Stdout, o.server(), storage)
 	return nil
 }

@@ -209,7 +209,7 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	src := o.newest
 	r := rehearsal.Options{Members: sizeOf(len(book.Members)), Command: etcd, Dir: o.spoolDir, Now: cmdline.Now, Random: cmdline.Random, Log: c.Log}
 	book.AddCheck(&r, self)
-	console.Printf(c.Stdout, "Running the runbook for %s with %s\n", src.Name, text.Count(r.Members, "member"))
+	console.Printf(c.Stdout, "Running the runbook for %s on a temporary cluster with %s\n", src.Name, text.Count(r.Members, "member"))
 	r.OnCheck = func(check snapshot.Check) { console.PrintCheck(c.Stdout, check) }
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {

@@ -42,8 +42,8 @@ etcdha restore salvage /var/lib/etcd /root/etcd-of-m2 old-snapshot.db --out salv
 		Description: `Stop the members first. DIR is the data directory of a member, or a copy of it from another
 host. List all remaining directories. FILE is a snapshot of the same cluster. Damaged
 data is replaced from these snapshots and from the backups in the store. The directories
-are not modified. Without --out and --store on the command line, the command only shows what
-can be recovered.`,
+are not modified. If the command line has neither --out nor --store, the command only shows
+what can be recovered.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: "out", Destination: &o.out, Usage: "write the snapshot to this `FILE`"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun,

@@ -72,7 +72,7 @@ func (s salvaged) print(w io.Writer) {
 			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
-	printList(w, "These keys are known to be affected; compare them with a backup or with your manifests", s.Guessed)
+	printList(w, "The damage is known to affect these keys; compare them with a backup or with your manifests", s.Guessed)
 }
 
 func (s salvaged) printDamage(w io.Writer) {
@@ -108,7 +108,7 @@ func (s salvaged) printVerdict(w io.Writer) {
 			voters = "the raft logs have a gap, or do not match the db"
 		}
 		headline := console.Paint(w, console.Yellow, "Everything up to "+s.end()+" can be recovered"+s.reservation("but"))
-		fmt.Fprintf(w, "\n%s. Writes may be missing after that: %s\n", headline, voters)
+		fmt.Fprintf(w, "\n%s. Later writes may be missing: %s\n", headline, voters)
 		if s.LaterData {
 			fmt.Fprintln(w, "More writes were found after a gap. To include them, use restore salvage --accept-missing; the result may "+
 				"be inconsistent")

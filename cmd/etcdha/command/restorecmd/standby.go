@@ -71,7 +71,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
 		return alone, nil
 	}
-	withoutStore := "use \"now\" with --config /dev/null, and without --store and ETCDHA_STORE, to restore the standby at " + at
+	withoutStore := "to restore the standby at " + at + ": use \"now\", add --config /dev/null, and omit --store and ETCDHA_STORE"
 	src, err := o.moment.OpenOnly(ctx, c, &o.source)
 	if store.IsImplied() && fits && ctx.Err() == nil {
 		fallBack := func(err error) *source.Source {
@@ -91,7 +91,7 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
 		return nil, fail.WithHint(fail.Usagef("\"now\" selects lineage %s in the store, but its newest backup is older than the "+
 			"standby", other),
-			"--cluster %s chooses the store; %s", other, withoutStore)
+			"to restore from the store, add --cluster %s\n%s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
 		c.Log.Warn("the store is behind the standby: using the standby, which is at "+at, "store", src.LastRevision())
 		o.fallBack = nil

@@ -70,7 +70,8 @@ func (o *restoreOptions) memberHere(ctx context.Context, c *cmdline.Call, voters
 	case len(found) == 1:
 		return found[0], nil
 	case byName:
-		return membership.TargetMember{}, fail.Usagef("--name %s: the voters of --target are %s", o.member.Name, strings.Join(names, ", "))
+		return membership.TargetMember{}, fail.Usagef("--name %s does not match a voter: the voters of --target are %s",
+			o.member.Name, strings.Join(names, ", "))
 	case len(found) == 0:
 		return membership.TargetMember{}, fail.WithHint(fail.Usagef("no voter in --target matches this host's addresses: %s",
 			strings.Join(own, ", ")),

@@ -34,7 +34,8 @@ func (o *withoutOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "without", Destination: &o.names, Action: cmdline.NoneEmpty("without"), Usage: "omit the object " +
 			"`TYPE/NAME` (or all admission " + webhooks + ") from the restore, and save the omitted objects as files; may be repeated"},
-		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace, Usage: "`NAMESPACE` of the objects of --without"},
+		&cli.StringFlag{Name: "namespace", Aliases: []string{"n"}, Destination: &o.namespace,
+			Usage: "`NAMESPACE` of the objects that --without names"},
 		o.prefix.Flag(),
 	}
 }
