@@ -60,7 +60,8 @@ func Env() []string {
 		"AWS_CONFIG_FILE=" + os.DevNull, "AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_PROFILE=", "AWS_SESSION_TOKEN=", "AWS_CA_BUNDLE=", "AWS_ENDPOINT_URL=", "AWS_ENDPOINT_URL_S3=", "HTTPS_PROXY=", "https_proxy=",
 		"HTTP_PROXY=", "http_proxy=", "NO_PROXY=", "no_proxy=",
-		"SSL_CERT_FILE=" + os.DevNull, "SSL_CERT_DIR=" + os.DevNull, // the system's CAs take longer to read than a command takes
+		// Reading the system's CAs takes longer than most commands. Go ignores a directory that does not exist.
+		"SSL_CERT_FILE=" + os.DevNull, "SSL_CERT_DIR=/nonexistent",
 	}
 }
 
