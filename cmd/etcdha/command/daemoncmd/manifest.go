@@ -164,8 +164,8 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 func (o *manifestOptions) readFlags(c *cmdline.Call) (input, error) {
 	hasVolume := o.objects.Claim != "" || o.objects.NFS != ""
 	file, text, err := o.kubeadm.config(c, hasVolume)
-	if err == nil && !hasVolume {
-		err = o.kubeadm.checkEncryption(o.config)
+	if err == nil {
+		err = o.kubeadm.checkNotConfigured(o.config, hasVolume)
 	}
 	if err != nil {
 		return input{}, err

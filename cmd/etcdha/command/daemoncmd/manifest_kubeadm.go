@@ -41,8 +41,10 @@ func (o *kubeadmOptions) flags() []cli.Flag {
 		[]cli.Flag{option.WithFilesFlag(&o.files)},
 		o.keep.Flags(),
 	)
-	// A private key cannot go into a ConfigMap, and CronJobs capture no changes.
-	flags = slices.DeleteFunc(flags, func(f cli.Flag) bool { return f.Names()[0] == "sign-key" || f.Names()[0] == "keep-moments" })
+	// A private key cannot go into a ConfigMap. These CronJobs capture no changes, and do not verify a backup again, which the
+	// removal of an old lineage requires.
+	unusable := []string{"sign-key", "keep-moments", "keep-lineages"}
+	flags = slices.DeleteFunc(flags, func(f cli.Flag) bool { return slices.Contains(unusable, f.Names()[0]) })
 	for _, f := range flags {
 		o.names = append(o.names, f.Names()[0])
 	}
@@ -124,15 +126,21 @@ func (o *kubeadmOptions) addEncryption(d *draft) error {
 	return nil
 }
 
-// checkEncryption refuses unencrypted backups in a store that this host's configuration encrypts. One such backup would expose
-// every Secret. The flags need no configuration, so a file that cannot be read is not an error.
-func (o *kubeadmOptions) checkEncryption(configPath string) error {
-	if o.seal.Encrypts() {
-		return nil
+// checkNotConfigured refuses a store of this host's configuration: the CronJob would write to it without the encryption, the
+// signature and the locks that the file asks for. The flags need no configuration, so a file that cannot be read is not an error.
+func (o *kubeadmOptions) checkNotConfigured(configPath string, hasVolume bool) error {
+	var stores []config.Store
+	file, _, err := readWithoutSecrets(configPath)
+	if err == nil {
+		stores = file.Stores
 	}
-	if file, _, err := readWithoutSecrets(configPath); err == nil && o.store.IsEncryptedBy(file) {
-		return fail.WithHint(fail.Usagef("the CronJob would save unencrypted backups, but %s encrypts this store", file.Path),
-			"add --encrypt-to RECIPIENT, or use that file instead of flags: etcdha cronjob manifest --image IMAGE")
+	for _, store := range stores {
+		isReplacedByVolume := hasVolume && store.IsDirectory()
+		if !isReplacedByVolume && o.store.MayName(store) {
+			return fail.WithHint(fail.Usagef("%s configures this store, but a CronJob made from flags would ignore that file", file.Path),
+				"to keep its settings, such as encryption and locks, run: etcdha cronjob manifest --image IMAGE\n"+
+					"for a separate CronJob, give another bucket, prefix or directory")
+		}
 	}
 	return nil
 }
@@ -157,7 +165,7 @@ func (o *kubeadmOptions) addJobs(c *cmdline.Call, d *draft) {
 	p := o.keep.Policy
 	rules := map[string]any{
 		"last": p.Last, "hourly": p.Hourly, "daily": p.Daily, "weekly": p.Weekly, "monthly": p.Monthly, "yearly": p.Yearly,
-		"within": config.Quote(o.keep.Within), "lineages": config.Quote(o.keep.Lineages),
+		"within": config.Quote(o.keep.Within),
 	}
 	typed := slices.DeleteFunc(slices.Clone(o.names), func(flag string) bool { return !strings.HasPrefix(flag, "keep-") || !c.IsTyped(flag) })
 	if len(typed) == 0 {

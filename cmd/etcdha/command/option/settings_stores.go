@@ -284,13 +284,8 @@ func readable(names []string) []string {
 	return filter(names, func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) == nil })
 }
 
-// IsEncryptedBy reports whether a configuration encrypts the backups in one of the given stores. A URL without an endpoint
-// matches any endpoint, because a pod can get that from its Secret.
-func (o *Store) IsEncryptedBy(f *config.File) bool {
-	isGiven := func(store config.Store) bool {
-		return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.means(inherit(o.WithParams(url), store.URL), store) })
-	}
-	return slices.ContainsFunc(f.Clusters, func(c config.Cluster) bool {
-		return c.Encryption.Encrypts() && slices.ContainsFunc(c.Stores, isGiven)
-	})
+// MayName reports whether one of the given URLs can name a store of a configuration. A URL without an endpoint matches any
+// endpoint, because a pod can get that from its Secret.
+func (o *Store) MayName(store config.Store) bool {
+	return slices.ContainsFunc(o.URLs.Value(), func(url string) bool { return o.means(inherit(o.WithParams(url), store.URL), store) })
 }
