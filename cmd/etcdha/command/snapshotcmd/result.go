@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -26,15 +27,20 @@ type saveResult struct {
 	Checks     snapshot.Checks `json:"checks,omitempty"`
 }
 
-// formatFlag only warns of an unknown form, because released versions accept any form.
+// formatFlag only warns of an unknown form after -w, because released versions accept any form there. They have no -o.
 func (o *saveOptions) formatFlag() cli.Flag {
 	flag := o.format.ResultFlag()
 	check := flag.Action
 	flag.Action = func(c *cli.Context, form string) error {
-		if check(c, form) != nil {
-			cmdline.NewLog(c).Warn("ignoring an unknown output format", "form", form,
-				"hint", "use -w json or -w yaml; to write a file: etcdha snapshot save "+text.Quote(form))
+		err := check(c, form)
+		if err == nil {
+			return nil
 		}
+		hint := "use -w json or -w yaml; to write a file: etcdha snapshot save " + text.Quote(form)
+		if len(cmdline.Given(c, "o"))+len(cmdline.Given(c, "output")) > 0 {
+			return fail.WithHint(fail.Usagef("unknown output format %q", form), "%s", hint)
+		}
+		cmdline.NewLog(c).Warn("ignoring an unknown output format", "form", form, "hint", hint)
 		return nil
 	}
 	return flag
