@@ -74,7 +74,7 @@ func restoreWithResult(ctx context.Context, c *cmdline.Call, o *restoreOptions) 
 func newRestoredMember(o restore.Options, r *restore.Result) *restoredMember {
 	return &restoredMember{
 		Name: o.Name, ID: fmt.Sprintf("%x", r.MemberID), ClusterID: fmt.Sprintf("%x", r.ClusterID),
-		Token: r.Token, DataDir: dataDirOf(o), Revision: r.Revision,
+		Token: r.Token, DataDir: dataDirOf(o), Revision: max(r.Revision, 1), // an empty etcd reports revision 1
 	}
 }
 
