@@ -88,7 +88,7 @@ func Explain(endpoint string, err error) error {
 	}
 	for _, e := range explanations {
 		if strings.Contains(text, e.fragment) {
-			return fail.WithHint(&endpointError{endpoint, e.reason, err}, "%s", e.hint)
+			return withProxyFailure(&endpointError{endpoint, e.reason, err}, e.hint)
 		}
 	}
 	if IsTimeout(err) {

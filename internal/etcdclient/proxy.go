@@ -10,8 +10,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Like etcdctl, a client reaches members through the proxy in HTTPS_PROXY. That variable is often meant for the Internet only,
@@ -112,6 +115,18 @@ func requestTunnel(conn net.Conn, user *url.Userinfo, address string) (io.Reader
 		return nil, fmt.Errorf("refuses with HTTP status %d", reply.StatusCode)
 	}
 	return io.LimitReader(buffer, int64(buffer.Buffered())), nil
+}
+
+// proxyFailure finds the proxy's part in an error of [dialWithFallback]. gRPC passes on only the text of a dialer's error.
+var proxyFailure = regexp.MustCompile(`; the proxy \S+ (does not answer|refuses with HTTP status \d+)`)
+
+// withProxyFailure adds a hint to e. If the proxy has failed too, it says so: the proxy may be the only way to a healthy member.
+func withProxyFailure(e *endpointError, hint string) error {
+	if failure := proxyFailure.FindString(e.err.Error()); failure != "" {
+		e.reason += failure
+		hint = "if this host reaches etcd only through that proxy, check HTTPS_PROXY first\n" + hint
+	}
+	return fail.WithHint(e, "%s", hint)
 }
 
 type tunnelConn struct {
