@@ -41,7 +41,7 @@ func TestAllDisksBurn(t *testing.T) {
 	}
 
 	client, out := e2etest.RestoreAndServe(t, filepath.Join(t.TempDir(), "data"), c.ReadArgs("restore", "now")...)
-	e2etest.ExpectAll(t, out, fmt.Sprintf("up to %d, of ", last))
+	e2etest.ExpectAll(t, out, fmt.Sprintf("up to %d, as of ", last))
 	if got := e2etest.HashAt(t, client, last); got.Hash != want.Hash {
 		t.Errorf("HashKV is %08x, was %08x", got.Hash, want.Hash)
 	}

@@ -168,6 +168,6 @@ func TestReportFails(t *testing.T) {
 	}
 	_, _, err = w.run("rewire", "--etcd-servers", all)
 	w.wantError(err, controlplane.ErrAwaited,
-		"waiting for this apiserver's server list report, which could not be written: kube-apiserver is not running with the expected "+
+		"waiting for this apiserver's server list report, but the report could not be saved: kube-apiserver is not running with the expected "+
 			"server list yet")
 }
