@@ -19,8 +19,8 @@ var accessChecks = []Check{
 		Why:   "If an apiserver is not ready, requests to it fail, and the other apiservers have to carry its load."},
 	{ID: "webhooks", Topic: topicAccess, judge: judgeWebhooks,
 		Title: "every admission webhook that can reject requests is responding",
-		Why: "While such a webhook is down, all matching requests fail. If the webhook matches all objects, it also keeps nodes and " +
-			"leaders from renewing their leases."},
+		Why: "While such a webhook is down, all matching requests fail. If the webhook matches all objects, nodes and leaders " +
+			"also cannot renew their leases."},
 	{ID: "api-endpoint", Topic: topicAccess, judge: judgeClients,
 		Title: "kubeconfigs use an API address that keeps working if a node fails",
 		Why: "A kubeconfig with the address of one apiserver stops working when that node fails, even if the other apiservers are " +
@@ -66,7 +66,7 @@ func judgeServersReady(o *observation, r *Result) {
 		switch {
 		case o.serves(n.name):
 		case o.serves(""):
-			r.needs("the address of the apiserver on %s: the Node object does not list that address", n.name)
+			r.needs("the address of the apiserver on %s: the Service default/kubernetes lists an address that matches no Node", n.name)
 		default:
 			r.down(remedy, "the Service default/kubernetes lists no apiserver on %s", n.name).on(n.name).because(stopsServers...)
 		}

@@ -28,7 +28,7 @@ var backupChecks = []Check{
 		Title: "the newest verified backup is at most 8 days old, or as recent as the daemon's schedule requires",
 		Why:   "Stored data can become corrupt. Only reading a backup again detects the damage."},
 	{ID: "backup-rehearsed", Topic: topicBackups, judge: judgeProven("rehearsed", status.Rehearsed, jobname.Rehearse, rehearsedLimit, "etcdha restore rehearse latest"),
-		Title: "the newest rehearsed backup is at most 32 days old, or as recent as the daemon's schedule requires",
+		Title: "the newest rehearsed (test-restored) backup is at most 32 days old, or as recent as the daemon's schedule requires",
 		Why:   "Only a restore proves that a backup can be restored, and shows how long it takes."},
 	{ID: "recovery-tried", Topic: topicBackups, judge: judgeTried,
 		Title: "etcdha recover --dry-run has succeeded in the last 100 days",
@@ -199,7 +199,7 @@ func judgeElsewhere(o *observation, r *Result) {
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
-		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, unless their volume survives")
+		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, unless they are on a volume that outlives it")
 	case b == nil:
 		r.fail(remedy, "all backups are stored on this host: they will be lost with the host")
 	case !o.current(b):

@@ -18,7 +18,7 @@ func judgeCompaction(o *observation, r *Result) {
 	switch {
 	case o.inDatabase.idle > idleCompaction:
 		r.fail(remedy+", and check their logs for failed compactions",
-			"etcd was not compacted in the %s before the newest backup, taken on %s",
+			"etcd had not been compacted for %s when the newest backup was taken on %s",
 			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
 		return
 	case o.inDatabase.compacts || slices.ContainsFunc(o.components, component.compacts):

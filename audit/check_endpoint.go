@@ -183,7 +183,7 @@ func judgeEndpointCertificate(o *observation, r *Result) {
 	}
 	host, _, err := net.SplitHostPort(o.endpoint.address)
 	if err != nil {
-		r.needs("a shared API address with a port, but found %s", o.endpoint.address)
+		r.needs("a shared API address of the form HOST:PORT (found %s)", o.endpoint.address)
 		return
 	}
 	if o.endpointNode() != "" { // reported by endpoint-servers

@@ -29,7 +29,7 @@ var etcdChecks = []Check{
 		Why:   "A member that is lagging, unreachable or no longer running cannot help maintain quorum when another member fails."},
 	{ID: "etcd-disk-loss", Topic: topicEtcd, judge: judgeFounding,
 		Title: "etcd does not start automatically after losing its data",
-		Why: "On an empty disk, etcd can bootstrap a new, empty cluster with the old ids, so Kubernetes looks empty. If " +
+		Why: "On an empty disk, etcd can bootstrap a new, empty cluster that has the old cluster's ids, so Kubernetes looks empty. If " +
 			"--initial-cluster lists the other members (as after kubeadm join), the member can vote although it has lost its raft log."},
 	{ID: "etcd-alarms", Topic: topicEtcd, judge: judgeMembers,
 		Title: "no alarm is on",

@@ -42,7 +42,7 @@ func judgeFounding(o *observation, r *Result) {
 		case bootstraps:
 			r.fail(remedy, "if %s loses its disk, etcd on that host will bootstrap a new, empty cluster", host).on(host)
 		default:
-			r.warn(remedy, "if %s loses its disk, etcd on that host can rejoin and vote without its raft log, which can lose writes",
+			r.warn(remedy, "if %s loses its disk, etcd on that host can rejoin and vote without its raft log, so writes can be lost",
 				host).on(host)
 		}
 	}

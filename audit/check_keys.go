@@ -71,7 +71,7 @@ func judgeKeptFiles(o *observation, r *Result) {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
 			"in the daemon's configuration, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
 			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
-			"only %s is known to have the private key of each CA and these files: %s", hosts[0], list)
+			"%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
 		return
 	}
 	r.needs("a backup outside of this host with the private key of each CA and these files: %s (to take one: %s). "+

@@ -18,7 +18,7 @@ var nodeChecks = []Check{
 		Why:   "A stacked etcd needs three members to survive the loss of one. With two, the loss of either one stops all writes."},
 	{ID: "nodes-ready", Topic: topicNodes, judge: judgeNodesReady,
 		Title: "all control-plane nodes are ready",
-		Why:   "A node that is not ready counts as a failure. The next failure may stop the control plane."},
+		Why:   "A node that is not ready provides no redundancy. If another node fails, the control plane may stop."},
 	{ID: "nodes-zones", Topic: topicNodes, judge: judgeZones,
 		Title: "every zone has fewer than half of the control-plane nodes",
 		Why:   "Nodes in one zone share power, network or a building, and fail together."},

@@ -96,7 +96,7 @@ func judgeUpgradeMembers(o *observation, r *Result) {
 		return
 	}
 	if len(o.inDatabase.members) == 0 {
-		r.needs("a new backup: the newest one does not record which members etcd's database lists")
+		r.needs("a new backup: the newest one does not record the member list stored in etcd's database")
 		return
 	}
 	remedy := fmt.Sprintf("unless you have already done so, upgrade every member to etcd %s or later before upgrading to %s",

@@ -59,7 +59,7 @@ func (o *observation) readDaemonSets(ctx context.Context, api *kube) {
 		case d.Status.ObservedGeneration == 0 || d.Status.NumberReady > 0: // the first: it was just created
 			continue
 		case d.Status.DesiredNumberScheduled == 0:
-			s.paused = "it has no Pod, because no node matches it"
+			s.paused = "it has no Pod, because no node is eligible to run one"
 			s.resume = "on each control-plane node without the label " + controlPlaneLabel + ": kubeadm init phase mark-control-plane"
 		default:
 			s.paused = "none of its Pods is ready"

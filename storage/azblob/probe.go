@@ -38,7 +38,7 @@ func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 // probeChecksum sends bytes with a wrong checksum. The server must refuse them.
 func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
 	if !s.summed() {
-		return "", errors.New("not requested")
+		return "", errors.New("not requested: this store has checksum=none")
 	}
 	once := policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetryDelay: s.retryWait}) // the SDK's own rules do not repeat it for the sum
 	_, err := s.blob(key).Upload(once, newBody(ctx, []byte("changed on the way")), &blockblob.UploadOptions{
@@ -94,7 +94,7 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	defer r.Close()
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
-		err = errors.New("a refused upload changed the existing blob")
+		err = errors.New("the server refused an upload, but the existing blob changed anyway")
 	}
 	return err
 }
@@ -110,7 +110,7 @@ func (s *store) probeTier(ctx context.Context, key string) (string, error) {
 	case s.tier != "":
 		return string(s.tier) + ", as requested", nil
 	case p.AccessTier == nil:
-		return "", errors.New("not requested, and the account has no default tier")
+		return "", errors.New("no tier is set for this store, and the account has no default tier")
 	default:
 		return fmt.Sprintf("%.20s, by the account's default", *p.AccessTier), nil
 	}
@@ -124,7 +124,7 @@ func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	case err != nil:
 		return "", err
 	case lock == "":
-		return "", errors.New("not requested, and new blobs have no immutability policy of their own")
+		return "", errors.New("lock-mode is not set for this store, and new blobs have no immutability policy of their own")
 	case s.lockMode == "":
 		return lock + ", by the container's default", nil
 	default:

@@ -142,7 +142,7 @@ func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 	}
 	is := "did not lock the blob"
 	if !until.IsZero() {
-		is = "made it " + policyOf(p)
+		is = "made the blob " + policyOf(p)
 	}
 	return bucket.Ignored(fmt.Sprintf("lock-mode=%s until %s", u.lockMode, u.lockUntil.Format(time.RFC3339)), is)
 }

@@ -78,7 +78,8 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 	return "", failed(ctx, err)
 }
 
-const withoutCondition = "instead, etcdha checks for an existing object before and after each write. Backups have unique names"
+const withoutCondition = "instead, etcdha checks for an existing object before and after each write. " +
+	"A collision is unlikely, because backups have unique names"
 
 // unprotected returns the store without encryption and lock, which have their own
 // findings.
@@ -118,7 +119,7 @@ func (s *Store) probeEncryption(ctx context.Context, key string) (string, error)
 		return "", err
 	}
 	if object.ServerSideEncryption == "" {
-		return "", errors.New("not requested, and the server reports no encryption")
+		return "", errors.New("sse is not set for this store, and the server reports no encryption")
 	}
 	text := string(object.ServerSideEncryption)
 	if id := aws.ToString(object.SSEKMSKeyId); id != "" {
@@ -148,7 +149,7 @@ func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
 	case lock != "" && s.LockMode == "":
 		return lock + ", by the bucket's default", nil
 	case lock == "":
-		return "", errors.New("not requested, and the bucket has no default lock")
+		return "", errors.New("lock-mode is not set for this store, and the bucket has no default lock")
 	}
 	return lock + ": the test objects cannot be deleted until then", nil
 }

@@ -48,7 +48,7 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	defer r.Close()
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
-		err = errors.New("a refused multipart upload changed the existing object")
+		err = errors.New("the server refused a multipart upload, but the existing object changed anyway")
 	}
 	return err
 }

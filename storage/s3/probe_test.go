@@ -61,8 +61,8 @@ func TestProbeOfAWorkingServer(t *testing.T) {
 		}
 	}
 	finds(t, found["conditional put"], false, "")
-	finds(t, found["encryption"], false, "not requested")
-	finds(t, found["object lock"], false, "not requested")
+	finds(t, found["encryption"], false, "sse is not set")
+	finds(t, found["object lock"], false, "lock-mode is not set")
 	if uploads := leaked(t, server, prefix); len(uploads) > 0 {
 		t.Errorf("uploads left: %q", uploads)
 	}
@@ -92,7 +92,7 @@ func TestProbeOfAServerThatIgnoresEncryption(t *testing.T) {
 	for _, name := range []string{"checksums", "abort", "multipart", "clock"} {
 		finds(t, found[name], true, "")
 	}
-	finds(t, found["object lock"], false, "not requested")
+	finds(t, found["object lock"], false, "lock-mode is not set")
 }
 
 func TestProbeOfObjectLock(t *testing.T) {
@@ -200,7 +200,7 @@ func TestProbeOfAServerThatRefusesTooLate(t *testing.T) {
 		return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/multipart")
 	}})
 	found := probed(t, open(t, proxy.URL(bucket, newPrefix(), "checksum=none")))
-	finds(t, found["multipart"], true, "refused multipart upload changed the existing object")
+	finds(t, found["multipart"], true, "refused a multipart upload, but the existing object changed anyway")
 }
 
 // Now returns the server's time, whatever the local clock says.

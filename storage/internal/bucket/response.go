@@ -49,7 +49,7 @@ func (p Protocol) CheckObject(response *http.Response) error {
 	case isPage(response.Header.Get("Content-Type")):
 		return p.Foreign("it is a web page")
 	case response.Header.Get("ETag") == "" || response.ContentLength < 0:
-		return p.Foreign("it does not describe an object")
+		return p.Foreign("it lacks an ETag or a Content-Length header")
 	}
 	return nil
 }
