@@ -78,8 +78,8 @@ func (c *Catalog) isThere(ctx context.Context, b *Backup, to *Catalog, o CopyOpt
 	case there.DB != b.DB:
 		return false, fail.Verificationf("another backup with the same id exists in the destination")
 	case o.changes(&Backup{Manifest: there}):
-		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to these "+
-			"recipients"), "copy it to another directory or prefix")
+		return false, fail.WithHint(fail.Unsafef("the backup already exists in the destination, but is not encrypted to the "+
+			"requested recipients"), "copy it to another directory or prefix")
 	}
 	err = to.checkPresent(ctx, &Backup{Manifest: there, prefix: b.prefix})
 	if err == nil && b.Files != nil && there.Files != nil && *there.Files == *b.Files {

@@ -54,7 +54,8 @@ func TestACopyIsEncryptedOnItsWay(t *testing.T) {
 	must1(v.copyWith(t, plain, snapshot.CopyOptions{}))
 	for _, there := range []*memory{to, plain} {
 		_, err := v.copyWith(t, there, snapshot.CopyOptions{Recipients: newAgeKey(t).recipients})
-		if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "not encrypted to these recipients") || fail.Hint(err) != "copy it to another directory or prefix" {
+		if !errors.Is(err, fail.ErrUnsafe) || !strings.Contains(err.Error(), "not encrypted to the requested recipients") ||
+			fail.Hint(err) != "copy it to another directory or prefix" {
 			t.Errorf("over another copy: %v, hint %q", err, fail.Hint(err))
 		}
 	}

@@ -32,7 +32,7 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 			"etcdha snapshot verify %s", b.ID)
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"release the backup's holds, wait for its lock to expire, or take and verify a newer backup: "+
+			"depending on the reason, release the backup's holds, wait for its lock to expire, or take and verify a newer backup: "+
 				"etcdha snapshot save && etcdha snapshot verify latest")
 	}
 	return p, nil

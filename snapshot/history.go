@@ -97,7 +97,7 @@ func (c *Catalog) ResolveRevision(ctx context.Context, revision int64, live func
 }
 
 // stillLive is for a moment after the newest backup.
-const stillLive = "a running Kubernetes cluster keeps 5 minutes of history. Leave the cluster running. " +
+const stillLive = "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
 	"Run etcdha snapshot save with the same --store and --cluster, then repeat this command"
 
 // ResolveTime finds the first backup that was taken after a time. If any backup has that moment in its history, this one

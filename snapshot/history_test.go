@@ -61,7 +61,8 @@ func TestResolveMoment(t *testing.T) {
 	for revision, want := range map[int64]string{
 		99:  "the nearest available revisions: 100 (in 20260101T000000Z-r8-beef)",
 		400: "the nearest available revisions: 300 (in 20260101T001000Z-r8-beef), 500 (in 20260101T010000Z-r8-beef)",
-		601: "a running Kubernetes cluster keeps 5 minutes of history. Leave the cluster running. Run etcdha snapshot save with " +
+		601: "a running Kubernetes cluster keeps 5 minutes of history, and a new backup includes it. Leave the cluster running. " +
+			"Run etcdha snapshot save with " +
 			"the same --store and --cluster, then repeat this command. " +
 			"the nearest available revisions: 600 (in 20260101T010000Z-r8-beef)",
 	} {

@@ -78,7 +78,7 @@ func (c *Catalog) Hold(ctx context.Context, b *Backup, h Hold, random io.Reader)
 		return err
 	}
 	if _, _, err := c.readManifest(ctx, b.prefix); err != nil {
-		return fmt.Errorf("cannot put a hold on backup %s: a prune may have just removed it: %w", b.ID, err)
+		return fmt.Errorf("cannot put a hold on backup %s: a prune may have just removed the backup: %w", b.ID, err)
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func (e *LineagesError) Error() string {
 	for _, b := range e.Newest {
 		lines = append(lines, fmt.Sprintf("%s/%s (newest %s, from %s)", e.Cluster, b.Cluster.Lineage, b.ID, b.Writer()))
 	}
-	return fmt.Sprintf("the store holds several lineages of cluster %s: %s", e.Cluster, strings.Join(lines, ", "))
+	return fmt.Sprintf("the store holds several lineages (separate histories) of cluster %s: %s", e.Cluster, strings.Join(lines, ", "))
 }
 
 // recent reads the newest trusted ordinary backup with a cluster id and all newer backups

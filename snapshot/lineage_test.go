@@ -83,7 +83,7 @@ func TestNamesakesWithoutOrigin(t *testing.T) {
 // The error for a time before the lineage of the live cluster began says how to reach the backups from then.
 func TestTimeBeforeTheLineage(t *testing.T) {
 	_, err := twoLineages().Resolve(t.Context(), "@2026-01-02T12:00:00Z", answers(clusterID, 2, 300))
-	text := `no backup "@2026-01-02T12:00:00Z" found in the current lineage, prod/c1-bbbbbbbb`
+	text := `no backup "@2026-01-02T12:00:00Z" found in the current lineage (cluster history) prod/c1-bbbbbbbb`
 	hint := "the store has other lineages: on the command line, select a lineage with --cluster NAME/LINEAGE"
 	if !errors.Is(err, fail.ErrUsage) || err.Error() != text || fail.Hint(err) != hint {
 		t.Errorf("error %v, hint %q", err, fail.Hint(err))

@@ -168,7 +168,7 @@ func (m *Manifest) check(id string) error {
 		return fail.Verificationf("manifest has unknown kind %q", m.Kind)
 	case m.Compression != seal.Zstd && m.Compression != seal.None, m.Encryption != nil && m.Encryption.Format != encryptionFormat,
 		m.Stored.Name != dataName(m.format()):
-		return fail.Verificationf("manifest has an invalid combination of object %q, compression %q and encryption", m.Stored.Name,
+		return fail.Verificationf("manifest has an invalid combination of object name %q, compression %q and encryption format", m.Stored.Name,
 			m.Compression)
 	case len(m.DB.SHA256) != 2*dbfile.DigestSize || len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0 || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")

@@ -97,7 +97,7 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	case own.IsNewcomer:
 		return fail.WithHint(fmt.Errorf("the backups under the name %s may belong to another cluster: they were not taken from this "+
 			"cluster's addresses", c.Cluster),
-			"take a backup first: etcdha snapshot save")
+			"take a backup of this cluster first: etcdha snapshot save")
 	case p.isShared && own.Newest == nil:
 		return fail.WithHint(fmt.Errorf("several clusters use the name %s, so the name is ambiguous", c.Cluster), lineageHint)
 	}

@@ -40,7 +40,7 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep t
 	case p.isShared:
 		return nil, errors.New("another cluster uses the same name")
 	case p.proven == nil:
-		return nil, errors.New("the newest lineage has no trusted backup that has been re-verified")
+		return nil, errors.New("no trusted backup in the newest lineage has been re-verified")
 	case isRecent(other.Newest):
 		return nil, errors.New("it has not expired")
 	case slices.ContainsFunc(p.Problems, func(problem Problem) bool { return problem.Lineage == other.Lineage }):

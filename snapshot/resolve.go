@@ -130,11 +130,11 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 // whyNone explains why ref means no backup although the store has some. It returns nil if there is nothing to explain.
 func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 	if b := lastSuspicious(onlySuspicious(found.Later())); b != nil {
-		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious: backup %s %s", ref, b.ID, b.Suspicious),
+		return fail.WithHint(fail.Usagef("all backups that match %q are suspicious (may lack data): backup %s %s", ref, b.ID, b.Suspicious),
 			"to use the backup anyway, specify its id; if its data is correct, run: etcdha snapshot accept %s", b.ID)
 	}
 	if lineage != "" {
-		return fail.WithHint(fail.Usagef("no backup %q found in the current lineage, %s/%s", ref, c.Cluster, lineage),
+		return fail.WithHint(fail.Usagef("no backup %q found in the current lineage (cluster history) %s/%s", ref, c.Cluster, lineage),
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {

@@ -64,7 +64,7 @@ func (o *SaveOptions) fill() error {
 	}
 	for _, c := range o.Catalogs { // otherwise the backup would be stored where no listing finds it
 		if c.Store == nil || c.Cluster == "" || c.Cluster == "." || c.Cluster == ".." || strings.Contains(c.Cluster, "/") {
-			return fail.Usagef("a backup needs a store, and a cluster name that is a valid directory name without slashes; got the name %q",
+			return fail.Usagef("a backup needs a store and a cluster name; the name must be a valid directory name without slashes, got %q",
 				c.Cluster)
 		}
 	}

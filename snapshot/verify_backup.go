@@ -69,7 +69,7 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	}
 	if err := errors.Join(damaged...); err != nil {
 		check.Verdict, check.Detail = Mismatch,
-			err.Error()+": find the cause, then manually remove the damaged metadata (a report or a hold). "+
+			err.Error()+": find the cause, then manually remove the damaged verification report or hold from the store. "+
 				"The remaining checks cover the backup itself"
 	}
 	return Checks{check}, nil

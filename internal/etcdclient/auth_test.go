@@ -147,7 +147,7 @@ func TestPasswordIsNotInTheError(t *testing.T) {
 func TestLoginTimeout(t *testing.T) {
 	endpoint := "http://" + silent(t)
 	client, err := etcdclient.Config{User: "root", Password: rootPassword}.Dial(endpoint)
-	if client != nil || !strings.HasPrefix(reasonOf(err, endpoint), "no answer in time: it accepts connections") {
+	if client != nil || !strings.HasPrefix(reasonOf(err, endpoint), "no answer in time: the endpoint accepts connections") {
 		t.Fatalf("dial: %v; want no answer in time", err)
 	}
 }

@@ -52,7 +52,7 @@ func TestWhyAConnectionFails(t *testing.T) {
 		{"verification off", strict, etcdclient.Config{Cert: cert, Key: key, InsecureSkipVerify: true}, "", ""},
 		{"nothing listens", "https://" + refusing(t), trusting, "connection refused", "is etcd running"},
 		{"nobody answers", "https://" + silent(t), etcdclient.Config{CACert: ours.File, CommandTimeout: 100 * time.Millisecond}, "no " +
-			"answer in time: it accepts connections, so it may be an etcd that is waiting for a majority of the members",
+			"answer in time: the endpoint accepts connections, so it may be an etcd member that is waiting for a majority of the members",
 			"start etcd on the other members' hosts"},
 		{"another CA", strict, etcdclient.Config{CACert: other.File, Cert: cert, Key: key}, "the server's certificate is signed by a " +
 			"CA that is not trusted here", "specify the CA that signed etcd's server certificates"},

@@ -124,7 +124,8 @@ func (c Config) searching(ctx context.Context, endpoint string, security *tls.Co
 			return because(endpoint, errors.Join(ErrSearching, err),
 				"etcd cannot reach the other members, because its peer certificate "+p.text, p.hint)
 		}
-		return because(endpoint, err, noAnswer+": it accepts connections, so it may be an etcd that "+ErrSearching.Error(), start)
+		return because(endpoint, err,
+			noAnswer+": the endpoint accepts connections, so it may be an etcd member that "+ErrSearching.Error(), start)
 	}
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)

@@ -31,7 +31,7 @@ func parsePeriod(text string) (p period, ok bool) {
 	}
 	return period{
 		fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
-		"compare the clocks of the hosts (date -u); if this clock is right, renew the certificate, because its issuer's clock was ahead",
+		"compare the clocks of the hosts (date -u); if this host's clock is right, the issuer's clock was ahead: renew the certificate",
 	}, true
 }
 

@@ -71,7 +71,7 @@ func mainOf(host fs.FS) *Setup {
 	}
 	return &Setup{Name: mainName, Err: fail.WithHint(fail.Unsafef("cannot identify the main etcd unit: this host has several etcd "+
 		"units, such as %s", others[0].Path),
-		"remove the units that are not used. With etcdha member join or etcdha member guard, you can select a unit with --endpoints")}
+		"remove the unused units. The commands etcdha member join and etcdha member guard also accept --endpoints to select a unit")}
 }
 
 // All returns each etcd that the host has a manifest or a unit for.

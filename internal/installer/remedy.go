@@ -70,6 +70,6 @@ func (i *Installer) Remedy(code, usual string) string {
 // KeepKeys is the hint for a backup whose files do not decrypt its objects.
 const KeepKeys = "run as root on each control-plane node: etcdha init\n" +
 	"if the key is still missing, put the file of --encryption-provider-config on each host that takes backups,\n" +
-	"with all keys in use, and add its path to files in the configuration, or to --with-files\n" +
+	"make sure that it lists all keys in use, and add its path to files in etcdha's configuration, or to --with-files\n" +
 	"a removed key may be in an older backup: etcdha restore files ID --print FILE\n" +
 	"then restart the daemons, and run: etcdha snapshot save && etcdha restore rehearse latest"

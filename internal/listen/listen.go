@@ -61,7 +61,7 @@ func CheckPath(path string) error {
 	opened := filepath.Join(filepath.Dir(path), prefix+strings.Repeat("0", digits), first)
 	if most := maxPath - (len(opened) - len(filepath.Dir(path))); len(path) > maxPath || len(opened) > maxPath {
 		return fail.WithHint(fail.Usagef("%s is too long for a socket path", path),
-			"use a directory of at most %d bytes and a short name, as in %s/run/etcdha/daemon.sock", most, UnixScheme)
+			"use a directory path of at most %d bytes and a short file name, as in %s/run/etcdha/daemon.sock", most, UnixScheme)
 	}
 	return nil
 }

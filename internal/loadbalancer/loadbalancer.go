@@ -57,7 +57,7 @@ func ParseListen(s string) (netip.AddrPort, error) {
 func ParseServer(s string) (netip.AddrPort, error) {
 	address, err := parseAddress(s)
 	if err == nil && address.Addr().IsUnspecified() {
-		return netip.AddrPort{}, fmt.Errorf("%q is not the address of a specific apiserver", s)
+		return netip.AddrPort{}, fmt.Errorf("%q is a wildcard address, not the address of a specific apiserver", s)
 	}
 	return address, err
 }

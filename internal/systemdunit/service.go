@@ -89,7 +89,7 @@ func (s *Service) load(main, named string) error {
 		return err
 	}
 	if IsDropIn(named) && !slices.Contains(names, named) {
-		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "specify " + s.Name + " instead"}
+		return &Error{Path: named, Reason: "is overridden by a drop-in of the same name", Hint: "specify the unit " + s.Name + " instead"}
 	}
 	if main == "" {
 		return s.addAll(names)

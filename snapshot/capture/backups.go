@@ -120,8 +120,9 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 		return nil
 	}
 	if notBefore.Sub(c.Now()) > maxClockWait || c.overtakes == maxOvertakes {
-		c.Log.Warn("another lineage has a backup with a later date, so a restore will offer that lineage first", "date", notBefore,
-			"hint", "check the clocks; until a later backup exists, restore with --cluster "+c.Catalog.Cluster+"/"+base.Cluster.Lineage)
+		c.Log.Warn("another lineage (cluster history) has a backup with a later date, so a restore will offer that lineage first",
+			"date", notBefore,
+			"hint", "check the clocks; until this lineage has a later backup, restore with --cluster "+c.Catalog.Cluster+"/"+base.Cluster.Lineage)
 		return nil
 	}
 	c.overtakes++

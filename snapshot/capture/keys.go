@@ -51,13 +51,13 @@ func (c *capture) checkKeys(ctx context.Context, base *snapshot.Backup, index *c
 	case err != nil:
 		return err
 	case !signed || !c.sharesRecipients(base):
-		return &backupNeeded{reason: "the newest backup uses different encryption or signing keys"}
+		return &backupNeeded{reason: "the newest backup and the capture use different encryption or signing keys"}
 	case index.End.Last <= base.Period().Last:
 		return nil
 	}
 	_, unsigned := index.Spans[len(index.Spans)-1].Signed(base.Period().Last)
 	if keys := index.End.Keys; unsigned != nil || keys != "" && keys != changelog.KeysOf(c.Seal, c.SignKey) {
-		return &backupNeeded{reason: "the changes after the newest backup use different encryption or signing keys"}
+		return &backupNeeded{reason: "the changes stored after the newest backup use other encryption or signing keys than this capture"}
 	}
 	return nil
 }

@@ -188,7 +188,7 @@ func (r *receiver) complete(ctx context.Context, received time.Time) (err error)
 	case r.revision > r.start.after:
 		err = r.buffer.add(ctx, received, r.events, r.leases)
 	case changelog.Check(r.events) != r.start.check:
-		err = wentBack(fmt.Sprintf("its revision %d differs from the same revision in the change log", r.revision))
+		err = wentBack(fmt.Sprintf("revision %d in the cluster differs from the same revision in the change log", r.revision))
 	}
 	if cap(r.events) > segmentSize {
 		r.events = nil
