@@ -34,9 +34,9 @@ func followCommand() *cli.Command {
 		Usage:     "run an agent that keeps this host's apiserver in sync with the etcd members",
 		UsageText: "etcdha apiserver follow",
 		Description: `Run one agent on each control-plane node. When the members change, the agent waits for the
---settle time, then updates --etcd-servers. One node restarts at a time. If a member is
-about to be removed, the agent drops it from the list at once, and records the new list in
-etcd. Without quorum, the agent changes nothing. SIGTERM stops the agent.`,
+--settle time, then updates --etcd-servers. One apiserver restarts at a time. If a member
+is about to be removed, the agent drops it from --etcd-servers at once, and records the new
+list in etcd. Without quorum, the agent changes nothing. SIGTERM stops the agent.`,
 		Flags:  o.site.flags(append(o.agentFlags(), fileFlag(&o.site.file))...),
 		Action: cmdline.Action(follow, o),
 	}

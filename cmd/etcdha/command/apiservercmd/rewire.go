@@ -32,10 +32,10 @@ func rewireCommand() *cli.Command {
 		Usage: "change an apiserver's etcd servers, and wait until it is ready again",
 		UsageText: `etcdha apiserver rewire --from-members --dry-run
 etcdha apiserver rewire --from-members`,
-		Description: `The list comes from the live members or from --etcd-servers. Each new server is tested
-with the apiserver's own certificates. Only one apiserver restarts at a time, and
-only while another one is ready. If it does not become ready, its old list is restored.
-With --offline, only the file is changed.`,
+		Description: `The new server list comes from the live members or from --etcd-servers. Each new server is
+tested with the apiserver's own certificates. Only one apiserver restarts at a time, and
+only while another one is ready. If the restarted apiserver does not become ready, its old
+list is restored. With --offline, only the apiserver's file is changed.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "from-members", Destination: &o.fromMembers, Usage: "build the server list from the current etcd members"},
@@ -47,7 +47,7 @@ With --offline, only the file is changed.`,
 			},
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External),
 				string(apiserver.Stacked)),
-				Usage: "`external` uses all members, and stacked uses only this host's member (default: unchanged)"},
+				Usage: "members to use: `external` for all of them, or stacked for only this host's member (default: unchanged)"},
 			&cli.BoolFlag{
 				Name:        "offline",
 				Destination: &o.offline,
@@ -67,9 +67,9 @@ func rollbackCommand() *cli.Command {
 		Name:      "rollback",
 		Usage:     "undo the last change to the list of etcd servers",
 		UsageText: "etcdha apiserver rollback",
-		Description: `The previous list comes from the saved copies of the file. The checks are the same as for
-rewire: the servers must answer, and one apiserver restarts at a time. If the apiserver does
-not become ready, the rollback is undone.`,
+		Description: `The previous list comes from the saved copies of the apiserver's file. The checks are the
+same as for rewire: the etcd servers must respond, and one apiserver restarts at a time. If
+the apiserver does not become ready, the rollback is undone.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and test the servers, but change nothing"},

@@ -33,8 +33,9 @@ func kubeadmCommand() *cli.Command {
 		UsageText: `etcdha apiserver kubeadm --topology external --dry-run
 etcdha apiserver kubeadm --topology stacked`,
 		Description: `kubeadm upgrade and kubeadm join write the manifests of all nodes from this configuration.
-This command fills etcd.external with the servers and certificates of this host's apiserver,
-or etcd.local with the members' shared settings. It edits no manifest and restarts nothing.`,
+With --topology external, this command fills etcd.external with the etcd servers and
+certificates of this host's apiserver. With --topology stacked, it fills etcd.local with the
+settings that the members share. It edits no manifest and restarts nothing.`,
 		Flags: append([]cli.Flag{
 			fileFlag(&o.file),
 			&cli.StringFlag{Name: "topology", Destination: &o.topology, Action: cmdline.OneOf("topology", string(apiserver.External), string(apiserver.Stacked)), Usage: "`external` (etcd.external) or stacked (etcd.local)"},

@@ -71,8 +71,8 @@ SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 			&cli.StringFlag{
 				Name:        "accept",
 				Destination: &o.accept,
-				Usage: "with --once verify-foreign: `NAME` of a suspicious snapshot to accept; use it if you deleted the missing " +
-					"data on purpose",
+				Usage: "with --once verify-foreign: `NAME` of a snapshot to accept although it is marked suspicious because data is missing; " +
+					"use it if you deleted that data on purpose",
 			},
 			&cli.DurationFlag{
 				Name:        "grace",

@@ -79,13 +79,14 @@ etcdha cronjob manifest --pvc etcd-backups --schedule @daily --image IMAGE
 etcdha cronjob manifest --config etcdha.yaml --image IMAGE`,
 		Description: `With --schedule, the CronJob backs up the stacked etcd of a kubeadm cluster.
 --encrypt-to and --recipients-file encrypt the backups. The --keep flags add a
-daily CronJob that removes old backups. --time-zone also applies to schedules.
+daily CronJob that removes old backups. --time-zone applies both to the
+schedules and to the --keep flags.
 
 The pods read AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and similar
 variables from the Secret etcdha-store, if it exists.
 
 With --config, each job of the file becomes a CronJob. The command lists the
-settings that need a daemon.
+settings in the file that work only with a daemon.
 
 The command installs nothing and prints no secrets. See docs/kubernetes.md.`,
 		Flags:  append(o.flags(), o.kubeadm.flags()...),
@@ -154,7 +155,7 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	file, text, err := readWithoutSecrets(o.config)
 	in := input{file: file, text: text}
 	if err == nil && file.Path == option.DefaultConfig {
-		in.warnings = []string{"# These objects replace the service that uses " + file.Path + ". Once they work, run on each node:",
+		in.warnings = []string{"# These objects replace the systemd service that uses " + file.Path + ". Once they work, run on each node:",
 			"#   systemctl disable --now etcdha"}
 	}
 	return in, err

@@ -37,14 +37,14 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 		if l.Changes == nil {
 			changes = "; its change log cannot be listed"
 		} else if *l.Changes > 0 {
-			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for changes"
+			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for its change log"
 		}
 		console.Printf(w, "  note     in %s, the earlier lineage %s uses %s for %s taken up to %s%s\n", l.Store, l.Lineage,
 			humanize.IBytes(uint64(l.Bytes)), text.Count(l.Backups, "backup"), l.Newest.UTC().Format(time.DateOnly), changes)
 	}
 	if len(earlier) > 0 {
 		console.Printf(w,
-			"           set keep.lineages to remove old lineages; if it is already set, etcdha snapshot prune shows why a lineage is "+
-				"kept\n")
+			"           each restore starts a new lineage of backups\n"+
+				"           set keep.lineages to remove old lineages; if it is already set, etcdha snapshot prune shows why a lineage is kept\n")
 	}
 }

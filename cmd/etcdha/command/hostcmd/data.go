@@ -67,7 +67,7 @@ func clearEventsCommand() *cli.Command {
 	o := new(restore.Options)
 	return &cli.Command{
 		Name:      "clear-events",
-		Usage:     "restart the etcd for Events, " + etcdflags.Events + ", with an empty db",
+		Usage:     "restart " + etcdflags.Events + " (the etcd for Events) with an empty db",
 		UsageText: "etcdha host clear-events --restore-id monday",
 		Description: `kube-apiserver does not start without the etcd listed in --etcd-servers-overrides. If most
 members of that etcd have lost their data, run this command on each of its hosts. The old

@@ -89,8 +89,8 @@ func restartCommand() *cli.Command {
 		UsageText: `etcdha host restart apiserver
 etcdha host restart etcd apiserver clients`,
 		ArgsUsage: "etcd|apiserver|events|clients...",
-		Description: `The argument "clients" selects other static pods, such as kube-vip, if they mount a
-certificate or kubeconfig that kubeadm renews.`,
+		Description: `The argument "clients" restarts the other static pods that mount a certificate or
+kubeconfig that kubeadm renews. An example is kube-vip.`,
 	}, restart)
 }
 

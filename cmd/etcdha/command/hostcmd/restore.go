@@ -17,9 +17,10 @@ func restoreCommand() *cli.Command {
 		UsageText: "etcdha host restore etcd-snapshot.db",
 		ArgsUsage: "FILE",
 		Description: `First create FILE with snapshot get --kubernetes, and stop k0s, k3s or RKE2 on all hosts.
-The old data is moved aside. k3s and RKE2 run with the flags and variables from their
-systemd unit. k0s runs with its configuration file, or else its defaults. The command does
-not start the unit. For the full procedure, see docs/k0s.md or docs/k3s.md.`,
+The old data is moved aside. For the restore, the command runs k3s or RKE2 with the flags
+and variables from its systemd unit. It runs k0s with the k0s configuration file, or with
+the defaults if there is none. The command does not start the unit. For the full procedure,
+see docs/k0s.md or docs/k3s.md.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
 		Action: cmdline.Action(restoreByInstaller, struct{}{}),
 	}

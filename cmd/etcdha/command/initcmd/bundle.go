@@ -122,7 +122,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
-const otherWay = "if the remote host has the correct files, run this command there to copy them to this host: " + joinNode
+const otherWay = "if the remote host has the correct files, copy them to this host by running there: " + joinNode
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {

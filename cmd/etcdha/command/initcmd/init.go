@@ -64,7 +64,7 @@ etcdha init --store s3://backups/etcd --print policy`,
 it takes a backup and rehearses it, using the systemd service's settings. Store credentials
 come from the usual environment variables. The command overwrites nothing on this host, and
 can be repeated. --hosts copies the installation to other nodes, and starts the service on
-them and on this host. Repeat it after you change the configuration.`,
+them and on this host. After you change the configuration, run init with --hosts again.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{
 				Name:        "webhook",
@@ -98,7 +98,7 @@ them and on this host. Repeat it after you change the configuration.`,
 				Name:        "print",
 				Destination: &o.print,
 				Action:      cmdline.OneOf("print", printValues, printPolicy),
-				Usage:       "print Helm `values` instead of installing the service; use --print policy to print only the IAM policy",
+				Usage:       "`values` prints Helm values instead of installing the service; policy prints only the IAM policy",
 			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{

@@ -125,7 +125,7 @@ func (s *setup) checkNotOlder(changes []change, identities []string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("that host has newer files: %s", strings.Join(newer, ", ")),
-		otherWay+"\nif this host has the right files, run here: touch %s", strings.Join(newer, " "))
+		otherWay+"\nif this host has the right files, mark them as newer by running here: touch %s", strings.Join(newer, " "))
 }
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.

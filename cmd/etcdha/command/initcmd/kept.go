@@ -91,14 +91,15 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s is not a recipient of backup %s, but will be able to decrypt new backups: make sure that this key is yours",
+			s.doubt("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to it: make sure that this key is yours",
 				recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)
 		}
 	}
 	for _, key := range k.Missing {
-		s.doubt("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it to %s", key, s.config)
+		s.doubt("recipient", "the key %s decrypts the newest backup, but will not decrypt future backups: add it as a recipient in %s",
+			key, s.config)
 	}
 	for _, setting := range omitted {
 		s.doubt("left out", "%s", setting)

@@ -16,7 +16,7 @@ import (
 
 const keptKeysHint = "to add this node, run this on a node that is already set up: " + joinNode + `
 if no such node is left, pass your saved recovery key: --recovery-key FILE
-if init did not create the keys, write the configuration yourself: docs/daemon.md
+if the existing keys were not created by etcdha init, write the configuration yourself: docs/daemon.md
 to start over with new keys, use another name: --cluster NAME`
 
 // checkRecoveryKey refuses to go on with another key than the cluster's backups have. The key in the safe would open nothing new.

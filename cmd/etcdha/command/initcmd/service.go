@@ -48,8 +48,8 @@ const (
 	startWatch = 2 * time.Second
 )
 
-const dropIn = `# Written by etcdha init. The service reads the certificates, the keys and the db of this host where they are,
-# and so sees renewed ones. The price is that it can read every file that its sandbox shows.
+const dropIn = `# Written by etcdha init. The service reads this host's certificates, keys and db in place, so it sees renewed certificates.
+# The capability that allows this also lets it read every other file that is visible in its systemd sandbox.
 [Service]
 CapabilityBoundingSet=CAP_DAC_READ_SEARCH
 AmbientCapabilities=CAP_DAC_READ_SEARCH

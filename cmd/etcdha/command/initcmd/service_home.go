@@ -11,7 +11,7 @@ import (
 )
 
 // showHomes is added to the drop-in. A bind mount of the file alone would miss a new version of it, with a new key.
-const showHomes = "\n[Service]\n# Backups keep a file of a home directory.\nProtectHome=read-only\n"
+const showHomes = "\n[Service]\n# Backups include a file from a home directory.\nProtectHome=read-only\n"
 
 // showKeptFiles lets the service read the home directories if backups keep a file there.
 func (s *setup) showKeptFiles(f *config.File) (changed bool, err error) {

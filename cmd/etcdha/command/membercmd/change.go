@@ -216,9 +216,9 @@ func replaceCommand() *cli.Command {
 		UsageText: "etcdha member replace m3 m4 --peer-urls https://10.0.0.4:2380",
 		ArgsUsage: "OLD NEW",
 		Description: `OLD is the name or id of the old member. NEW is the name of the new member, and may equal
-OLD. A dead member is removed before the new member is added. A live member is removed
-afterwards. While the command waits for the new etcd, it prints how to start it. After an
-interruption, repeat the command: it resumes from the current state.`,
+OLD. If the old member is dead, it is removed before the new member is added. If it is
+alive, it is removed afterwards. While the command waits for the new etcd, it prints how to
+start it. After an interruption, repeat the command: it resumes from the current state.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "peer `URL`s of the new member, comma separated (default: the old member's URLs)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"),

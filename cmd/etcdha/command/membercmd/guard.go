@@ -48,8 +48,8 @@ etcdha member guard`,
 		Description: `If it loses its disk, an etcd with --initial-cluster-state=new starts a new, empty cluster,
 and kube-apiserver then reports that all objects are gone. kubeadm configures etcd this way
 on the first control-plane node. The command changes this host's etcd manifest or unit, and
-kubeadm's configuration in the cluster. A static pod then restarts. If it does not become
-healthy, the old file is restored.`,
+kubeadm's configuration in the cluster. If etcd runs as a static pod, it then restarts. If
+it does not become healthy, the old file is restored.`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the changes"},
 			cmdline.YesFlag(&o.yes),
@@ -263,7 +263,7 @@ func (g *guard) write(before, after []byte) error {
 		return err
 	}
 	if !bytes.Equal(data, before) {
-		return fail.WithHint(fmt.Errorf("%s was changed meanwhile", g.path), "review the file, then repeat the command")
+		return fail.WithHint(fmt.Errorf("%s was changed while this command was running", g.path), "review the file, then repeat the command")
 	}
 	return host.WriteFile(g.path, string(after))
 }

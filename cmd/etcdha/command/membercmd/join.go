@@ -162,7 +162,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 	case host.Refuse:
 		return true, j.putAside(ctx, seen.Owner, d.Why)
 	case host.Mistaken:
-		return false, fail.WithHint(fail.Usagef("%s, %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
+		return false, fail.WithHint(fail.Usagef("%s %s", d.Why, j.service.DataDir), "pass the member's data directory with --data-dir")
 	case host.Remove:
 		console.Printf(j.Stderr, "%s\n", d.Why)
 		j.removed = true
@@ -236,7 +236,7 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
 		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
-			"create %s based on another host's copy. If the other members have quorum, this command creates the file for you",
+			"create %s based on another host's copy, or repeat this command when the other members have quorum: it then creates the file",
 			j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))

@@ -25,7 +25,7 @@ func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
 		`no damage was found in the member's data, so the member was not replaced
-fix the cause, and repeat the command; for more of the log, run on its host: etcdha host log etcd
+fix the cause, and repeat the command; to see more of etcd's log, run on the member's host: etcdha host log etcd
 if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
 }
 
@@ -58,7 +58,7 @@ func (j *joiner) putAside(ctx context.Context, owner datadir.Owner, why string) 
 			return err
 		}
 	}
-	console.Printf(j.Stderr, "%s/member is now %[1]s/member.%s: its data %s\n", dir, suffix, why)
+	console.Printf(j.Stderr, "renamed %s/member to %[1]s/member.%s, because its data %s\n", dir, suffix, why)
 	console.Printf(j.Stderr, "If a kube-apiserver has used the old data, restart it once the member is a voter.\n")
 	return nil
 }

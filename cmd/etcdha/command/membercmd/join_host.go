@@ -77,7 +77,8 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	}
 	for _, other := range etcdflags.All("/") {
 		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
-			return fail.WithHint(fail.Usagef("data directory %s belongs to the etcd in %s, but the endpoints point to the etcd in %s",
+			return fail.WithHint(fail.Usagef("data directory %s belongs to the etcd defined in %s, but the endpoints point to "+
+				"the etcd defined in %s",
 				j.dataDir, other.Path, setup.Path),
 				"omit --data-dir")
 		}
