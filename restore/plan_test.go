@@ -41,11 +41,11 @@ func TestInvalidCluster(t *testing.T) {
 		{"a member that advertises nothing", change(func(o *restore.Options) { o.PeerURLs = nil }), "--initial-advertise-peer-urls: no valid URLs", ""},
 		{"a member that advertises no URL", change(func(o *restore.Options) { o.PeerURLs = []string{"10.0.0.1"} }), "--initial-advertise-peer-urls: ", ""},
 		{"a bump that is not marked", change(func(o *restore.Options) { o.BumpRevision = 1000 }),
-			"--bump-revision and --mark-compacted go together", "--kubernetes sets both"},
+			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
 		{"a bump beyond all revisions", change(func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = math.MaxInt64-6, true }),
-			"is too large", "Kubernetes needs a bump of 1000000000"},
+			"is too large", "Kubernetes needs an increase of 1000000000"},
 		{"a mark without a bump", change(func(o *restore.Options) { o.MarkCompacted = true }),
-			"--bump-revision and --mark-compacted go together", "--kubernetes sets both"},
+			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -150,8 +150,8 @@ func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
 
 func newPlan(o Options) (*plan, error) {
 	if (o.BumpRevision > 0) != o.MarkCompacted {
-		return nil, fail.WithHint(fail.Usagef("--bump-revision and --mark-compacted go together"),
-			"--mark-compacted forces watchers to restart after a bump; --kubernetes sets both")
+		return nil, fail.WithHint(fail.Usagef("--bump-revision and --mark-compacted must be used together"),
+			"--bump-revision raises the revision, and --mark-compacted forces watchers to restart; --kubernetes sets both")
 	}
 	if o.Name == "" {
 		return nil, fail.Usagef("a member needs a --name")

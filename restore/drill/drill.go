@@ -28,7 +28,7 @@ type drill struct {
 // Add adds the disasters to a rehearsal, as its last stages. They leave a cluster that does not serve.
 func Add(o *rehearsal.Options) error {
 	if o.Members < 3 {
-		return fail.Usagef("--drill needs --members 3 or 5: a majority must survive")
+		return fail.Usagef("--drill needs --members 3 or 5, so that a majority survives the simulated loss of a member")
 	}
 	d := &drill{*o}
 	o.Then = append(o.Then,

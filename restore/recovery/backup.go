@@ -138,7 +138,8 @@ func (v *View) PassedOver() []string {
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)
 		if v.Backup.suspects(h.Backup) {
-			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host marks its lineage as suspicious", h.Backup.ID, h.Name))
+			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host reports that its lineage may have lost data",
+				h.Backup.ID, h.Name))
 		}
 	}
 	slices.Sort(backups)
@@ -218,13 +219,13 @@ func (v *View) checkBackup() error {
 			strings.Join(b.Keys, ", "))
 	case v.Revision == 0 && b.Unavailable != "":
 		return fail.WithHint(fmt.Errorf("a backup that is newer than %s is unavailable: %s", b.ID, b.Unavailable),
-			"repeat the command; if the store does not recover, add --rev %d to skip that backup", b.Log.Revision)
+			"repeat the command; if the store keeps failing, add --rev %d to skip the newer backup", b.Log.Revision)
 	case v.Revision == 0 && b.Log.Damage != "":
 		return fail.WithHint(fail.Verificationf("some changes after backup %s cannot be restored: %s", b.ID, b.Log.Damage),
 			"to restore the newest verifiable moment (%s), add --rev %d", clock(b.Log.Until), b.Log.Revision)
 	case v.Revision != b.Revision && b.Log.Unread != "":
 		return fail.WithHint(fmt.Errorf("cannot read the changes after backup %s: %s", b.ID, b.Log.Unread),
-			"repeat the command; if the store does not recover, add --rev %d to restore the backup without the later changes", b.Revision)
+			"repeat the command; if the store keeps failing, add --rev %d to restore the backup without the later changes", b.Revision)
 	case v.Revision == 0 && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
 		return fail.WithHint(fail.Unsafef("the cluster may have lost data after backup %s: %s", b.ID, b.Log.Suspicion),
 			"choose a moment from --rev %d (the backup) to --rev %d (the last change); "+

@@ -77,7 +77,7 @@ func (p *Plan) beforeReturn() string {
 	case len(empty) == 0:
 		return "\nif a missing host is just powered off, start it instead, and repeat the command"
 	}
-	return fmt.Sprintf("\na member without data could help to elect a leader that has outdated data. "+
+	return fmt.Sprintf("\nif a missing host returns with outdated data, a member without data could vote to make it the leader. "+
 		"Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }
 

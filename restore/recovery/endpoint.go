@@ -122,8 +122,8 @@ func (v *View) EndpointTasks(e Endpoint) []Task {
 		why := "Users and nodes cannot reach this cluster yet. Point " + e.Address + " at " + names(ready) + ". Then check the endpoint"
 		return []Task{{Why: why, Command: v.checkAgain()}}
 	case e.State == EndpointDown && len(ready) == 1 && len(v.done) == 0:
-		why := "Only " + names(ready) + " has tried the endpoint, and some load balancers do not let a host reach itself. Check the " +
-			"endpoint from another machine"
+		why := "The controlPlaneEndpoint was tested only from " + names(ready) + ", and that test failed. " +
+			"Some load balancers do not let a host reach itself, so check the endpoint from another machine"
 		return []Task{{Why: why, Command: "kubectl get --raw=/readyz"}}
 	}
 	return nil

@@ -160,7 +160,8 @@ func (v *View) checkRebuiltCAs() error {
 	if len(rebuilt) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the rebuilt cluster, but the backup contains the old CAs", names(rebuilt)),
+	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the cluster that --replace would overwrite, "+
+		"and differ from the CAs in the backup", names(rebuilt)),
 		"before you retry, back up and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 

@@ -117,7 +117,7 @@ func (v *View) restore(s *source) (*Step, error) {
 
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
-		return fail.WithHint(errors.New("the data was restored, but is missing or damaged again"),
+		return fail.WithHint(errors.New("this recovery already restored the data, but the data is missing or damaged again"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
 	err := v.checkAllSeen()
@@ -148,8 +148,8 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 	}
 	if err == nil && len(group) > 0 {
 		return nil, fail.WithHint(fail.Usagef("no etcd host can read backup %s: %s", v.Backup.ID,
-			cmp.Or(group[0].BackupErr, "they have older ones")),
-			"a directory store must be on one of the hosts: copy the directory there")
+			cmp.Or(group[0].BackupErr, "the hosts have only older backups")),
+			"if the store is a directory, copy it to one of the etcd hosts")
 	}
 	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member is reachable"),
 		"specify the voters' hosts with --hosts cp1,cp2,cp3, or new hosts with --target FILE"))

@@ -103,7 +103,7 @@ func TestSituations(t *testing.T) {
 		}, "m1: invalid"},
 		"an unavailable backup": {"empty", func(v *View) {
 			v.Backup.Unavailable = "503"
-		}, "is unavailable: 503: repeat the command; if the store does not recover, add --rev 500"},
+		}, "is unavailable: 503: repeat the command; if the store keeps failing, add --rev 500"},
 		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
 		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "etcdha host start apiserver\netcdha restore check backup\n"},
 		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},

@@ -31,8 +31,8 @@ func (v *View) Obstacles() (all []error) {
 	if v.Backup == nil {
 		all = append(all, errors.New("no host can read a backup: "+v.Hosts[0].BackupErr))
 	} else if v.lacksBackup(&s) {
-		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, predates the restore of this cluster, "+
-			"or belongs to another restore", v.Backup.ID), "%s", v.saveByHand()))
+		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, was taken before this cluster was restored, "+
+			"or from a separately restored copy of the cluster", v.Backup.ID), "%s", v.saveByHand()))
 	} else if errors.Join(all...) == nil {
 		_, err := v.withoutData().Plan()
 		all = append(all, err)

@@ -175,7 +175,8 @@ func (v *View) checkNoRollback(s *source) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the rollback to %s has not finished", r.At),
-		"to continue, add: --at %s\nto keep the later data instead, remove %s on each host, and repeat the command", r.At, RosterFile)
+		"to continue, add: --at %s\nto abandon the rollback and keep the later data, remove %s on each host, and repeat the command",
+		r.At, RosterFile)
 }
 
 // checkNotReplaced refuses the data that a rollback has replaced, as from a store that lacks the backups since.

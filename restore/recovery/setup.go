@@ -74,7 +74,7 @@ func (v *View) certify(s *source) (*Step, error) {
 		case !v.Backup.mayKeepCAs() && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
 				"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
-					"if %s is not the certificatesDir, make it a link to that directory", host.KubeadmPKI)
+					"if the certificatesDir is not %s, make that path a link to the certificatesDir", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
 		}

@@ -119,7 +119,7 @@ func TestAnUnreadConfigurationIsNotTakenForStacked(t *testing.T) {
 func TestAdviceForMissingCAsFitsAnyCertificatesDir(t *testing.T) {
 	v := externalWorld()
 	v.Backup.Files = false
-	if got := v.describe(); !strings.Contains(got, "/etc/kubernetes/pki is not the certificatesDir, make it a link") {
+	if got := v.describe(); !strings.Contains(got, "is not /etc/kubernetes/pki, make that path a link") {
 		t.Error(got)
 	}
 }

@@ -121,7 +121,7 @@ func (s *stages) history(ctx context.Context) (string, error) {
 	defer cancel()
 	_, err := s.clients[0].Get(ctx, "\x00", clientv3.WithRev(max(s.snap.Report.Revision, 1)))
 	if err == nil {
-		return "", errors.New("a revision from before the bump can still be read, but should have been compacted")
+		return "", errors.New("the restore raised the revision, but an old revision that should have been compacted can still be read")
 	}
 	if !strings.Contains(err.Error(), "required revision has been compacted") {
 		return "", s.explain(0, err)

@@ -117,7 +117,7 @@ func (s *stages) readBack(ctx context.Context, client *clientv3.Client, w *want)
 	case !w.alive && len(resp.Kvs) == 0:
 		return nil
 	case w.alive != (len(resp.Kvs) == 1):
-		return fmt.Errorf("key %q: etcd returned %d values, which contradicts the snapshot (key exists in the snapshot: %t)", key,
+		return fmt.Errorf("key %q: etcd and the snapshot disagree (values returned by etcd: %d, key exists in the snapshot: %t)", key,
 			len(resp.Kvs), w.alive)
 	}
 	kv := resp.Kvs[0]

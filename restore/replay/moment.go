@@ -96,7 +96,7 @@ func (m *Moment) buildFromBackup(ctx context.Context, path string) (State, error
 			m.warn("a backup is damaged: replaying the change log from the previous backup instead", err)
 		}
 	}
-	return State{}, fmt.Errorf("cannot replay the change log from any other backup: %w", first)
+	return State{}, fmt.Errorf("found no usable backup from which to replay the change log: %w", first)
 }
 
 // replay applies the log to a db up to the moment, and closes the db.

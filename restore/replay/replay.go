@@ -203,8 +203,8 @@ func (s *State) check() error {
 		return nil
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
-		"if you trust the change log and suspect that the etcd member was corrupt, use restore --skip-hash-check\nin the store, "+
-			provenHint, s.Proven)
+		"if you trust the change log and suspect that the etcd member was corrupt, use restore --skip-hash-check\n"+
+			"otherwise, restore from the store, where "+provenHint, s.Proven)
 }
 
 const provenHint = "the newest verifiable moment is --rev %d"

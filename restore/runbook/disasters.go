@@ -76,7 +76,7 @@ func (c *Cluster) corrupt() Disaster {
 	replace[0].Commands = slices.Insert(replace[0].Commands, len(replace[0].Commands)-1, "etcdha host set-aside")
 	return Disaster{
 		Title: "A CORRUPT alarm",
-		When:  "Members have different data, and the alarm may name the wrong member. Compare them first.",
+		When:  "Members have different data, and the alarm may name the wrong member. Compare the members' hashes first.",
 		Steps: slices.Concat(
 			[]Step{{On: OneMember, Commands: []string{"etcdha member status --hash"}}},
 			replace,
@@ -176,7 +176,7 @@ func untilServes(flags string) string {
 func (c *Cluster) namespaceDeleted() Disaster {
 	return Disaster{
 		Title: "A namespace was deleted",
-		When: "Set NAMESPACE. Within five minutes of the deletion, no backup is needed. " +
+		When: "Set NAMESPACE. If it was deleted in the last five minutes, these steps need no backup. " +
 			"For an older deletion, " + fromStore + " " + encrypted,
 		Steps: []Step{
 			{On: OneAPIServer, Commands: []string{"NAMESPACE=shop", saveNow, `etcdha snapshot log now.db -n "$NAMESPACE"` + c.storeFlags}},
@@ -205,7 +205,7 @@ const (
 		"first export ETCDHA_ENCRYPTION_CONFIG with the path of its --encryption-provider-config file."
 
 	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
-		"If changes were not captured, use @2026-11-20T02:40:00Z, which selects the last backup before that time."
+		"If changes were not captured, use @2026-11-20T02:40:00Z in place of --at and its time, to select the last backup before then."
 )
 
 // withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.

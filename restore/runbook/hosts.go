@@ -57,8 +57,8 @@ func (c *Cluster) hostsLost() Disaster {
 		}
 		return d
 	}
-	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. This applies even if " +
-		"certificatesDir differs, because the restore writes that path into " + c.Etcd.File + ". " +
+	d.When += " Each host also needs etcd, and certificates from the same CA in " + kubeadm.PKI + "/etcd. Use that path even if " +
+		"your certificatesDir is another directory, because the restore writes that path into " + c.Etcd.File + ". " +
 		"If your certificates are elsewhere, copy them to " + kubeadm.PKI + "/etcd as " +
 		"ca.crt, server.crt, server.key, peer.crt and peer.key."
 	if slices.ContainsFunc(c.Members, func(m membership.Listed) bool { return slices.Contains(c.APIServers, m.Name) }) {

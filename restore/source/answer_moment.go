@@ -109,7 +109,8 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 		a.Catalog.Lineage = trusted[0].Lineage()
 		return nil
 	case len(having) == 1:
-		return fail.WithHint(fail.Usagef("only a suspicious lineage covers that moment"), "to use it anyway, add %s", a.LineageFlags())
+		return fail.WithHint(fail.Usagef("the only lineage that covers that moment is suspicious: it may have lost data"),
+			"to use it anyway, add %s", a.LineageFlags())
 	}
 	err = fail.As(errUndecided, fail.Usagef("several lineages cover that moment"))
 	return fail.WithHint(err, "choose one (listed newest first): %s", a.LineageFlags())

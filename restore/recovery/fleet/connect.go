@@ -25,7 +25,7 @@ type login struct {
 	holder    remote.Holder
 }
 
-var errDeclaredGone = fail.WithHint(errors.New("the host was declared gone"),
+var errDeclaredGone = fail.WithHint(errors.New("--gone lists the host as permanently lost"),
 	"stop that etcd permanently, or remove its host from --gone")
 
 // Connect logs in to the hosts that the user has named, and to those of the target. Without any, it begins with this host.

@@ -163,7 +163,8 @@ func (d Destination) explain(status, said string) error {
 	case statusNoSudo:
 		return fail.WithHint(errors.New(said), "log in as root, or configure passwordless sudo without requiretty on that host")
 	case statusNoExec:
-		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: %s are full, read-only, or mounted with noexec", copyDirs),
+		return fail.WithHint(fmt.Errorf("etcdha cannot be copied to the host: "+
+			"each of these directories is full, read-only, or mounted with noexec: %s", copyDirs),
 			"install this version of etcdha on that host")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),

@@ -42,7 +42,7 @@ const startService = "systemctl enable --now etcdha"
 func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run there", startService)
+		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run on each listed host", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
