@@ -188,7 +188,7 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
 	defer cancel()
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
-		return fmt.Errorf("cannot let kube-apiservers use %s again: %w", strings.Join(names, ", "), err)
+		return fmt.Errorf("cannot clear the removal mark that tells kube-apiservers to stop using %s: %w", strings.Join(names, ", "), err)
 	}
 	return nil
 }

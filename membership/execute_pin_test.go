@@ -114,8 +114,9 @@ func TestTwoClustersOfOneID(t *testing.T) {
 		op := newOperator(c, client)
 		op.ForceUnsafe = force
 		_, err := op.Run(t.Context(), membership.Remove("m3"))
-		want := hostOfM1 + " and https://192.0.2.2:2379 belong to two clusters with the same id: " +
-			"https://192.0.2.2:2379 has a different member list, m2 is in that list; m3 is in that list"
+		want := "the endpoints belong to two clusters with the same id: " + hostOfM1 +
+			" is in one, and https://192.0.2.2:2379 is in the other. " +
+			"The member list of https://192.0.2.2:2379 differs: m2 is in that list; m3 is in that list"
 		if err == nil || err.Error() != want || !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || len(c.Changes())+len(client.other.Changes()) > 0 {
 			t.Errorf("error %v\nwant  %s", err, want)
 		}

@@ -108,7 +108,7 @@ func findURLs(o *Observation) []Finding {
 func moved(o *Observation, m *Member) Finding {
 	what, command := m.moved()
 	if !o.HasQuorum {
-		command = "add the old address to the member's host again, and keep the new address: docs/membership.md#new-addresses"
+		command = "assign the old address to the member's host again, in addition to the new one: docs/membership.md#new-addresses"
 	}
 	return Finding{Severity: Warning, Code: "member-moved", Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }

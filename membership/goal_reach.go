@@ -79,7 +79,7 @@ func (v *match) checkNames() error {
 	if m == nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("the target renames member %s to %s", m.Name, v.wanted[m.ID].Name),
+	return fail.WithHint(fail.Usagef("the target file renames member %s to %s", m.Name, v.wanted[m.ID].Name),
 		"a running member cannot be renamed. Use its current name in the target file, give %s different peer URLs, or stop etcd on %s "+
 			"to have it replaced", v.wanted[m.ID].Name, m.Name)
 }

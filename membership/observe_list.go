@@ -72,8 +72,8 @@ func (l *look) conflict() string {
 		case first == nil:
 			first = a
 		case difference(a.linear, first.linear) != "":
-			return fmt.Sprintf("%s and %s belong to two clusters with the same id: %s has a different member list, %s",
-				first.endpoint, a.endpoint, a.endpoint, difference(a.linear, first.linear))
+			return fmt.Sprintf("the endpoints belong to two clusters with the same id: %s is in one, and %s is in the other. "+
+				"The member list of %s differs: %s", first.endpoint, a.endpoint, a.endpoint, difference(a.linear, first.linear))
 		}
 	}
 	return ""

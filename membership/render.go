@@ -142,7 +142,7 @@ func (n StartedMember) Environment() string {
 // the other members or, if those were not seen, of kubeadm.
 func (n StartedMember) Render(form string) (string, error) {
 	if strings.ContainsFunc(n.DataDir, unicode.IsControl) {
-		return "", fail.Usagef("the data directory %q cannot be written on a single line", n.DataDir)
+		return "", fail.Usagef("the data directory path %q must not contain a line break or another control character", n.DataDir)
 	}
 	switch form {
 	case RenderFlags:

@@ -37,10 +37,10 @@ var (
 // The hints of [ErrKubeadmStacked] and [ErrKubeadmExternal]. The configuration is for all hosts: a change of one apiserver is
 // no reason to change it.
 const (
-	stackedHint = "etcdha apiserver rewire --topology external  # after each kubeadm upgrade on this host. " +
-		"To change all hosts instead: etcdha apiserver kubeadm --topology external"
-	externalHint = "etcdha apiserver rewire --topology stacked  # after each kubeadm upgrade on this host. " +
-		"To change all hosts instead: etcdha apiserver kubeadm --topology stacked"
+	stackedHint = "etcdha apiserver rewire --topology external  # after each kubeadm upgrade on this host, run this again. " +
+		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology external"
+	externalHint = "etcdha apiserver rewire --topology stacked  # after each kubeadm upgrade on this host, run this again. " +
+		"Or change kubeadm's configuration for all hosts: etcdha apiserver kubeadm --topology stacked"
 )
 
 // loopbackHint is the hint of [ErrKubeadmLoopback].

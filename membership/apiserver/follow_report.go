@@ -23,7 +23,7 @@ func (v *visit) confirm(ctx context.Context) error {
 		if v.pending.waits() {
 			return nil // the pending list contains only members
 		}
-		return during("match the server list to members", err)
+		return during("find the etcd member for each URL in --etcd-servers", err)
 	}
 	awaited, err := v.awaited(ctx)
 	if err != nil {

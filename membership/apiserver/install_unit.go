@@ -23,7 +23,7 @@ func (a *Agent) Unit() ([]byte, error) {
 	}
 	for _, text := range append(a.command(a.Binary), a.Copies) {
 		if strings.ContainsAny(text, "\n\r\x00") {
-			return nil, fail.Usagef("%q cannot be written into a systemd unit", text)
+			return nil, fail.Usagef("%q contains a line break or a NUL byte, which is not allowed in a systemd unit", text)
 		}
 	}
 	var command []string

@@ -102,7 +102,7 @@ func TestUnitQuotes(t *testing.T) {
 func TestRefusedAgentUnits(t *testing.T) {
 	for name, spoil := range map[string]func(*Agent){
 		"absolute path":             func(a *Agent) { a.Binary = "etcdha" },
-		"cannot be written":         func(a *Agent) { a.Args = []string{"--restart-command=a\nExecStart=b"} },
+		"contains a line break":     func(a *Agent) { a.Args = []string{"--restart-command=a\nExecStart=b"} },
 		"does not run an apiserver": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
 	} {
 		a := unitAgent(t)

@@ -230,7 +230,7 @@ func (r *EtcdRegistry) pin(endpoint string, list *pb.MemberListResponse) error {
 		r.cluster = cluster
 	}
 	if r.cluster != cluster {
-		return fmt.Errorf("%s belongs to cluster %s, not to %s", endpoint, formatID(cluster), formatID(r.cluster))
+		return fmt.Errorf("%s belongs to cluster %s, but the expected cluster is %s", endpoint, formatID(cluster), formatID(r.cluster))
 	}
 	r.members = list.Members
 	return nil

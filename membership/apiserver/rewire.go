@@ -189,7 +189,7 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 			return old.Servers, nil
 		}
 	}
-	return nil, fail.Usagef("directory %s has no copy of %s with a different server list", c.Copies, f.Path)
+	return nil, fail.Usagef("directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
 }
 
 // Resume completes a change whose Rewire was killed. If the apiserver is ready with the

@@ -67,8 +67,8 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		return fmt.Errorf("observe the members: %w", err)
 	}
 	if m.ClusterID != a.clusterID {
-		return fail.Unsafef("the lock was taken in cluster %s, but the servers belong to cluster %s", formatID(m.ClusterID),
-			formatID(a.clusterID))
+		return fail.Unsafef("the lock for apiserver restarts was taken in cluster %s, but the new etcd servers belong to cluster %s",
+			formatID(m.ClusterID), formatID(a.clusterID))
 	}
 	for _, added := range a.all {
 		if containsServer(c.file.Servers, added.server) {
@@ -77,8 +77,8 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		i := slices.IndexFunc(m.Members, func(m Member) bool { return m.ID == added.MemberID })
 		switch {
 		case i >= 0 && m.Members[i].Withdrawn:
-			return fail.WithHint(fail.Unsafef("%s is marked for removal", m.Members[i].Label()), "that member is about to be removed: omit %s",
-				added.server)
+			return fail.WithHint(fail.Unsafef("%s is marked for removal", m.Members[i].Label()),
+				"that member is about to be removed: omit %s from the server list", added.server)
 		case i >= 0 && m.Members[i].Learner:
 			return fail.Unsafef("%s is a learner", m.Members[i].Label())
 		}

@@ -22,7 +22,7 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 		kind    error
 	}{
 		"the lock is that of another etcd": {func(n *node, _ *Site) { n.LockedIn = 0xc7 },
-			"the lock was taken in cluster c7, but the servers belong to cluster c1", fail.ErrUnsafe},
+			"the lock for apiserver restarts was taken in cluster c7, but the new etcd servers belong to cluster c1", fail.ErrUnsafe},
 		"an addition was withdrawn": {func(n *node, _ *Site) { n.Withdrawn = five[4:] },
 			"10.0.0.5 is marked for removal", fail.ErrUnsafe},
 		"another list is right by now": {func(_ *node, s *Site) {
@@ -73,12 +73,12 @@ func TestMembersAreCheckedUnderTheLock(t *testing.T) {
 // Try returns the error that Rewire would return, and changes nothing.
 func TestTry(t *testing.T) {
 	for want, trouble := range map[string]func(n *node){
-		"":                                 func(*node) {},
-		"10.0.0.5 is marked for removal":   func(n *node) { n.Withdrawn = five[4:] },
-		"no other apiserver is ready":      func(n *node) { n.DownOther = true },
-		"rejected this client":             func(n *node) { n.BadCert = five[3:] },
-		"the lock was taken in cluster c7": func(n *node) { n.LockedIn = 0xc7 },
-		"has changed since it was read":    func(n *node) { n.rewrite(five[:4]) },
+		"":                               func(*node) {},
+		"10.0.0.5 is marked for removal": func(n *node) { n.Withdrawn = five[4:] },
+		"no other apiserver is ready":    func(n *node) { n.DownOther = true },
+		"rejected this client":           func(n *node) { n.BadCert = five[3:] },
+		"the lock for apiserver restarts was taken in cluster c7": func(n *node) { n.LockedIn = 0xc7 },
+		"has changed since it was read":                           func(n *node) { n.rewrite(five[:4]) },
 	} {
 		n := newNode(t, three)
 		f := n.file()

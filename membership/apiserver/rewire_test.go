@@ -107,7 +107,7 @@ func TestPrevious(t *testing.T) {
 	n := newNode(t, three)
 	s := n.site()
 	if _, err := s.Previous(n.file()); !errors.Is(err, fail.ErrUsage) ||
-		!strings.Contains(err.Error(), "no copy of "+n.path()+" with a different server list") {
+		!strings.Contains(err.Error(), "no copy of "+n.path()+" whose server list differs from the current one") {
 		t.Errorf("without a copy: %v", err)
 	}
 	original := n.file().Data()

@@ -63,7 +63,7 @@ func ready(took time.Duration, p Process) string {
 }
 
 // ErrOldList means that the apiserver still runs with another list than that of its file.
-var ErrOldList = errors.New("the apiserver's running server list differs from the list in its file")
+var ErrOldList = errors.New("kube-apiserver is running with an --etcd-servers list that differs from its configuration on disk")
 
 // Serving returns an error unless the apiserver of the file runs with the list of the file, and is ready. A process that
 // is shutting down counts too: it uses the servers of its own list until it has ended. If a process has another list, the

@@ -187,6 +187,6 @@ func (a *Apiservers) Forget(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		a.Tell(fmt.Sprintf("cannot delete the server lists reported by %s: %v", strings.Join(a.Excused, ", "), err))
+		a.Tell(fmt.Sprintf("cannot delete the --etcd-servers reports of %s from etcd: %v", strings.Join(a.Excused, ", "), err))
 	}
 }

@@ -70,7 +70,7 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			return nil
 		}
 	}
-	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster, because the local "+
+	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the backed-up cluster, because the local "+
 		"kube-apiserver's etcd servers could not be queried: %w", errors.Join(silent...)), keptHint)
 }
 

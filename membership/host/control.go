@@ -66,7 +66,7 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
 		if errors.Is(err, errLimit) {
 			return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-				"stop that %s, or start the container runtime if the runtime is stopped. Then repeat the command", p.Name)
+				"stop that %s by hand. If the container runtime is stopped, start the runtime instead. Then repeat the command", p.Name)
 		}
 		if err != nil {
 			return err

@@ -26,7 +26,7 @@ func Bootstraps(s *etcdflags.Setup) (bootstraps, known bool) {
 // The etcd gets only itself as --initial-cluster, as kubeadm writes it. With the others, it would ask them for its old id, and vote as if
 // it still had its data.
 func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err error) {
-	const byHand = "edit the etcd configuration by hand: --initial-cluster-state=existing"
+	const byHand = "edit the etcd configuration by hand, and set --initial-cluster-state=existing"
 	bootstraps, known := Bootstraps(s)
 	if !known {
 		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which etcdha has not read", s.Path), byHand)

@@ -95,11 +95,11 @@ func withData(s Seen) Decision {
 			Why: "this host has etcd data that may be newer than the data on member " + o.Listed()[0].Label() + ": " +
 				"was that member's cluster bootstrapped on an empty disk?"}
 	case !own:
-		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to another cluster, %x; this cluster is %x", s.Owner.Cluster, o.ClusterID)}
+		return Decision{Action: Refuse, Why: fmt.Sprintf("belongs to another cluster, %x; this cluster is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:
-		return Decision{Action: Refuse, Why: fmt.Sprintf("belong to member %x, which was removed", s.Owner.Member)}
+		return Decision{Action: Refuse, Why: fmt.Sprintf("belongs to member %x, which was removed", s.Owner.Member)}
 	case hasBootstrapped(o, m), len(o.Listed()) > 1 && slices.Equal(s.Members, []quorum.ID{m.ID}):
-		return Decision{Action: Refuse, Why: "belong to a new cluster, which this host's etcd bootstrapped on an empty disk"}
+		return Decision{Action: Refuse, Why: "belongs to a separate cluster that this host's etcd bootstrapped on an empty disk"}
 	case m.Learner:
 		return Decision{Action: Join, Why: m.Label() + " does not vote yet"}
 	}

@@ -46,8 +46,8 @@ func TestDecide(t *testing.T) {
 		{"m1\nm2 stopped\nm3 stopped", empty, host.Wait, "no quorum: 3 voters, 1 answers"},
 		{"", empty, host.Wait, "no other member is responding"},
 
-		{"m1 leader\nm2\nm3 stopped", foreign, host.Refuse, "belong to another cluster, bad"},
-		{"m1 leader\nm2", removed, host.Refuse, "belong to member dead, which was removed"},
+		{"m1 leader\nm2\nm3 stopped", foreign, host.Refuse, "belongs to another cluster, bad"},
+		{"m1 leader\nm2", removed, host.Refuse, "belongs to member dead, which was removed"},
 		{"m1 leader\nm2\nm3 learner never-started", removed, host.Refuse, "which was removed"},
 		{"m1 leader\nm2\nm3 stopped", damaged, host.Refuse, "are damaged"},
 	} {
@@ -92,8 +92,8 @@ func TestDecideWithTheDB(t *testing.T) {
 		{"m1 leader", removed, 80_000, 3, host.Start, "may be newer than the data on member m1"}, // which has grown
 		{"m1 leader\nm2", removed, 80_000, 3, host.Refuse, "which was removed"},
 		{"m1 leader", foreign, 90_001, 3, host.Start, "may be newer than the data on member m1"},
-		{"m1 leader", foreign, 80_000, 3, host.Refuse, "belong to another cluster"}, // restored on one host
-		{"m1 leader\nm2\nm3 stopped", foreign, 2000, 1, host.Refuse, "belong to another cluster"},
+		{"m1 leader", foreign, 80_000, 3, host.Refuse, "belongs to another cluster"}, // restored on one host
+		{"m1 leader\nm2\nm3 stopped", foreign, 2000, 1, host.Refuse, "belongs to another cluster"},
 	} {
 		cluster := membershiptest.New(t, c.cluster)
 		s := host.Seen{PeerURLs: []string{peerURL}, Data: true, Revision: c.revision, Cluster: observe(t, cluster)}

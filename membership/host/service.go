@@ -97,7 +97,8 @@ func (s *Service) join(cluster string) error {
 		return err
 	}
 	if isGuarded(s.Setup) {
-		if err := WriteFile(s.guardNote(), "etcdha member join will reapply etcdha member guard once etcd has its data.\n"); err != nil {
+		if err := WriteFile(s.guardNote(),
+			"Once etcd has its data, `etcdha member join` will restore the settings made by `etcdha member guard`.\n"); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ func CheckDir(flag, dir string) error {
 	if dir == "" || filepath.IsAbs(dir) && !strings.ContainsAny(dir, "$%") {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("%q does not specify the etcd data directory on this host", dir), "pass the full path with --%s", flag)
+	return fail.WithHint(fail.Usagef("the directory %q is a relative path, or contains $ or %%", dir), "pass the full path with --%s", flag)
 }
 
 // OtherClientURLs returns the client URLs of the members that an etcd with these flags was started to join, in the form of its own.

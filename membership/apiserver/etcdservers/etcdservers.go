@@ -139,7 +139,7 @@ func (f *File) check(after string, servers []string) error {
 		return err
 	}
 	if !slices.Equal(changed.Servers, servers) {
-		return fmt.Errorf("the edited list would be read as %q", changed.Servers)
+		return fmt.Errorf("after the edit, the file would list %q instead of the requested servers", changed.Servers)
 	}
 	if !slices.Equal(withoutServers(changed.Args), withoutServers(f.Args)) {
 		return errors.New("another part of the command line would change")
