@@ -29,7 +29,7 @@ func refuseInUse(src *source.Source) error {
 	if src.Backup != nil || !datadir.InUse(src.Name) {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("%s is in use by a running etcd, which can change it at any time", src.Name),
+	return fail.WithHint(fail.Unsafef("%s is in use by a running etcd, so it may change while it is being read", src.Name),
 		"take a snapshot instead: etcdha snapshot save FILE")
 }
 

@@ -155,7 +155,8 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	if !ok {
 		_, first := timeline.Time(0)
 		return 0, fail.WithHint(fail.Usagef("the snapshot's history begins at %s, which is later than --at %s", InUTC(first), o.at),
-			"use --at %s for the earliest moment, or replace --at with the argument @%s to select the previous backup", InUTC(first), InUTC(o.time))
+			"use --at %s for the earliest moment, or omit --at and pass @%s as the backup id to select the previous backup",
+			InUTC(first), InUTC(o.time))
 	}
 	o.chosen = revision
 	return revision, nil

@@ -103,7 +103,7 @@ func withLineages(c *cmdline.Call, arg string, err error) error {
 			}
 			lines = append(lines, "from "+text.Line(b.Writer())+":", "  "+line)
 		}
-		return fail.ReplaceHint(err, "cannot determine the lineage from the live cluster. "+
+		return fail.ReplaceHint(err, "cannot determine which lineage belongs to the live cluster. "+
 			"Run the command for the lineage that you want; the newest is first:\n%s", strings.Join(lines, "\n"))
 	}
 	return err
@@ -195,7 +195,7 @@ func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (u
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
 	c.Log.Info("use a higher revision bump if you have restored this backup before and the restored cluster was never backed up",
 		"bump-revision", bump,
-		"hint", fmt.Sprintf("use --bump-revision %d, and add %d for each further restore", bump+restore.KubernetesBump,
-			restore.KubernetesBump))
+		"hint", fmt.Sprintf("use --bump-revision %d, and raise that value by %d for each further restore",
+			bump+restore.KubernetesBump, restore.KubernetesBump))
 	return bump, nil
 }

@@ -82,7 +82,7 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 // DeletedFlag returns --deleted.
 func (o *Store) DeletedFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "deleted", Destination: &o.Deleted,
-		Usage: "in a versioned store, also use deleted backups and changes, even if they were not locked"}
+		Usage: "in a versioned store, also use the old versions of deleted backups and captured changes, locked or not"}
 }
 
 // KeyFlags returns the flags for the keys that open and verify backups.

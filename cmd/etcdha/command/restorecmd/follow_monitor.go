@@ -81,7 +81,7 @@ func (m *standbyMonitor) serve(ctx context.Context, address string) (stop func()
 func (m *standbyMonitor) ready() (string, error) {
 	s, problem := m.current()
 	if problem != nil {
-		return "", errors.New("the standby is out of date or has not passed its checks: see the log")
+		return "", errors.New("the standby db is out of date or has not passed its checks: see the log")
 	}
 	return fmt.Sprint("the standby is at revision ", s.Revision), nil
 }

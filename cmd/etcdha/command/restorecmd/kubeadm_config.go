@@ -114,7 +114,7 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
 		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would create new CAs in %s", host.KubeadmPKI, dir),
-			"move the CAs to kubeadm's directory, and make %s a link to that directory", host.KubeadmPKI)
+			"move the CAs to %s, and make %s a link to that directory", dir, host.KubeadmPKI)
 	}
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {

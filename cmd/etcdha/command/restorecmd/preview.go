@@ -204,8 +204,8 @@ func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	}
 	for i, v := range p.Volumes {
 		if i == 0 {
-			fmt.Fprintf(w, "\n%s. Stop the Pods that currently write to these volumes:\n",
-				console.Paint(w, console.Red, "Volumes are claimed twice"))
+			fmt.Fprintf(w, "\n%s. Stop the Pods that currently write to them:\n",
+				console.Paint(w, console.Red, "These volumes will have a different claim after the restore"))
 		}
 		console.Printf(w, "  %s: claimed by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
 	}

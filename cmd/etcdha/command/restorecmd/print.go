@@ -41,7 +41,7 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 				"EMERGENCY  the data comes from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
-		console.Printf(w, "  %s    objects may be outdated or missing, and deleted objects may reappear; lost revisions: %s\n",
+		console.Printf(w, "  %s    the backup has lost revisions: %s. Objects may be outdated or missing, and deleted objects may reappear\n",
 			console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
@@ -62,8 +62,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	printInherited(w, r.Report)
 	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
 	if o.BumpRevision == 0 {
-		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup will be marked suspicious until you accept it: "+
-			"etcdha snapshot save, and then etcdha snapshot accept ID\n")
+		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup will be marked suspicious (possible data loss).\n"+
+			"To clear that mark, run etcdha snapshot save, and then etcdha snapshot accept ID\n")
 	}
 	printIdentity(w, o)
 }
@@ -90,7 +90,7 @@ func printIdentity(w io.Writer, o restore.Options) {
 	}
 	if o.Token == "" && o.RestoreID == "" {
 		fmt.Fprint(w, "\nIf you have restored this snapshot to the same members before, stop that cluster first: it has the same ids.\n"+
-			"To get different ids, pass the same new --restore-id TEXT on each host.\n")
+			"To get different ids, choose a new --restore-id TEXT and pass it on every host.\n")
 	}
 }
 

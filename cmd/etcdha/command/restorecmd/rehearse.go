@@ -49,7 +49,7 @@ etcdha restore rehearse latest --store /var/backups/etcd --members 3 --drill`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.IntFlag{Name: "members", Destination: &o.members, Value: 3, Usage: "`N` members: 1, 3 or 5"},
 			option.EtcdFlag(&o.etcd),
-			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "also bump the revision, as restore --kubernetes does"},
+			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes, Usage: "also raise the revision, as restore --kubernetes does"},
 			&cli.StringFlag{Name: "kube-apiserver", Destination: &o.apiserver, Usage: "kube-apiserver `BINARY` to run against the " +
 				"temporary cluster, to check that it serves every object in the snapshot"},
 			&cli.StringFlag{
@@ -93,7 +93,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 	if o.drill {
 		if o.keep {
-			return fail.Usagef("--keep and --drill cannot be used together: a drill destroys the cluster")
+			return fail.Usagef("--keep and --drill cannot be used together: --drill destroys the temporary cluster")
 		}
 		if err := drill.Add(&r); err != nil {
 			return err

@@ -65,7 +65,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 				"this host's address",
 		},
 		&cli.StringFlag{Name: "initial-cluster-token", Destination: &m.Token,
-			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and the bump)"},
+			Usage: "`TOKEN` of the new cluster (default: derived from the snapshot, the members and --bump-revision)"},
 		&cli.StringFlag{Name: "initial-advertise-peer-urls", Destination: &o.peerURLs, Value: host.DefaultPeerURL, Usage: "peer `URL`s of the new member"},
 		&cli.StringFlag{Name: "restore-id", Destination: &m.RestoreID,
 			Usage: "`TEXT` that distinguishes this restore from other restores of the same snapshot; use the same value on each host"},
@@ -73,11 +73,12 @@ func (o *restoreOptions) flags() []cli.Flag {
 			"from a data directory), and ignore HashKV mismatches in captured changes"},
 		&cli.Uint64Flag{Name: "bump-revision", Destination: &m.BumpRevision,
 			Usage: "add `N` to the revision, so that clients never see it decrease"},
-		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted, Usage: "mark everything before the bump as compacted"},
+		&cli.BoolFlag{Name: "mark-compacted", Destination: &m.MarkCompacted,
+			Usage: "with --bump-revision: mark all earlier revisions as compacted"},
 		&cli.BoolFlag{
 			Name:        "kubernetes",
 			Destination: &o.kubernetes,
-			Usage: "restore for Kubernetes: bump the revision, mark older revisions as compacted, and check that no " +
+			Usage: "restore for Kubernetes: raise the revision, mark older revisions as compacted, and check that no " +
 				"kube-apiserver is running",
 		},
 		&cli.StringFlag{Name: "apiserver", Destination: &o.apiserver,

@@ -60,8 +60,8 @@ func (s salvaged) print(w io.Writer) {
 			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
 	}
 	for _, m := range s.Strangers {
-		console.Printf(w, "%s does not match the raft log in %s. Omit any member that was removed, or was started with "+
-			"--force-new-cluster\n", m.Dir, s.Members[0].Dir)
+		console.Printf(w, "%s does not match the raft log in %s. Omit the directory of any member that was removed, "+
+			"or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
 	}
 	if s.result != nil {
 		printSalvageResult(w, s.result)
@@ -206,7 +206,8 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 	}
 	if result.OverQuota > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction",
-			"")+" included although the db was full; only etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such transactions"))
+			"")+" included although the db was over its quota; "+
+			"etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such transactions, but later versions refuse them"))
 	}
 }
 

@@ -44,7 +44,7 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 		if isNow && hasNoStore {
 			return nil, err
 		}
-		c.Log.Warn("the standby cannot be used", "error", err)
+		c.Log.Warn("the standby db that restore follow maintains cannot be used", "error", err)
 	}
 	o.source.Standby, o.source.Lenient = standby, o.member.SkipHashCheck
 	if standby == nil || !isNow {
@@ -65,7 +65,8 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case fits:
 		return alone, nil
 	default:
-		return nil, fail.WithHint(fail.Usagef("the standby is at %s", at), "pass --store to restore a different moment or cluster")
+		return nil, fail.WithHint(fail.Usagef("without a store, only the standby db can be restored, and it is at %s", at),
+			"pass --store to restore a different moment or cluster")
 	}
 	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)

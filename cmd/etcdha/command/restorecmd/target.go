@@ -132,7 +132,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
-	fmt.Fprint(w, "\nIf you skip a host that has lost its disk, keep etcd stopped there. Once the other members are "+
+	fmt.Fprint(w, "\nIf you do not restore on a host that has lost its disk, keep etcd stopped there. Once the other members are "+
 		"up,\nreplace that host's member: etcdha member replace --help\n")
 	return nil
 }

@@ -148,7 +148,7 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 			r.Ending)
 	}
 	if r.Twice {
-		c.Log.Info("kubectl rejects custom resources until their CRD exists: apply the output twice")
+		c.Log.Info("kubectl rejects custom resources until their CRD exists: apply the output twice, so that the first run creates the CRDs")
 	}
 	switch {
 	case r.Unread > 0:

@@ -37,9 +37,9 @@ func getCommand() *cli.Command {
 		ArgsUsage: "ID FILE",
 		Flags: slices.Concat([]cli.Flag{
 			&cli.BoolFlag{Name: "kubernetes", Destination: &o.kubernetes,
-				Usage: "bump the revision for Kubernetes; use this if k3s, RKE2, k0s or Talos will restore the file"},
+				Usage: "raise the revision for Kubernetes; use this if k3s, RKE2, k0s or Talos will restore the file"},
 			&cli.Uint64Flag{Name: "bump-revision", Destination: &o.bump,
-				Usage: "add `N` to the revision, instead of the default bump of --kubernetes"},
+				Usage: "add `N` to the revision, instead of the amount that --kubernetes adds"},
 			cmdline.DryRunFlag(),
 		}, o.moment.Flags(), o.source.Flags()),
 		Action: cmdline.Action(get, o),
@@ -49,7 +49,8 @@ func getCommand() *cli.Command {
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
-			return fail.WithHint(fail.Usagef("%s already exists: a single argument names the output file, not the source", c.Args[0]),
+			return fail.WithHint(fail.Usagef("the output file %s already exists: with only one argument, that argument is the output file",
+				c.Args[0]),
 				"to read from this file, run with the same flags: etcdha snapshot get %s NEW-FILE\n"+
 					"to replace the file, remove it first",
 				text.Quote(c.Args[0]))
@@ -107,7 +108,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
 	if src.Backup == nil && !in.HasDigest() {
-		c.Log.Warn("the source has no digest, so it cannot be verified: the new file may be damaged despite its valid digest",
+		c.Log.Warn("the source has no digest, so it cannot be verified: the new file gets a valid digest, but may still be damaged",
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)

@@ -75,7 +75,7 @@ func (r *logReader) readStore(ctx context.Context) error {
 	}
 	if len(backups)+len(spans) == 0 {
 		if history != nil && len(history.Periods()) > 0 {
-			r.Log.Warn("the store has no changes since that time", "end", option.InUTC(history.Complete()))
+			r.Log.Warn("the store has no changes after the --since time", "end", option.InUTC(history.Complete()))
 			return nil
 		}
 		backups = append(backups, now.Backup)
