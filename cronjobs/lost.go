@@ -51,7 +51,8 @@ func (c *cluster) tellSuspicious(seen status.Cluster) {
 	for i := range now.Stores {
 		if b := now.Stores[i].Suspicious(); b != nil {
 			c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: now.Stores[i].SuspiciousHint(b),
-				Text: fmt.Sprintf("%s: the newest backup is suspicious, so \"latest\" skips it: %s %s", c.config.Name, b.ID, b.Suspicious)})
+				Text: fmt.Sprintf("%s: the newest backup is suspicious (it may be missing data), so \"latest\" skips it: %s %s",
+					c.config.Name, b.ID, b.Suspicious)})
 			return
 		}
 	}
@@ -72,6 +73,6 @@ func (c *cluster) tellLineage(seen status.Cluster) {
 		return
 	}
 	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Text: fmt.Sprintf(
-		"%s: backup %s begins a new lineage: the cluster was restored or recreated, or another cluster uses its name",
+		"%s: backup %s begins a new lineage (history): the cluster was restored or recreated, or another cluster uses the same name",
 		c.config.Name, now.ID)})
 }

@@ -130,7 +130,7 @@ func whyNot(e Elector, other string, j *job) error {
 	case strings.HasSuffix(other, election.OnceSuffix):
 		return fail.WithHint(late, "instance %s is currently running a job for this cluster", other)
 	}
-	return fail.WithHint(fmt.Errorf("%s is active: %w", other, errLeft), "beside it, %s", status.ByHand(j.Name))
+	return fail.WithHint(fmt.Errorf("%s is active: %w", other, errLeft), "while that daemon is active, %s", status.ByHand(j.Name))
 }
 
 // forbidden returns the error of a job that needs the lock while an alarm forbids it.

@@ -323,7 +323,7 @@ func TestOnceBesideADaemon(t *testing.T) {
 		begin := time.Now()
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
 		isRefused := err != nil && err.Error() == "run prune of cluster c: a is active: the active daemon runs this job itself"
-		if !isRefused || fail.Hint(err) != "beside it, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
+		if !isRefused || fail.Hint(err) != "while that daemon is active, "+status.ByHand(jobname.Prune) || time.Since(begin) > 0 {
 			t.Errorf("Once: %v, hint %q, after %s", err, fail.Hint(err), time.Since(begin))
 		}
 		b.give("b/once")

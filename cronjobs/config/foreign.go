@@ -65,7 +65,8 @@ func (r *reader) checkForeign(c *Cluster) {
 	case scheduled && !store.given():
 		r.fail(c.Line, "cluster "+c.Name+": the verify-foreign job has no store to read", "write foreign: {store: NAME}")
 	case store.given() && !scheduled:
-		r.wrong(store, "no job reads this store", `in the jobs section, add verify-foreign: {schedule: "0 * * * *"}`)
+		r.wrong(store, "the verify-foreign job, which reads this store, has no schedule",
+			`in the jobs section, add verify-foreign: {schedule: "0 * * * *"}`)
 	case c.IsOffline() && needsMembers:
 		r.fail(c.Line, "cluster "+c.Name+": without endpoints, only the verify-foreign job can run",
 			"add endpoints, or remove the other jobs and the \"local\" and \"capture\" settings")

@@ -35,6 +35,7 @@ func (r *reader) checkLocks(c *Cluster) {
 		r.wrong(at, "object locks cannot be extended, because the prune job has no schedule",
 			`in the jobs section, add prune: {schedule: "30 5 * * *"}`)
 	case slices.ContainsFunc(locked, func(s Store) bool { return s.LockFor() < 2*c.Jobs[prune].Schedule.Interval() }):
-		r.wrong(at, "lock-for must be long enough to span two runs of the prune job", "raise lock-for, or prune more often")
+		r.wrong(at, "lock-for must be at least twice the interval between runs of the prune job",
+			"raise lock-for, or prune more often")
 	}
 }

@@ -54,8 +54,8 @@ func (t *Checked) doubts(f *config.File, c config.Cluster) {
 func (t *Checked) capture(c config.Cluster) {
 	if len(c.Capture) == 0 {
 		if c.Keep.Moments > 0 {
-			t.warn("capture", "keep.moments is set, but capture is off: the changes between backups are not recorded, "+
-				"although all backups in the keep.moments period are kept")
+			t.warn("capture", "keep.moments is set, but capture is off: every backup in the keep.moments period is kept, "+
+				"but the changes between backups are not recorded")
 		}
 		return
 	}
@@ -65,7 +65,7 @@ func (t *Checked) capture(c config.Cluster) {
 	case !c.Has(jobname.Prune):
 		t.warn("capture", "the prune job has no schedule: captured changes are never removed")
 	case c.Keep.Moments == 0:
-		t.warn("capture", "keep.moments is not set: prune keeps only the changes after the newest two backups")
+		t.warn("capture", "keep.moments is not set: prune keeps only the changes captured since the second-newest backup")
 	}
 }
 

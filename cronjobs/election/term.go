@@ -16,7 +16,7 @@ var (
 	errGaveWay  = errors.New("another instance is preferred")
 	errUnfit    = errors.New("this daemon cannot take backups, so it is letting another daemon try")
 	errLocked   = errors.New("the election lock is working again, so the daemons are holding a new election")
-	errNotFirst = errors.New("another instance comes first")
+	errNotFirst = errors.New("another instance has priority while the election lock is blocked")
 )
 
 // serve is active under a lock, and releases it at the end. After a handover it waits, so that

@@ -37,7 +37,7 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 		return nil, err
 	}
 	if !slices.Contains(recipients.Fingerprints(), to.Fingerprints()[0]) {
-		return nil, errors.New("recoveryRecipient is not among the recipients")
+		return nil, errors.New("the key in recoveryRecipient must also be listed as one of the recipients")
 	}
 	if err := checkOwnKeys(file, content, c, recovery); err != nil {
 		return nil, err

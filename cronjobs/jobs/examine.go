@@ -258,7 +258,8 @@ func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good strin
 			before++
 		}
 	}
-	return fmt.Sprintf("nothing to read: %d of %s had already been read since %s", before, of, slot.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("nothing left to read: %d of %s had already been read since this run was due at %s",
+		before, of, slot.UTC().Format(time.RFC3339))
 }
 
 func (e *examination) err() error { return errors.Join(e.failed...) }

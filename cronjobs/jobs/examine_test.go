@@ -44,7 +44,8 @@ func TestSamplesTakeTurns(t *testing.T) {
 		t.Errorf("second sample: %v", got)
 	}
 	summary = w.mustDo(jobname.VerifySample, slot) // another attempt for the same slot has nothing to do
-	if want := "local: nothing to read: 3 of 4 backups had already been read since " + slot.UTC().Format(time.RFC3339); summary != want {
+	if want := "local: nothing left to read: 3 of 4 backups had already been read since this run was due at " +
+		slot.UTC().Format(time.RFC3339); summary != want {
 		t.Errorf("second attempt: %q, want %q", summary, want)
 	}
 	if got := looked(); !reflect.DeepEqual(got, []int{2, 1, 1, 2}) {

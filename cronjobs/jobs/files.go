@@ -24,7 +24,7 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			files, err = nil, foreign
 		}
 	}
-	return files, fail.WithHint(err, "the daemon needs read access to these files on every host; to grant access (for example under "+
+	return files, fail.WithHint(err, "the daemon needs read access to these files on every host; to grant it (for example, to files under "+
 		"/home or /root), run as root on each host: etcdha init")
 }
 

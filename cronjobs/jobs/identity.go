@@ -61,7 +61,7 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		err = fmt.Errorf("cannot determine whether %s belongs to this cluster: no endpoint has answered since the daemon started, "+
 			"and there is no backup yet", w.cluster.Local)
 	default:
-		err = fmt.Errorf("%s belongs to another cluster, %s; this cluster is %s", w.cluster.Local, theirs, ours)
+		err = fmt.Errorf("%s belongs to another cluster, with id %s; this cluster has id %s", w.cluster.Local, theirs, ours)
 	}
 	return fail.WithHint(err, "if the member does belong to cluster %s, back it up manually: etcdha snapshot save FILE --emergency "+
 		"--endpoints=%s", w.cluster.Name, w.cluster.Local)

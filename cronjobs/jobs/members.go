@@ -191,7 +191,8 @@ func (w *Worker) holdMembers(ctx context.Context) (release func(), err error) {
 		return nil, fmt.Errorf("lock the membership: %w", errors.Join(err, ctx.Err()))
 	}
 	if err != nil {
-		w.Log.Warn("cannot acquire the membership lock, so a defragmentation may block the member during the snapshot", "error", err)
+		w.Log.Warn("cannot acquire the membership lock; taking the snapshot anyway, although a concurrent defragmentation could block it",
+			"error", err)
 	}
 	return func() {
 		defer client.Close()

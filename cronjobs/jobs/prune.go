@@ -88,7 +88,7 @@ func (p *pruning) backups(ctx context.Context) error {
 			p.Log.Info("old changes were removed", "store", p.vault.name, "name", name, "until", plan.Changes.Since)
 		case slices.ContainsFunc(plan.ExpiredChanges, func(l storage.Leftover) bool { return l.Name == name }):
 			p.changes = append(p.changes, name)
-			p.Log.Info("removed an expired lineage's change log", "store", p.vault.name, "name", name)
+			p.Log.Info("removed the change log of an expired lineage (an earlier history of the cluster)", "store", p.vault.name, "name", name)
 		default:
 			p.leftovers++
 			p.Log.Info("a leftover was removed", "store", p.vault.name, "name", name)

@@ -89,7 +89,7 @@ func (w *Worker) lastIn(ctx context.Context, s *shelf, job jobname.Name) (*lastR
 	r := new(status.Record)
 	err = v.ReadJobRecord(ctx, newest, r)
 	if err == nil && (r.Cluster != w.cluster.Name || r.Job != job || !r.Slot.Equal(newest.Slot)) {
-		err = fail.Verificationf("the result of the %s job scheduled for %s is stored under the wrong name", r.Job,
+		err = fail.Verificationf("the result of the %s job scheduled for %s is stored under the file name of another run", r.Job,
 			r.Slot.UTC().Format(time.RFC3339))
 	}
 	if err == nil && changesOlderBackups(job) { // perhaps on another instance

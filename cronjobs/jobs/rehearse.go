@@ -102,7 +102,8 @@ func (w *Worker) latest(ctx context.Context, v *vault) (*snapshot.Backup, error)
 		return choice.Backup, nil
 	}
 	if silent != nil {
-		err = fmt.Errorf("cannot determine which of several lineages in the store is current: %w", silent)
+		err = fmt.Errorf("the store has backups from several lineages (histories of the cluster), "+
+			"and etcd cannot be queried to find the current one: %w", silent)
 	}
 	return nil, err
 }

@@ -25,7 +25,7 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 	case 0:
 		return nil, fail.WithHint(fail.Usagef("cannot mount the volume: none of the stores is a directory"),
 			"add a store such as /var/backups/etcd: the pods mount the volume there\n"+
-				"for a CronJob that uses only the volume, pass --schedule without --store and --config")
+				"for a CronJob that backs up only to the volume, pass --schedule, and omit both --store and --config")
 	case 1:
 		return map[string]any{directories[0].Name: source}, nil
 	}

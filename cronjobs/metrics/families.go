@@ -43,7 +43,7 @@ var (
 	notifications  = counter("notifications_total", "Number of webhook events by result: sent or failed.", "webhook", "result")
 )
 
-var clusterVerdict = gauge("cluster_verdict", "1 for the current verdict: safe, warning or danger.", "cluster", "level")
+var clusterVerdict = gauge("cluster_verdict", "1 for the level that the cluster has now: safe, warning or danger.", "cluster", "level")
 
 // A cluster and its members.
 var (
@@ -78,19 +78,20 @@ var (
 
 // A store of a cluster. Emergency backups and damaged backups do not count as the newest backup.
 var (
-	storeUp       = gauge("store_up", "1 if the last read of the store succeeded.", "cluster", "store")
-	storeRead     = gauge("store_last_read_timestamp_seconds", "When the store was last read successfully.", "cluster", "store")
-	backupAt      = gauge("backup_last_success_timestamp_seconds", "Start time of the newest backup, or 0.", "cluster", "store")
+	storeUp   = gauge("store_up", "1 if the last read of the store succeeded.", "cluster", "store")
+	storeRead = gauge("store_last_read_timestamp_seconds", "When the store was last read successfully.", "cluster", "store")
+	backupAt  = gauge("backup_last_success_timestamp_seconds",
+		"Start time of the newest backup, or 0 if none is known.", "cluster", "store")
 	backupAge     = gauge("backup_last_success_age_seconds", "Age of the newest backup.", "cluster", "store")
 	backupOverdue = gauge("backup_overdue",
 		"1 if the store has missed two scheduled backups in a row, or was never readable.", "cluster", "store")
 	suspicious = gauge("backup_suspicious", "1 if the newest backup is suspicious (may be missing data) and has not been accepted.",
 		"cluster", "store")
 	verifiedAt = gauge("backup_last_verified_timestamp_seconds",
-		"Start time of the newest re-verified backup, or 0.", "cluster", "store")
+		"Start time of the newest re-verified backup, or 0 if none is known.", "cluster", "store")
 	verifiedAge = gauge("backup_last_verified_age_seconds", "Age of the newest re-verified backup.", "cluster", "store")
 	rehearsedAt = gauge("backup_last_rehearsed_timestamp_seconds",
-		"Start time of the newest rehearsed backup, or 0.", "cluster", "store")
+		"Start time of the newest rehearsed backup, or 0 if none is known.", "cluster", "store")
 	rehearsedAge   = gauge("backup_last_rehearsed_age_seconds", "Age of the newest rehearsed backup.", "cluster", "store")
 	backupDB       = gauge("backup_db_size_bytes", "Uncompressed size of the newest backup.", "cluster", "store")
 	backupStored   = gauge("backup_stored_size_bytes", "Stored size of the newest backup.", "cluster", "store")
@@ -110,11 +111,11 @@ var (
 var (
 	captureBehind = gauge("capture_behind",
 		"1 if the capture lags by over 2 minutes, is refused, or did not start within 5 minutes.", "cluster", "store")
-	captureLoss     = gauge("capture_loss_seconds", "Maximum seconds of writes that a restore would lose now.", "cluster", "store")
+	captureLoss     = gauge("capture_loss_seconds", "A restore now would lose at most this many seconds of writes.", "cluster", "store")
 	captureComplete = gauge("capture_complete_timestamp_seconds", "Time up to which all changes are captured.", "cluster", "store")
 	captureSince    = gauge("capture_since_timestamp_seconds",
-		"Start time of the newest period captured without a hole.", "cluster", "store")
-	captureHoles   = gauge("capture_holes", "Number of holes between the captured periods.", "cluster", "store")
+		"Start time of the newest period in which changes were captured without a gap.", "cluster", "store")
+	captureHoles   = gauge("capture_holes", "Number of gaps in the captured changes.", "cluster", "store")
 	captureDamaged = gauge("capture_damaged", "1 if captured changes are known to be damaged or missing.", "cluster", "store")
 )
 
