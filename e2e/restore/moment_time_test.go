@@ -65,7 +65,7 @@ func TestRestoreToAMinute(t *testing.T) {
 		t.Errorf("the history does not match %q:\n%s", want, list)
 	}
 	_, stderr, code = e2etest.Etcdha(t, "restore", "--at", at(-time.Minute), store, "--data-dir", filepath.Join(t.TempDir(), "data"))
-	if want := "use --at " + at(10*time.Second) + " for the earliest moment, or replace --at with the argument " +
+	if want := "use --at " + at(10*time.Second) + " for the earliest moment, or omit --at and pass " +
 		"@" + at(-time.Minute); code != 2 || !strings.Contains(stderr, want) {
 		t.Errorf("exit %d, no hint %q:\n%s", code, want, stderr)
 	}
