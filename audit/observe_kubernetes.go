@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/httpproxy"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/internal/timer"
 )
@@ -71,6 +72,7 @@ func openKube(file string) (*kube, error) {
 		return nil, fmt.Errorf("a working kubeconfig for the Kubernetes API (%w)", err)
 	}
 	config.Timeout = answerTimeout
+	httpproxy.NameInErrors(config)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, fmt.Errorf("a usable kubeconfig: %w", err)

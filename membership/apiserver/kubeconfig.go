@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/httpproxy"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 
@@ -73,6 +74,7 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 			"set certificate-authority in the kubeconfig instead")
 	}
 	config.Timeout = kubeTimeout
+	httpproxy.NameInErrors(config)
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return nil, err

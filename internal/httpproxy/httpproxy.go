@@ -1,0 +1,40 @@
+// Package httpproxy names the HTTP proxy in the errors of a Kubernetes client. Without that, a proxy's "Forbidden" reads like
+// a refusal by kube-apiserver.
+package httpproxy
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+	"k8s.io/client-go/rest"
+)
+
+// NameInErrors changes config, so that a request that gets no response through a proxy fails with the proxy's address.
+func NameInErrors(config *rest.Config) {
+	proxyFor := config.Proxy
+	if proxyFor == nil {
+		proxyFor = utilnet.NewProxierWithNoProxyCIDR(http.ProxyFromEnvironment) // the default of client-go
+	}
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return transport{next, proxyFor} })
+}
+
+type transport struct {
+	next     http.RoundTripper
+	proxyFor func(*http.Request) (*url.URL, error)
+}
+
+func (t transport) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if err == nil {
+		return response, nil
+	}
+	if proxy, _ := t.proxyFor(request); proxy != nil {
+		err = fmt.Errorf("%w (through the proxy %s; check HTTPS_PROXY and NO_PROXY)", err, proxy.Host)
+	}
+	return nil, err
+}
+
+// WrappedRoundTripper lets client-go reach the transport, to close its idle connections.
+func (t transport) WrappedRoundTripper() http.RoundTripper { return t.next }
