@@ -8,6 +8,9 @@ import _ "embed"
 // InitDropIn is the drop-in that etcdha init writes on each host.
 const InitDropIn = "/etc/systemd/system/etcdha.service.d/init.conf"
 
+// EnvironmentFile has variables for the service that etcdha init sets up, such as those of a proxy. It is optional.
+const EnvironmentFile = "/etc/etcdha/environment"
+
 var (
 	// Unit is etcdha.service.
 	//

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/manifest"
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -157,6 +158,10 @@ func (o *manifestOptions) readFile(*cmdline.Call) (input, error) {
 	if err == nil && file.Path == option.DefaultConfig {
 		in.warnings = []string{"# These objects replace the systemd service that uses " + file.Path + ". Once they work, run on each node:",
 			"#   systemctl disable --now etcdha"}
+		if content, _ := textfile.Read(systemd.EnvironmentFile); len(textfile.Entries(content)) > 0 {
+			in.warnings = append(in.warnings, "# The pods do not get the variables in "+systemd.EnvironmentFile+".",
+				"# If they need them, put them into a Secret, and add --credentials-secret NAME.")
+		}
 	}
 	return in, err
 }

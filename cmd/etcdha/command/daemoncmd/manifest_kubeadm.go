@@ -195,6 +195,8 @@ func (o *kubeadmOptions) warnings(f *config.File) (lines []string) {
 	}
 	if f.Clusters[0].Keep.Check() != nil {
 		lines = append(lines, "# Old backups will never be removed. Add a rule such as --keep-daily 14.")
+	} else if option.HasDefaultConfig() {
+		lines = append(lines, "# The prune CronJob fails while an etcdha daemon is active in this cluster.")
 	}
 	return lines
 }

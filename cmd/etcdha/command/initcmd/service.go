@@ -38,8 +38,7 @@ const (
 	startService = "systemctl enable --now etcdha"
 	runtimeUnits = "/run/systemd/system"
 
-	// environmentFile has variables for the service, such as those of a proxy. It is optional.
-	environmentFile       = "/etc/etcdha/environment"
+	environmentFile       = systemd.EnvironmentFile
 	environmentDropInFile = unitFile + ".d/init-environment.conf"
 
 	// unitLimit is longer than the TimeoutStopSec= of the service, with a wait for the network.

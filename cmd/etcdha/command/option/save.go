@@ -56,7 +56,7 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		if s.Seal.Recipients == nil && o.mayLackKeys {
 			c.Log.Warn("this backup is NOT encrypted: the encryption keys in the configuration file do not apply to it",
 				"store", catalog.Store.String(),
-				"hint", "give --encrypt-to, or --config FILE")
+				"hint", "give --encrypt-to, or --config FILE with a file that lists this store for the cluster")
 		} else if s.Seal.Recipients == nil {
 			WarnUnencrypted(c.Log, url, catalog.Store)
 		}

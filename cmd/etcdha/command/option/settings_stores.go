@@ -51,7 +51,8 @@ func (o *Store) use(ctx context.Context, c *cmdline.Call, s Settings, saves bool
 		return err
 	}
 	if s.Cluster == nil {
-		o.mayLackKeys = len(o.completed) > 0
+		encryptsElsewhere := s.Live != nil && s.Live.Encryption.Encrypts()
+		o.mayLackKeys = len(o.completed) > 0 || encryptsElsewhere
 		return nil
 	}
 	if len(given) == 0 {

@@ -43,7 +43,7 @@ type Store struct {
 
 	areConfigured  bool                         // URLs are from the file
 	isNamed        bool                         // Cluster is from the file
-	mayLackKeys    bool                         // the file is ignored, or has the store for another cluster
+	mayLackKeys    bool                         // the file is ignored, or its keys are for another cluster or store
 	completed      map[string]string            // given URLs, with the parameters that the file has for them
 	identitiesFrom string                       // the file that has given Identities, although the command is not about its cluster
 	received       map[string]map[string]string // the credentials that recover has sent, by URL
