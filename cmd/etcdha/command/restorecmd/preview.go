@@ -169,7 +169,7 @@ func (o *restoreOptions) savePresent(ctx context.Context, c *cmdline.Call, file 
 
 func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.Preview, present string, leftOut []objects.ID) {
 	console.Printf(w, "%s: revision %d, %s. Nothing was written\n", src.Name, r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""))
-	printCounts(w, "Comes back", p.Back)
+	printCounts(w, "Will exist after the restore", p.Back)
 	if len(leftOut) > 0 {
 		fmt.Fprintln(w, "\nExcluded from the restore, and saved to files instead:")
 	}

@@ -108,7 +108,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 	}
 	checks, logs, err := src.Rehearse(ctx, r)
 	if err != nil {
-		return err
+		return withoutKey(err)
 	}
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
