@@ -45,7 +45,7 @@ func judgeElectionEnabled(o *observation, r *Result) {
 			case ok && value != "true":
 				r.down("remove --leader-elect="+value, "%s on %s runs with --leader-elect=%s", name, c.node, value).on(c.node)
 			case !ok && c.unread():
-				r.needs("the --config file for %s on %s, which may disable leader election: run etcdha there", name, c.node)
+				r.needs("the configuration file of %s on %s, because that file may disable leader election: run etcdha there", name, c.node)
 			case !ok && set == "false":
 				r.down("remove leaderElection.leaderElect from its --config", "the --config file for %s on %s has leaderElect: false",
 					name, c.node).on(c.node)

@@ -43,7 +43,8 @@ func TestDaemonSetWithoutPods(t *testing.T) {
 		`{}`: "",
 		`{"observedGeneration":1,"desiredNumberScheduled":3,"numberReady":1}`: "",
 		`{"observedGeneration":1,"desiredNumberScheduled":3}`:                 "DaemonSet ops/etcdha takes no backups: none of its Pods is ready",
-		`{"observedGeneration":1}`:                                            "DaemonSet ops/etcdha takes no backups: it has no Pod, because no node is eligible to run one",
+		`{"observedGeneration":1}`: "DaemonSet ops/etcdha takes no backups: " +
+			"it has no Pod, because no node is eligible to run one",
 	} {
 		c := newCluster(t)
 		c.objects["/apis/apps/v1/daemonsets"] = `{"items":[{"metadata":{"namespace":"ops","name":"etcdha"},"status":` + state + `}]}`

@@ -170,7 +170,7 @@ func TestProblemsAreListed(t *testing.T) {
 		{"of an unknown kind", change(func(m *snapshot.Manifest) { m.Kind = "partial" }),
 			fail.ErrVerification, `unknown kind "partial"`},
 		{"naming an object elsewhere", change(func(m *snapshot.Manifest) { m.Stored.Name = "../other/db.zst" }),
-			fail.ErrVerification, `of object "../other/db.zst"`},
+			fail.ErrVerification, `of object name "../other/db.zst"`},
 		{"with another compression", change(func(m *snapshot.Manifest) { m.Compression = "gzip" }),
 			fail.ErrVerification, `compression "gzip"`},
 		{"without the sum of the db", change(func(m *snapshot.Manifest) { m.DB.SHA256 = "" }),

@@ -405,7 +405,7 @@ func TestAFailedStoreIsOneAlertForAllJobs(t *testing.T) {
 		last.Passed, last.Hint = false, "check the mount"
 	}
 	s.run(10*time.Minute, "cp1 failure snapshot")
-	if hint := s.events[0].Hint; !strings.HasPrefix(hint, "check the mount\nrun etcdha daemon --once snapshot") {
+	if hint := s.events[0].Hint; !strings.HasPrefix(hint, "check the mount\netcdha daemon --once snapshot") {
 		t.Error(hint)
 	}
 	s.change = in("job failing") // the prune has not run again yet

@@ -294,7 +294,7 @@ func (j *judgement) byHand(job jobname.Name) string {
 
 // ByHand says which command does the work of a job now, beside a daemon. It is a part of a sentence, for hints.
 func ByHand(job jobname.Name) string {
-	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("run etcdha daemon --once %s to start the job now (add the daemon's --config flag)", job))
+	return cmp.Or(job.Traits().ByHand, fmt.Sprintf("etcdha daemon --once %s, with the daemon's --config, runs the job now", job))
 }
 
 // torn reports whether a finding says that members have different data.

@@ -34,5 +34,6 @@ func TestUsersCannotChooseFilesOfRoot(t *testing.T) {
 	if got, want := strings.Join(files, " "), "/user-config /user-key /user-large /user-own /shared /commented /last"; got != want {
 		t.Errorf("kept %s, want %s", got, want)
 	}
-	expect.Contains(t, strings.Join(omitted, "\n"), "/private: referenced by user-config", "/private: referenced by shared", "/link: behind a symlink")
+	expect.Contains(t, strings.Join(omitted, "\n"),
+		"/private: referenced by user-config", "/private: referenced by shared", "/link: behind a symlink")
 }

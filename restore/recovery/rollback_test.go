@@ -46,8 +46,8 @@ func TestRollbackPlans(t *testing.T) {
 		"no login":           {"whole, whole, whole", func(v *View) { v.loseLogin(2, Answers) }, "etcd on m3 is running"},
 		"a limit of loss":    {"whole", func(v *View) { v.LoseAfter = installed.AddDate(1, 0, 0) }, "add: --lose-after"},
 		"a raised revision":  {"whole", func(v *View) { v.Hosts[0].Etcd.Serving.Revision = 2e9 }, "--bump-revision=3000000000"},
-		"a voter lacks room": {"whole, whole, whole", func(v *View) { v.Hosts[2].Free = 0 }, "healthy voters: m3 has 0 B free.*: free up space"},
-		"down, without room": {"whole off, whole off", func(v *View) { v.Hosts[1].Free = 0 }, "healthy voters: m2"},
+		"a voter lacks room": {"whole, whole, whole", func(v *View) { v.Hosts[2].Free = 0 }, "the cluster: m3 has 0 B free.*: free up space"},
+		"down, without room": {"whole off, whole off", func(v *View) { v.Hosts[1].Free = 0 }, "healthy voters from the cluster: m2"},
 		"lost, without room": {"whole, whole, empty", func(v *View) { v.Hosts[2].Free = 0 }, "etcdha restore backup "},
 		"no change log": {"whole", func(v *View) {
 			v.Backup.Cut, v.Backup.Log = installed, Log{}

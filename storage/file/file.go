@@ -123,7 +123,8 @@ func openError(err error) error {
 func unavailable(err error) error {
 	err = fmt.Errorf("%w: %w", storage.ErrUnavailable, err)
 	if errors.Is(err, syscall.EACCES) {
-		return fail.WithHint(err, "everything in the store must belong to the user who runs etcdha: chown -R USER DIRECTORY")
+		return fail.WithHint(err, "everything in the store must belong to the user who runs etcdha\n"+
+			"if the directory contains only backups, run: chown -R USER DIRECTORY")
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "sync" && isUnsupported(err) {
 		return fail.WithHint(err, "this file system does not support fsync, so a crash could lose a backup: use another file system")

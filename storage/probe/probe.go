@@ -177,7 +177,7 @@ func (p *prober) race(ctx context.Context) (string, error) {
 		}
 	}
 	if winner < 0 {
-		return "", errors.New("none of the writers could create the object")
+		return "", errors.New("all of the simultaneous requests to create one test object failed")
 	}
 	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.holds(ctx, key, content(winner))
 }

@@ -78,7 +78,7 @@ func TestStoresThatReportFalseSuccess(t *testing.T) {
 		{"other bytes come back", storagetest.Open, 1, storagetest.Flip(3), "round trip", "different content"},
 		{"nothing is kept", storagetest.Put, 1, storagetest.Lie(), "round trip", "no such object"},
 		{"each writer wins", storagetest.Put, 0, storagetest.Overwrite(), "create race", "two writers created the same object"},
-		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "none of the writers could create"},
+		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "all of the simultaneous requests"},
 		{"writers are refused", storagetest.Put, 0, storagetest.Fail(errDown), "create race", "store is down"},
 		{"a listing lags behind", storagetest.List, 2, storagetest.Truncate(0), "listing", "is not listed"},
 		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "different content"},

@@ -79,7 +79,7 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 		case !l.holder.IsOf(f.Holder):
 			locked = fail.WithHint(fail.Unsafef("another recovery has locked %s: started by %s at %s",
 				l.Destination, l.holder.Operator, l.holder.Since.UTC().Format(time.TimeOnly+" MST")),
-				"wait for that recovery to finish, and repeat the command; if it loses its connection, "+
+				"wait for that recovery to finish, and repeat the command; if that recovery loses its connection, "+
 					"the locks are released within 20 seconds")
 		}
 	}

@@ -57,7 +57,7 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	}
 	content, f, err := k.Config()
 	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
-		err = errors.New("its configuration does not list the recovery key as a recipient")
+		err = errors.New("its configuration does not encrypt backups with the recovery key")
 	}
 	if err != nil {
 		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.From.ID, err), unusableHint)

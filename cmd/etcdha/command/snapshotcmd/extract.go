@@ -133,7 +133,8 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 // reportExtracted logs what was printed, and returns an error if something is missing.
 func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
-		c.Log.Warn("a namespace deletion removed some objects; if any are missing from the output, pass the revision shown here to --before",
+		c.Log.Warn("some objects were deleted together with their namespace; "+
+			"if they are missing from the output, repeat the command with --before and the revision shown here",
 			"revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
