@@ -248,7 +248,8 @@ func TestOldSnapshotIsRefused(t *testing.T) {
 	member := newSource(t, newKubernetes(t))
 	member.status.Header.Revision++
 	s := newSaving(t, member, "file and store")
-	if err := s.mustFail("ends at revision 8, but member m1 ("); !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "proxy") {
+	err := s.mustFail("ends at revision 8, but member m1 (")
+	if !errors.Is(err, fail.ErrVerification) || !strings.Contains(fail.Hint(err), "proxy") {
 		t.Errorf("error %v (hint: %s)", err, fail.Hint(err))
 	}
 	s.wantUntouched()
