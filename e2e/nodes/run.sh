@@ -43,12 +43,11 @@ run() {
     -test.v=test2json -test.timeout=50m -test.parallel=1 -test.run="^$2\$" -kubernetes="$version") || result=FAIL
   if [ $result = FAIL ]; then
     echo "$output"
-    echo "failed: make $target ${version:+VERSIONS=$version }STORY=$2" >>"$failed"
   elif grep -q -e '--- SKIP' "$events"; then
     result=skip
   fi
   printf '%-4s\t%s on %s\t%ds\n' $result "$2" "$1" $((SECONDS - start))
-  [ $result != FAIL ]
+  [ $result = FAIL ] || rm "$failed/$1.$2"
 }
 
 export CI=true # a story that lacks a program or a privilege fails
@@ -56,16 +55,18 @@ listed=$($bin/nodes.test -test.timeout=1h -test.list="$pattern") || { echo "$lis
 stories=$(printf '%s\n' "${longest[@]}" "$listed" | grep -xF "$listed" | awk '/^Test/ && !seen[$0]++')
 [ -n "$stories" ] || { echo "no story matches $pattern" >&2; exit 2; }
 
-failed=$(mktemp)
-trap 'rm "$failed"' EXIT
-started=() status=0
+# A story has a file here until it has passed. Exit statuses are unreliable: bash forgets one if another child reuses the process id.
+failed=$(mktemp -d)
+trap 'rm -r "$failed"' EXIT
 for version in $versions; do
+  chosen=${version#default}
   for story in $stories; do
     wait_for_room
+    echo "failed: make $target ${chosen:+VERSIONS=$chosen }STORY=$story" >"$failed/$version.$story"
     (trap - INT QUIT && run "$version" "$story") & # by default, a background job ignores Ctrl-C
-    started+=($!)
   done
 done
-for job in "${started[@]}"; do wait "$job" || status=1; done
-sort "$failed"
-exit $status
+wait
+shopt -s nullglob
+left=("$failed"/*)
+[ "${#left[@]}" -eq 0 ] || { cat "${left[@]}"; exit 1; }
