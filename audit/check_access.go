@@ -27,7 +27,7 @@ var accessChecks = []Check{
 			"still running."},
 	{ID: "kubelet-endpoint", Topic: topicAccess, judge: judgeKubelets,
 		Title: "every kubelet uses an API address that keeps working if another node fails",
-		Why:   "A node whose kubelet has lost its apiserver becomes NotReady, and after five minutes its Pods start elsewhere."},
+		Why:   "If a kubelet cannot reach its apiserver, the node becomes NotReady. After five minutes, the node's Pods are evicted."},
 	{ID: "apiserver-certificates", Topic: topicAccess, judge: judgeServerCertificates,
 		Title: "no apiserver certificate expires within 30 days",
 		Why:   "With an expired certificate, no client can connect."},
@@ -125,8 +125,8 @@ func (o *observation) judgeAddresses(r *Result, clients []client) {
 			continue
 		}
 		if o.mayBalance() && at == o.servers[0].place() {
-			r.needs("proof that %s is a load balancer: it is the only address behind the Service default/kubernetes, "+
-				"and no node has this address", at)
+			r.needs("proof that %s is a load balancer: the Service default/kubernetes lists only this address, "+
+				"and the address does not belong to any node", at)
 			continue
 		}
 		add := r.fail

@@ -199,7 +199,8 @@ func judgeElsewhere(o *observation, r *Result) {
 	outside := slices.DeleteFunc(slices.Clone(o.stores), store.lostWithHost)
 	switch b := o.cluster(outside).Latest(status.Listed); {
 	case b == nil && o.onVolume():
-		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, unless they are on a volume that outlives it")
+		r.warn(remedy, "all backups are stored on this host: they will be lost with the host, "+
+			"unless they are on a volume that survives the host")
 	case b == nil:
 		r.fail(remedy, "all backups are stored on this host: they will be lost with the host")
 	case !o.current(b):

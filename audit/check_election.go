@@ -20,7 +20,7 @@ var electionChecks = []Check{
 		Title: "a failed leader is replaced within a minute",
 		Why:   "Until a new leader takes over, no Pod is scheduled, and no Deployment, Node or Endpoint is updated."},
 	{ID: "election-margins", Topic: topicElection, judge: judgeElectionMargins,
-		Title: "a leader stops before its successor starts, and keeps its lease while etcd elects its own leader",
+		Title: "the lease timeouts prevent two leaders at once, and are long enough to survive an etcd election",
 		Why:   "Two leaders undo each other's changes. A leader that gives up too early stops working whenever etcd pauses briefly."},
 	{ID: "election-holder", Topic: topicElection, judge: judgeHolder,
 		Title: "each lease is held by a running instance",
@@ -94,7 +94,7 @@ func judgeStandby(o *observation, r *Result) {
 			continue
 		}
 		if !slices.ContainsFunc(o.hosts(), func(p place) bool { return p.name == l.holder }) { // as in managed clusters
-			r.needs("the host that runs the %s leader: no node is named %s", l.component, l.holder)
+			r.needs("the host that runs the %s leader: the lease holder %s does not match any node name", l.component, l.holder)
 			continue
 		}
 		var after Cost
@@ -181,8 +181,8 @@ func judgeElectionMargins(o *observation, r *Result) {
 			e := c.election()
 			if last := e.retry + e.renew; last > e.lease { // the deadline begins with the next attempt to renew
 				r.warn(fmt.Sprintf("set --leader-elect-lease-duration to more than %s, or remove the --leader-elect-... flags", last),
-					"%s on %s may keep acting as leader for %s after it last renewed its lease, but another instance takes over after "+
-						"%s", name,
+					"two leaders can be active at once: %s on %s may keep acting as leader for %s after it last renewed its lease, "+
+						"but another instance takes over after %s", name,
 					c.node, last, e.lease).on(c.node)
 			}
 			switch {

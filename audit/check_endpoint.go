@@ -69,7 +69,7 @@ func judgeEndpoint(o *observation, r *Result) {
 	case reachable < 2 || e.servers >= reachable:
 	case e.servers == 1 && (len(hidden) != reachable-1 || o.endpointHost() == ""): // a host without an apiserver has a load balancer
 		r.needs("a response from a second apiserver: all %d connections to %s showed the same certificate. This happens with a virtual "+
-			"IP, or if the load balancer has one server or terminates TLS", e.dialed, e.address)
+			"IP, with a load balancer that has only one backend, or with a load balancer that terminates TLS", e.dialed, e.address)
 	case len(hidden) == reachable-e.servers:
 		for _, s := range hidden {
 			r.warn("add this apiserver to the load balancer, or check why the load balancer cannot reach it",
@@ -139,7 +139,7 @@ func judgeEndpointHealth(o *observation, r *Result) {
 	case e.unhealthy > 0:
 		r.down(loadbalancer.HealthRemedy, "%d of %d connections to %s failed or reached an apiserver that is not ready", e.unhealthy, e.dialed, e.address)
 	case !o.lostServer():
-		r.needs("an apiserver that is down, to test the load balancer's health check (all apiservers are ready)")
+		r.needs("a failed apiserver: the load balancer's health check cannot be tested while all apiservers are ready")
 	}
 }
 
@@ -173,7 +173,7 @@ func judgeRedundant(o *observation, r *Result) {
 		r.needs("a second host that can take over %s: only %s is known to manage this address. Run etcdha on the other hosts",
 			addresses[0], movers[0])
 	default:
-		r.needs("your confirmation (--skip %s=HOW) that another host can take over the address %s", r.ID, e.address)
+		r.needs("your confirmation: pass --skip %s=REASON if another host can take over the address %s", r.ID, e.address)
 	}
 }
 

@@ -23,7 +23,7 @@ var etcdChecks = []Check{
 		Why:   "Without a majority of its voters, etcd accepts no writes, and neither does Kubernetes."},
 	{ID: "etcd-voters", Topic: topicEtcd, judge: judgeVoters,
 		Title: "the number of voters is odd",
-		Why:   "A fourth voter adds no fault tolerance: four voters survive only one failure, as three do."},
+		Why:   "A fourth voter adds no fault tolerance: both three voters and four voters survive only one failure."},
 	{ID: "etcd-members", Topic: topicEtcd, judge: judgeMembers,
 		Title: "all members are healthy and agree with each other",
 		Why:   "A member that is lagging, unreachable or no longer running cannot help maintain quorum when another member fails."},
@@ -40,7 +40,7 @@ var etcdChecks = []Check{
 	{ID: "etcd-disks", Topic: topicEtcd, judge: judgeDisks,
 		Title: "etcd writes a change within 100 ms",
 		Why: "Every change in Kubernetes waits until a majority of the members has it on disk. If a write takes longer than a " +
-			"heartbeat, etcd, kube-controller-manager and kube-scheduler lose their leaders under load."},
+			"heartbeat interval, then etcd can lose its leader under load. So can kube-controller-manager and kube-scheduler."},
 	{ID: "etcd-compaction", Topic: topicEtcd, judge: judgeCompaction,
 		Title: "old revisions are removed from the databases",
 		Why:   "Without compaction, each change makes the databases larger, until they reach their quota and all writes stop."},
@@ -212,7 +212,8 @@ func judgePorts(o *observation, r *Result) {
 		case p.cert == nil:
 			r.needs("a response from %s at %s", p.member, p.url)
 		case !p.refused:
-			r.needs("proof that %s refuses clients without a certificate at %s: that port does not serve HTTP (is "+
+			r.needs("proof that %s refuses clients without a certificate at %s: the port cannot be tested because "+
+				"it does not serve HTTP (is "+
 				"--listen-client-http-urls set?)", p.member, p.url)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 func judgeCluster(o *observation, r *Result) {
 	judgeMembers(o, r)
 	if _, missing := o.missing[kubernetes]; !missing && len(o.nodes) == 0 && slices.ContainsFunc(o.clients, client.isKubelet) {
-		r.down("compare the apiservers: kubectl get nodes --server https://ADDRESS:6443\nstop the etcd behind the apiserver that lists "+
-			"no nodes: docs/disasters.md",
+		r.down("query each apiserver: kubectl get nodes --server https://ADDRESS:6443\nif an apiserver lists no nodes, "+
+			"stop the etcd that this apiserver uses: docs/disasters.md",
 			"Kubernetes has no nodes, although a kubelet is running on this host: an apiserver is using an etcd that does not have "+
 				"your data")
 	}

@@ -54,7 +54,8 @@ func judgeIdentity(o *observation, r *Result) {
 		case s.sealed.err != nil:
 			r.needs("the newest backup in %s: %v", s.URL, s.sealed.err)
 		case s.lockedOut():
-			r.fail("find one of these private keys, or encrypt new backups to a key that you have:\netcdha snapshot save --encrypt-to age1...",
+			r.fail("find the private key for one of these public keys, or encrypt new backups to a key that you have:\n"+
+				"etcdha snapshot save --encrypt-to age1...",
 				"the private keys you provided cannot decrypt the newest backup in %s: it is encrypted to %s", s.URL, keys)
 		default:
 			r.warn("etcdha snapshot verify latest --identity FILE", "nobody has decrypted a backup in %s yet: the newest one is encrypted to %s", s.URL, keys)

@@ -88,7 +88,7 @@ func judgeEncryptionKeys(o *observation, r *Result) {
 	}
 	for _, own := range others {
 		theirs, hosts := strings.Join(places(usual), ", "), strings.Join(places(own), ", ")
-		remedy := fmt.Sprintf("merge the keys from all hosts into one --encryption-provider-config file, with the keys from %s first. "+
+		remedy := fmt.Sprintf("collect the keys from all hosts in one --encryption-provider-config file. Put the keys from %s first. "+
 			"Copy the file to every host, then restart the kube-apiservers one at a time", usual[0].place())
 		if failed := fails(own[0]); failed != "" {
 			r.down(remedy, "the apiserver on %s cannot decrypt %s: its encryption configuration differs from the one on %s", hosts,
@@ -109,8 +109,8 @@ func judgeAccountKeys(o *observation, r *Result) {
 			"(with kubeadm: sa.pub and sa.key in /etc/kubernetes/pki). Then restart kube-apiserver and kube-controller-manager there",
 			usual[0].place(), hosts)
 		if slices.ContainsFunc(own[0].keys.accounts, func(id string) bool { return slices.Contains(usual[0].keys.accounts, id) }) {
-			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: unless the keys are being rotated, "+
-				"some tokens get 401 Unauthorized", hosts, theirs).on(places(own)...)
+			r.warn(remedy, "the apiservers on %s and on %s share only some service-account keys: some tokens may get 401 Unauthorized. "+
+				"The keys should differ only during a key rotation", hosts, theirs).on(places(own)...)
 		} else {
 			r.down(remedy, "the apiservers on %s and on %s have different service-account keys: they reject each other's tokens with "+
 				"401 Unauthorized", hosts, theirs).on(places(own)...)

@@ -34,7 +34,7 @@ func judgeKeys(o *observation, r *Result) {
 	}
 	judgeKeptFiles(o, r)
 	if stage := c.Encryption(); stage.Verdict == string(snapshot.NotComparable) {
-		r.needs("your confirmation (--skip %s=WHERE) that you have copies of all the keys that a replacement host needs: %s", r.ID,
+		r.needs("your confirmation: pass --skip %s=WHERE if you have copies of all the keys that a replacement host needs: %s", r.ID,
 			stage.Detail)
 	}
 }
@@ -69,8 +69,9 @@ func judgeKeptFiles(o *observation, r *Result) {
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
 	if hosts := o.controlPlaneHosts(); len(hosts) == 1 {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
-			"in the daemon's configuration, set files: kubeadm. If the daemon cannot read a file, run: etcdha init\n"+
-			"if there are copies elsewhere, say where: --skip %s=WHERE", save, r.ID),
+			"for scheduled backups, add 'files: kubeadm' to the daemon's configuration. "+
+			"If the daemon cannot read a file, run: etcdha init\n"+
+			"if you have copies elsewhere, skip this check and name their location: --skip %s=WHERE", save, r.ID),
 			"%s has the only known copy of the CA private keys and of these files: %s", hosts[0], list)
 		return
 	}

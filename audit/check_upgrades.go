@@ -16,8 +16,8 @@ const topicUpgrades = "upgrades"
 var upgradeChecks = []Check{
 	{ID: "upgrade-release", Topic: topicUpgrades, judge: judgeUpgradeRelease,
 		Title: "every member's patch release is recent enough for the next etcd upgrade",
-		Why: "After an upgrade from an early 3.5 to 3.6, removed members can reappear and voters can become learners again. Version " +
-			"3.7 may not work together with an early 3.6."},
+		Why: "After an upgrade from an old 3.5 patch release to 3.6, removed members can reappear and voters can become learners " +
+			"again. A 3.7 member may not work together with members that run an old 3.6 patch release."},
 	{ID: "upgrade-members", Topic: topicUpgrades, judge: judgeUpgradeMembers,
 		Title: "the member list in etcd's database matches the running cluster",
 		Why: "etcd 3.5 stores its members in two places, and the two lists can differ. Version 3.5 reads one list, and version 3.6 " +
@@ -138,7 +138,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 const deleteV2Keys = `delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:
 ETCDCTL_API=2 etcdctl ls
 ETCDCTL_API=2 etcdctl rm --recursive KEY
-then restart the members one at a time, with --snapshot-count=1 and without --enable-v2. A minute later, restart each without either flag
+then restart the members one at a time, with --snapshot-count=1 and without --enable-v2
+wait a minute, then restart the members again, one at a time, without these two flags
 `
 
 // judgeV2Keys needs the files of one member: all have the same keys.

@@ -314,7 +314,7 @@ func (f *failure) backupCost() Cost {
 	c.Effect = Stops
 	switch {
 	case left == nil && f.onVolume():
-		c.Effect, c.Note = EffectUnknown, "all backups are on this host, but their volume may outlive it"
+		c.Effect, c.Note = EffectUnknown, "all backups are on this host, but their volume may survive the loss of the host"
 	case left != nil:
 		c.Note = "the newest backup elsewhere is " + status.Age(f.at.Sub(left.Started)) + " old"
 	case f.newest(status.Listed) != nil:

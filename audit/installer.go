@@ -29,7 +29,7 @@ func (o *observation) adapt(r *Result) {
 		return
 	}
 	if i.RunsEtcd && slices.Contains(ownRecovery, r.ID) {
-		r.Verdict, r.Findings, r.Note = Skipped, nil, i.Name+" starts and restores etcd: "+i.Page
+		r.Verdict, r.Findings, r.Note = Skipped, nil, "not applicable, because "+i.Name+" starts and restores etcd: see "+i.Page
 	}
 	for k := range r.Findings {
 		switch f := &r.Findings[k]; {

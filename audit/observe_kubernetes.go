@@ -100,7 +100,9 @@ type silentError struct {
 	err    error
 }
 
-func (e *silentError) Error() string { return fmt.Sprintf("%s does not serve: %v", e.server, e.err) }
+func (e *silentError) Error() string {
+	return fmt.Sprintf("%s does not serve requests: %v", e.server, e.err)
+}
 
 func (e *silentError) Unwrap() error { return e.err }
 
@@ -193,7 +195,7 @@ func (o *observation) observeKubernetes(ctx context.Context, options Options) er
 	if silent, ok := errors.AsType[*silentError](err); ok {
 		for _, another := range api.elsewhere(ctx, options) {
 			if o.readCluster(ctx, another) == nil {
-				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another one", "error", silent, "apiserver",
+				options.Log.Warn("the apiserver in the kubeconfig is unavailable: using another apiserver", "error", silent, "apiserver",
 					another.server.Host)
 				api, err = another, nil
 				break

@@ -173,7 +173,8 @@ func TestSilentAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if ready, want := report.Results[0], c.URL+" does not serve: "; ready.Verdict != Failed || !strings.HasPrefix(ready.Findings[0].Text, want) {
+	if ready, want := report.Results[0], c.URL+" does not serve requests: "; ready.Verdict != Failed ||
+		!strings.HasPrefix(ready.Findings[0].Text, want) {
 		t.Errorf("expected a failure that begins with %q: %+v", want, ready)
 	}
 	if endpoint := report.Results[1]; endpoint.Verdict != NotChecked || !strings.HasPrefix(endpoint.Note, "the Kubernetes API: ") {

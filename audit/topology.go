@@ -73,7 +73,7 @@ type Endpoint struct {
 func (e *Endpoint) Note() string {
 	switch {
 	case e.Host != "":
-		return "the address of " + e.Host + " only"
+		return "points only to " + e.Host
 	case e.State == Unknown:
 		return "not known: needs " + e.Reason
 	case e.State != Up:
@@ -193,7 +193,7 @@ func (o *observation) serversOn(p place) []Process {
 	case o.serves(""):
 		return []Process{{Part: PartAPI, State: Unknown, Reason: "its apiserver's address is unknown"}}
 	}
-	return []Process{{Part: PartAPI, State: Down, Reason: "the Service default/kubernetes does not list it"}}
+	return []Process{{Part: PartAPI, State: Down, Reason: "not listed in the Service default/kubernetes"}}
 }
 
 func (o *observation) membersOn(p place) (found []Process) {

@@ -128,7 +128,8 @@ func (c *cluster) tellHoles(seen status.Cluster) {
 		if n := len(before.Holes); n > 0 && !hole.Since.After(before.Holes[n-1].Since) {
 			continue
 		}
-		c.log.Warn("the change log has a hole: this period cannot be restored", "store", s.Name, "since", hole.Since, "until", hole.Until)
+		c.log.Warn("the change log is missing the changes of a period, so the cluster cannot be restored to a moment in that period",
+			"store", s.Name, "since", hole.Since, "until", hole.Until)
 		c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: "etcdha snapshot list --history shows which moments can be restored",
 			Text: fmt.Sprintf("%s: the change log in store %s has a hole of %s starting at %s UTC; that period cannot be restored",
 				c.config.Name, s.Name, status.Age(hole.Length()), status.Date(hole.Since))})

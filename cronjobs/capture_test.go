@@ -159,7 +159,7 @@ func TestOnceDoesNotCapture(t *testing.T) {
 			if _, err := n.Once(w.t.Context(), "production", job); err != nil {
 				w.t.Fatal(err)
 			}
-			const msg = ` msg="capture is configured, but changes are not captured with --once"`
+			const msg = ` msg="--once ignores the capture setting: changes between backups are not saved"`
 			if warned := strings.Contains(w.log.String(), slog.LevelWarn.String()+msg); warned != (job == jobname.Snapshot) {
 				w.t.Errorf("the log of %s:\n%s", job, w.log)
 			}

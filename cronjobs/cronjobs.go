@@ -86,7 +86,7 @@ type Records interface {
 }
 
 // ErrRecorded means that the slot already has a record.
-var ErrRecorded = errors.New("this scheduled run has already been recorded")
+var ErrRecorded = errors.New("the job history already has a result for this scheduled run")
 
 // Survivor backs up the member on this host while the cluster has no leader.
 type Survivor interface {

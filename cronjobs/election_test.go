@@ -241,8 +241,8 @@ func TestOnceUnderAlarm(t *testing.T) {
 			n.underAlarm(member + 1)
 			begin := time.Now()
 			_, err := n.Once(context.Background(), "c", jobname.Defrag)
-			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot run the defrag job for cluster c: an etcd alarm prevents "+
-				"locking the cluster" ||
+			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot run the defrag job for cluster c: the job needs a lock in etcd, "+
+				"but etcd grants no locks while an alarm is active" ||
 				fail.Hint(err) != status.ByHand(jobname.Defrag)+"; etcdha alarm list shows how to clear the alarm" {
 				t.Errorf("Once: %v, hint %q", err, fail.Hint(err))
 			}

@@ -27,7 +27,8 @@ func (c *cluster) tellLost() {
 	switch {
 	case !here || (lost == nil) == since.IsZero(): // nothing new
 	case lost == nil:
-		c.log.Info("the data loss is resolved: the data was restored, or a newer backup was accepted", "since", since)
+		c.log.Info("the data loss is resolved: the data was restored, or someone accepted the current data (etcdha snapshot accept)",
+			"since", since)
 		c.send(notify.Event{Kind: notify.Recovery, Subject: notify.Data, Since: since,
 			Text: c.config.Name + ": the data loss is resolved: the data was restored, or a newer backup was accepted"})
 	default:

@@ -119,7 +119,7 @@ func giveUp(ctx context.Context, e Elector, stop func()) {
 // whyNot returns why a job did not get the lock.
 func whyNot(e Elector, other string, j *job) error {
 	_, trouble := e.Trouble()
-	late := fmt.Errorf("this instance did not become active within %s", j.Deadline)
+	late := fmt.Errorf("this instance did not get the lock for running jobs within %s", j.Deadline)
 	switch {
 	case errors.Is(trouble, fail.ErrUsage):
 		return trouble
@@ -135,8 +135,8 @@ func whyNot(e Elector, other string, j *job) error {
 
 // forbidden returns the error of a job that needs the lock while an alarm forbids it.
 func (c *cluster) forbidden(job jobname.Name) error {
-	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: an etcd alarm prevents locking the cluster", job,
-		c.config.Name),
+	return fail.WithHint(fail.Unsafef("cannot run the %s job for cluster %s: the job needs a lock in etcd, "+
+		"but etcd grants no locks while an alarm is active", job, c.config.Name),
 		"%s; etcdha alarm list shows how to clear the alarm", status.ByHand(job))
 }
 
@@ -171,12 +171,12 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		return status.Record{}, c.forbidden(j.Name)
 	}
 	if locked && len(c.config.Capture) > 0 {
-		c.log.Warn("capture is configured, but changes are not captured with --once", "hint",
-			"run etcdha daemon without --once, or remove capture from the configuration")
+		c.log.Warn("--once ignores the capture setting: changes between backups are not saved", "hint",
+			"run etcdha daemon without --once, or remove the capture setting from the configuration")
 	}
 	err := t.load(ctx, j)
 	if err != nil && !j.Name.Traits().Urgent {
-		return status.Record{}, fmt.Errorf("read the records of %s: %w", j.Name, err)
+		return status.Record{}, fmt.Errorf("cannot read the history of the %s job: %w", j.Name, err)
 	}
 	now := c.o.Now()
 	if j.last == nil || !now.Truncate(againAfter).After(j.last.Finished) {

@@ -169,7 +169,7 @@ func TestOnceWaitsForItsTurn(t *testing.T) {
 		job.Deadline = 10 * time.Minute
 		n := w.node("job", named("c", job))
 		_, err := n.Once(context.Background(), "c", jobname.Prune)
-		if err == nil || err.Error() != "run prune of cluster c: this instance did not become active within 10m0s" {
+		if err == nil || err.Error() != "run prune of cluster c: this instance did not get the lock for running jobs within 10m0s" {
 			t.Errorf("Once: %v", err)
 		}
 		b.give("a/once")
@@ -364,7 +364,7 @@ func TestOnceRefuses(t *testing.T) {
 		}{
 			{"d", jobname.Prune, "no cluster d in etcdha.yaml", fail.ErrUsage},
 			{"c", jobname.Verify, "cluster c has no job verify", fail.ErrUsage},
-			{"c", jobname.Prune, "read the records of prune: store is down", down},
+			{"c", jobname.Prune, "cannot read the history of the prune job: store is down", down},
 		} {
 			_, err := n.Once(context.Background(), test.cluster, test.job)
 			if err == nil || err.Error() != test.want || !errors.Is(err, test.kind) {

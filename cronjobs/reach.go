@@ -72,7 +72,7 @@ func (c *cluster) watchReach(ctx context.Context, w reacher) {
 			pause = reachRetry
 		}
 		if hasChanged && err != nil {
-			c.log.Warn("cannot reach the members or a store", "error", err, "hint", fail.Hint(err))
+			c.log.Warn("either no member answers, or one of the stores cannot be read", "error", err, "hint", fail.Hint(err))
 		} else if hasChanged {
 			c.log.Info("the members and the stores are reachable again")
 			if c.mayRetry() {

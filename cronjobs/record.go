@@ -160,7 +160,7 @@ func (o *opened) keep(ctx context.Context, j *job, r status.Record) {
 	known := j.known
 	c.mu.Unlock()
 	if !known {
-		c.log.Warn("cannot save this job's result until the job history can be read", "job", r.Job, "slot", r.Slot)
+		c.log.Warn("cannot save this job's result yet, because the job history cannot be read", "job", r.Job, "slot", r.Slot)
 		return
 	}
 	if err := o.offer(context.WithoutCancel(ctx), j); err != nil {

@@ -163,7 +163,7 @@ func TestDoubled(t *testing.T) {
 		w.until("10:02:00")
 		n.stop()
 		if got := n.of("c").Troubles; len(got) != 1 || got[0].Err != "the job scheduled for 2026-03-10T09:00:00Z was run twice: "+
-			"this scheduled run has already been recorded" {
+			"the job history already has a result for this scheduled run" {
 			t.Errorf("troubles: %+v", got)
 		}
 		if records := w.records(jobname.Prune); len(records) != 2 || records[1] != "10T10:00 by a" {

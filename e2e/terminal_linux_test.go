@@ -53,7 +53,7 @@ func TestTerminalWrapsHelpAndErrors(t *testing.T) {
 	checkProseFits(t, help+onTerminal(t, "snapshot", "save", "--help"))
 
 	wrong := []string{"version", "--log-level", "much-too-loud"}
-	expect.Contains(t, onTerminal(t, wrong...), "debug, info, warn or\n        error\n")
+	expect.Contains(t, onTerminal(t, wrong...), "must be debug, info,\n        warn or error\n")
 	_, piped, _ := e2etest.Etcdha(t, wrong...)
 	expect.Contains(t, piped, "debug, info, warn or error\n")
 }

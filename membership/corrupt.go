@@ -203,7 +203,8 @@ func (o *Observation) remedyWithoutMajority() string {
 	if stopped := silentOf(missing); len(stopped) > 0 {
 		first, missing = "start %s", stopped
 	}
-	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; %s", labels(missing, " and "), compareAgain, byBackup)
+	return fmt.Sprintf(first+" (its data may break the tie), then compare again: %s; or %s",
+		labels(missing, " and "), compareAgain, byBackup)
 }
 
 // silentOf returns the members that do not answer.

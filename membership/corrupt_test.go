@@ -50,7 +50,7 @@ func TestCorruptMembers(t *testing.T) {
 			"compare the members with an older backup: *"},
 		{"two that differ, and one that could decide", "m1 leader\nm2 corrupt\nm3 stopped", "3 voters, 2 healthy, quorum 2: can lose none",
 			"members have different data, and etcdha found no majority *",
-			"start m3 (its data may break the tie), then compare again: etcdha member status --hash; compare the members *"},
+			"start m3 (its data may break the tie), then compare again: etcdha member status --hash; or compare the members *"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := lookFrom(t, membershiptest.New(t, c.cluster))

@@ -92,7 +92,8 @@ func lockDB(db string) (unlock func(), err error) {
 // name. [os.Rename] refuses that, but not if the directory appears at that moment.
 func rename(dir, from, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
-		return fail.WithHint(fmt.Errorf("move aside %s: %w", from, err), "nothing was overwritten: inspect %s, and move it away", to)
+		return fail.WithHint(fmt.Errorf("move aside %s: %w", from, err),
+			"nothing was overwritten. The new name would be %s: if that path already exists, inspect it and move it away", to)
 	}
 	if err := unix.Rename(from, to); err != nil {
 		_ = os.Remove(to) // it is still empty

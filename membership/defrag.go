@@ -194,7 +194,7 @@ func (d *defrag) one(ctx context.Context, o *Observation, m *Member) error {
 	d.done[m.ID] = true
 	s, err := d.Client.Status(ctx, m.Endpoint)
 	if err != nil {
-		return fmt.Errorf("%s after it was defragmented: %w", m.Label(), err)
+		return fmt.Errorf("%s was defragmented, but its status could not be read: %w", m.Label(), err)
 	}
 	p.Done, p.After = true, s.DBSize
 	d.options.Progress(p)

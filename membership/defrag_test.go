@@ -130,7 +130,9 @@ func TestDefrag(t *testing.T) {
 				"blocking writes, m1 led, " +
 				"m1 24 -> 18 MiB",
 			"defragment m2, move-leader m2, defragment m1", ""},
-		{"two cannot miss one", "m1 leader\nm2", "", "", "defragment: without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
+		{"two cannot miss one", "m1 leader\nm2", "", "", "defragment: the cluster would lose quorum without m2. " +
+			"The cluster's state would be: " +
+			"2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"quorum is lost", "m1 stopped\nm2 stopped\nm3", "", "",
 			"defragment: no leader is responding, so it is not safe to take a member out of service"},
 	} {

@@ -277,7 +277,8 @@ func (r *run) annotate(plan []Planned) {
 		}
 		if r.PromotesOnOldEtcd && p.Step.Kind == quorum.Promote && r.last.has((*Member).forgetsPromotions) {
 			p.Warnings = append(p.Warnings,
-				"this etcd version can forget a promotion: upgrade to "+ReleaseBefore36+" or later before upgrading to 3.6")
+				"with this etcd version, the promoted member can become a learner again after an upgrade to 3.6. Upgrade to "+
+					ReleaseBefore36+" or later before upgrading to 3.6")
 		}
 		if err := p.Refused(); err != nil && r.ForceUnsafe != "" {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("UNSAFE, and forced (%s): %v", r.ForceUnsafe, err))

@@ -45,7 +45,8 @@ func (e *StillUsed) Error() string {
 // while the lists are changed.
 func (e *StillUsed) hint() string {
 	if len(e.Type) == 0 {
-		return "run etcdha apiserver show on each of these hosts to see its servers. To skip a host, pass --unconfirmed HOST"
+		return "on each of these hosts, run etcdha apiserver show to see which etcd servers are in use. " +
+			"To continue without waiting for a host, pass --unconfirmed HOST"
 	}
 	return "repeat the command, and while it waits, run:\n" + strings.Join(e.Type, "\n")
 }
@@ -168,10 +169,12 @@ func (r *run) awaitApiservers(ctx context.Context, s Step, used *StillUsed) erro
 func (r *run) goUntold(s Step) (bool, error) {
 	if r.last.able(s.ID) {
 		return false,
-			fail.WithHint(fail.Unsafef("%s: an alarm is active, so the kube-apiservers that use this member cannot be notified", s),
+			fail.WithHint(fail.Unsafef("%s: etcdha cannot tell kube-apiservers to stop using this member. That requires a write to etcd, "+
+				"and etcd refuses that write while an alarm is active", s),
 				cureAlarm)
 	}
-	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy"
+	r.departure.warning = "an alarm is active, so the kube-apiservers cannot be notified. " +
+		"Continuing, because the member is already unhealthy"
 	return true, nil
 }
 
@@ -188,7 +191,8 @@ func (r *run) readmit(ctx context.Context, ids ...quorum.ID) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), actTimeout)
 	defer cancel()
 	if err := r.Apiservers.Readmit(ctx, ids); err != nil {
-		return fmt.Errorf("cannot clear the removal mark that tells kube-apiservers to stop using %s: %w", strings.Join(names, ", "), err)
+		return fmt.Errorf("cannot clear the mark that was set to prepare the removal of %s "+
+			"(the mark tells kube-apiservers to stop using a member): %w", strings.Join(names, ", "), err)
 	}
 	return nil
 }

@@ -34,7 +34,7 @@ func TestApiserversUnderAlarm(t *testing.T) {
 			plan: remove m3
 			doing remove m3
 			warning: 2 voters can lose none, the same fault tolerance as 1 voter
-			warning: an alarm is active, so the kube-apiservers cannot be notified. The member to be removed is already unhealthy
+			warning: an alarm is active, so the kube-apiservers cannot be notified. Continuing, because the member is already unhealthy
 			done remove m3: 2 voters, 2 healthy, quorum 2: can lose none`)
 		if len(h.log) == 0 || h.log[len(h.log)-1][:7] != "readmit" {
 			t.Errorf("%s: the mark stays: %q", name, h.log)

@@ -73,7 +73,8 @@ func TestNewClusterDuringRun(t *testing.T) {
 		return nil
 	}
 	_, err := op.Run(t.Context(), membership.Replace("m1", "m1", nil))
-	want := "wait for m1: after 1m0s, its etcd has not been started in this cluster yet; " + hostOfM1 + " belongs to another cluster, beef"
+	want := "stopped waiting for m1 after 1m0s: its etcd has not been started in this cluster yet; " + hostOfM1 +
+		" belongs to another cluster, beef"
 	if err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -88,7 +89,8 @@ func TestOnlyAnotherClusterAnswers(t *testing.T) {
 	client := &astray{Operator: c.NewOperator(), other: membershiptest.New(t, "cluster id=beef\nm1 leader")}
 	c.AfterChange = func(int, membership.Step) error { client.there = []string{hostOfM1}; return nil }
 	_, err := newOperator(c, client).Run(t.Context(), membership.Add("m2", []string{url(2)}, true))
-	want := "observe cluster: " + hostOfM1 + " belongs to another cluster, beef, and no member of cluster cdf818194e3a8c32 is responding"
+	want := "observe cluster: no member of the expected cluster (id cdf818194e3a8c32) is responding; " + hostOfM1 +
+		" belongs to another cluster, with id beef"
 	if !errors.Is(err, fail.ErrUnsafe) || err.Error() != want || fail.Hint(err) == "" {
 		t.Errorf("error %v, want %s", err, want)
 	}
@@ -116,7 +118,7 @@ func TestTwoClustersOfOneID(t *testing.T) {
 		_, err := op.Run(t.Context(), membership.Remove("m3"))
 		want := "the endpoints belong to two clusters with the same id: " + hostOfM1 +
 			" is in one, and https://192.0.2.2:2379 is in the other. " +
-			"The member list of https://192.0.2.2:2379 differs: m2 is in that list; m3 is in that list"
+			"The member list of https://192.0.2.2:2379 differs: m2 is only in that list; m3 is only in that list"
 		if err == nil || err.Error() != want || !errors.Is(err, fail.ErrUnsafe) || fail.Hint(err) == "" || len(c.Changes())+len(client.other.Changes()) > 0 {
 			t.Errorf("error %v\nwant  %s", err, want)
 		}

@@ -74,14 +74,14 @@ func (r *run) see(ctx context.Context, s Step, changeErr error) (*Observation, b
 			delete(r.removed, s.ID) // it stays a member, and is asked again
 			continue
 		}
-		r.Reporter.Waiting(s, "the change is not visible yet")
+		r.Reporter.Waiting(s, "the cluster does not show the change yet")
 		if err := r.Sleep(ctx, pause); err != nil {
 			return nil, false, fmt.Errorf("interrupted while waiting for step %q to take effect: %w", s, err)
 		}
 	}
 }
 
-var errNoEffect = errors.New("etcd acknowledged the change, but the change is not visible")
+var errNoEffect = errors.New("etcd acknowledged the change, but the cluster does not show it")
 
 // again waits a moment after a step without effect, or gives up.
 func (r *run) again(ctx context.Context, cause error) error {
@@ -119,7 +119,7 @@ func (r *run) tell(ctx context.Context, event Event) error {
 		return nil
 	}
 	if err := r.OnStep(ctx, event); err != nil {
-		return fmt.Errorf("tell the automation of %s %s: %w", event.Step, event.Member.Name, err)
+		return fmt.Errorf(`the command or action that runs at step "%s %s" failed: %w`, event.Step, event.Member.Name, err)
 	}
 	return nil
 }

@@ -228,5 +228,5 @@ func TestForcedAndLost(t *testing.T) {
 		warning: 2 voters can lose none, the same fault tolerance as 1 voter
 		warning: UNSAFE, and forced (a test of what happens): promote m2: it does not answer
 		waiting to promote m2: a leader that answers
-		waiting to promote m2: etcd acknowledged the change, but the change is not visible`)
+		waiting to promote m2: etcd acknowledged the change, but the cluster does not show it`)
 }

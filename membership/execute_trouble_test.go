@@ -84,7 +84,8 @@ func TestANewMemberThatNeverStartsIsTakenOutAgain(t *testing.T) {
 	op := newOperator(c, c)
 	op.Wait = time.Minute
 	_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
-	if want := "wait for m4: after 1m0s, its etcd has not been started yet; it was removed again"; err == nil || err.Error() != want || errors.Is(err, fail.ErrUnsafe) {
+	want := "stopped waiting for m4 after 1m0s: its etcd has not been started yet; the new member has therefore been removed"
+	if err == nil || err.Error() != want || errors.Is(err, fail.ErrUnsafe) {
 		t.Errorf("error %v, want %s", err, want)
 	}
 	if got, want := c.Changes(), []string{"add m4", "remove m4"}; !slices.Equal(got, want) {
@@ -98,7 +99,8 @@ func TestANewMemberThatDoesNotCatchUpStays(t *testing.T) {
 	op := newOperator(c, c)
 	op.Wait = time.Minute
 	_, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true))
-	if want := "wait for m4: after 1m0s, it is about 5000 entries behind the leader"; err == nil || err.Error() != want || fail.Hint(err) == "" {
+	if want := "stopped waiting for m4 after 1m0s: it is about 5000 entries behind the leader"; err == nil || err.Error() != want ||
+		fail.Hint(err) == "" {
 		t.Errorf("error %v, want %s; hint %q", err, want, fail.Hint(err))
 	}
 	clusterIs(t, c, "m1 voter leader, m2 voter, m3 voter, m4 learner lagging")
@@ -110,7 +112,7 @@ func TestAReplacementThatIsLateStays(t *testing.T) {
 	op.Wait = time.Minute
 	goal := membership.Replace("m3", "m4", []string{url(4)})
 	_, err := op.Run(t.Context(), goal)
-	if want := "wait for m4: after 1m0s, its etcd has not been started yet"; err == nil || err.Error() != want {
+	if want := "stopped waiting for m4 after 1m0s: its etcd has not been started yet"; err == nil || err.Error() != want {
 		t.Errorf("error %v, want %s", err, want)
 	}
 	c.Start("m4")
@@ -192,7 +194,7 @@ func TestTheAutomationIsTold(t *testing.T) {
 
 	op.OnStep = func(context.Context, membership.Event) error { return errors.New("exit status 1") }
 	_, err := op.Run(t.Context(), membership.Remove("m2"))
-	if err == nil || err.Error() != "tell the automation of remove m2: exit status 1" {
+	if err == nil || err.Error() != `the command or action that runs at step "remove m2" failed: exit status 1` {
 		t.Errorf("error %v", err)
 	}
 }

@@ -105,7 +105,7 @@ func (r *run) giveUp(ctx context.Context, waited Step) error {
 			return errors.Join(late, err)
 		}
 		if removal.ID != 0 && r.last.took(removal) {
-			return fmt.Errorf("%w; it was removed again", late)
+			return fmt.Errorf("%w; the new member has therefore been removed", late)
 		}
 		if r.last.able(waited.ID) {
 			return nil
@@ -122,12 +122,12 @@ func (r *run) giveUp(ctx context.Context, waited Step) error {
 }
 
 func (r *run) late(waited Step) error {
-	return fmt.Errorf("wait for %s: after %s, %s", waited.Name, r.Wait, r.last.missing(r.last.member(waited.ID)))
+	return fmt.Errorf("stopped waiting for %s after %s: %s", waited.Name, r.Wait, r.last.missing(r.last.member(waited.ID)))
 }
 
 func (o *Observation) lateHint(waited Step) string {
 	if m := o.member(waited.ID); m != nil && !m.Learner {
-		return "to replace the member with an empty one, stop its etcd and repeat the command"
+		return "to rebuild the member from scratch, stop its etcd and repeat the command"
 	}
 	return "the member stays a learner, which does not vote. Repeat the command to continue"
 }

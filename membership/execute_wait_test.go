@@ -60,7 +60,7 @@ func TestLateStarterStays(t *testing.T) {
 		err     string
 	}{
 		"and catches up":            {time.Second, ""},
-		"and does not catch up yet": {time.Hour, "wait for m4: after 1m0s, it is about 100000 entries behind the leader"},
+		"and does not catch up yet": {time.Hour, "stopped waiting for m4 after 1m0s: it is about 100000 entries behind the leader"},
 	} {
 		c := membershiptest.New(t, threeVoters)
 		c.CatchUp = s.catchUp
@@ -99,8 +99,8 @@ func TestAReplacementThatIsBehindIsNotReplaced(t *testing.T) {
 	}
 	c.Lag("m3", 5000)
 	_, err := newOperator(c, c).Run(t.Context(), membership.Replace("m3", "m3", nil))
-	timedOut := err != nil && strings.HasPrefix(err.Error(), "wait for m3: after 10m0s, ")
-	if !timedOut || fail.Hint(err) != "to replace the member with an empty one, stop its etcd and repeat the command" || len(c.Changes()) > 0 {
+	timedOut := err != nil && strings.HasPrefix(err.Error(), "stopped waiting for m3 after 10m0s: ")
+	if !timedOut || fail.Hint(err) != "to rebuild the member from scratch, stop its etcd and repeat the command" || len(c.Changes()) > 0 {
 		t.Errorf("error %v, hint %q, changes %q", err, fail.Hint(err), c.Changes())
 	}
 }

@@ -166,7 +166,7 @@ func findLists(o *Observation) []Finding {
 	for _, m := range o.Listed() {
 		own.Members = append(own.Members, m.Listed)
 	}
-	severity, remedy := Warning, "a member that is behind receives the member list when it catches up. Check again: etcdha member status"
+	severity, remedy := Warning, "if a member is only lagging, it will receive the current list. Check again: etcdha member status"
 	if !o.HasQuorum {
 		severity, remedy = Critical,
 			"do not add or remove members. First back up each surviving member: etcdha snapshot save FILE --emergency --endpoints=URL"
@@ -180,7 +180,7 @@ func findLists(o *Observation) []Finding {
 		}
 		if differs := difference(l, own); differs != "" {
 			found = append(found, Finding{Severity: severity, Code: "lists-differ", Member: m.Label(),
-				Text: fmt.Sprintf("%s has another member list: %s", m.Label(), differs), Remedy: remedy})
+				Text: fmt.Sprintf("%s has a different member list: %s", m.Label(), differs), Remedy: remedy})
 		}
 	}
 	return found
@@ -199,7 +199,7 @@ func difference(l, other *List) string {
 		i := slices.IndexFunc(other.Members, func(o Listed) bool { return o.ID == m.ID })
 		switch {
 		case i < 0:
-			words = append(words, m.Label()+" is in that list")
+			words = append(words, m.Label()+" is only in that list")
 		case other.Members[i].Learner != m.Learner:
 			words = append(words, fmt.Sprintf("%s is a %s in that list", m.Label(), m.role()))
 		case !slices.Equal(other.Members[i].PeerURLs, m.PeerURLs):

@@ -55,7 +55,7 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\ninstead of compacting and defragmenting, you can raise " +
 			"--quota-backend-bytes"
 	default:
-		f.Text = fmt.Sprintf("%s has the alarm %s", label, a.Type)
+		f.Text = fmt.Sprintf("%s has raised the alarm %s", label, a.Type)
 		f.Remedy = readLog
 	}
 	return f

@@ -57,7 +57,7 @@ func findVersions(o *Observation) []Finding {
 	if oldest != nil && (newest.Major != oldest.Major || newest.Minor-oldest.Minor > 1) {
 		found = append(found, Finding{Severity: Warning, Code: "version-skew",
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
-			Remedy: "upgrade all members by one minor version at a time"})
+			Remedy: "upgrade the oldest members first, one minor version at a time"})
 	}
 	return found
 }
@@ -108,7 +108,7 @@ func findURLs(o *Observation) []Finding {
 func moved(o *Observation, m *Member) Finding {
 	what, command := m.moved()
 	if !o.HasQuorum {
-		command = "assign the old address to the member's host again, in addition to the new one: docs/membership.md#new-addresses"
+		command = "give the member's host its old IP address as a second address: docs/membership.md#new-addresses"
 	}
 	return Finding{Severity: Warning, Code: "member-moved", Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }

@@ -151,7 +151,7 @@ func TestFindings(t *testing.T) {
 		{"three zones", "m1 leader zone=a\nm2 zone=b\nm3 zone=c", nil},
 		{"two minor versions apart", "m1 leader version=3.5.30\nm2 version=3.6.16\nm3 version=3.7.3", []string{
 			"warning version-skew: members run versions from 3.5.30 to 3.7.3, more than one minor version apart -> " +
-				"upgrade all members by one minor version at a time",
+				"upgrade the oldest members first, one minor version at a time",
 		}},
 		{"promotions are forgotten", "m1 leader version=3.5.12\nm2 version=3.5.27\nm3 version=3.5.27", []string{
 			"warning bug-promotion: m1 (3.5.12): a version which can forget a promotion: after an upgrade to 3.6, " +

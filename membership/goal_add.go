@@ -67,7 +67,8 @@ func (a addition) check(o *Observation) error {
 		if o.dead(m) {
 			return fail.WithHint(err, "%s", a.replace())
 		}
-		return fail.WithHint(err, "to move that member: etcdha member update %s --peer-urls=%s; otherwise give the new member another name",
+		return fail.WithHint(err, "to change that member's peer URLs: etcdha member update %s --peer-urls=%s; "+
+			"otherwise give the new member another name",
 			shellQuote(a.name), shellQuote(strings.Join(a.peerURLs, ",")))
 	}
 	return o.checkJoin(a.peerURLs)

@@ -80,8 +80,8 @@ func (v *match) checkNames() error {
 		return nil
 	}
 	return fail.WithHint(fail.Usagef("the target file renames member %s to %s", m.Name, v.wanted[m.ID].Name),
-		"a running member cannot be renamed. Use its current name in the target file, give %s different peer URLs, or stop etcd on %s "+
-			"to have it replaced", v.wanted[m.ID].Name, m.Name)
+		"a running member cannot be renamed. To keep the member, use its current name in the target file. "+
+			"To replace it with a new member, either give %s different peer URLs, or stop etcd on %s", v.wanted[m.ID].Name, m.Name)
 }
 
 // misnamed reports whether the target has another name for these peer URLs. It then means a new member

@@ -123,13 +123,15 @@ func TestReach(t *testing.T) {
 		},
 		{
 			name: "a live one is called otherwise", cluster: "m1 leader\nm2\nm3", goal: reach(t, "m1 1, m2 2, m4 3"),
-			wantErr: "the target file renames member m3 to m4 | a running member cannot be renamed. Use its current name in the target file, " +
-				"give m4 different peer URLs, or stop etcd on m3 to have it replaced",
+			wantErr: "the target file renames member m3 to m4 | a running member cannot be renamed. " +
+				"To keep the member, use its current name in the target file. " +
+				"To replace it with a new member, either give m4 different peer URLs, or stop etcd on m3",
 		},
 		{
 			name: "names that the cluster has otherwise", cluster: threeVoters, goal: reach(t, "m1 1, m2 3, m3 9"),
-			wantErr: "the target file renames member m3 to m2 | a running member cannot be renamed. Use its current name in the target file, " +
-				"give m2 different peer URLs, or stop etcd on m3 to have it replaced",
+			wantErr: "the target file renames member m3 to m2 | a running member cannot be renamed. " +
+				"To keep the member, use its current name in the target file. " +
+				"To replace it with a new member, either give m2 different peer URLs, or stop etcd on m3",
 		},
 	})
 }

@@ -109,7 +109,7 @@ func (r replacement) goOn(o *Observation) (decider, error) {
 	}
 	urls, where := "URL", fmt.Sprintf(", where URL is the old peer URL of %s, as shown in the plan", r.old)
 	if m := o.find(func(m *Member) bool { return m.Learner && !m.Started() }); m != nil {
-		urls, where = shellQuote(strings.Join(m.PeerURLs, ",")), fmt.Sprintf(", if %s is the new %s", m.Label(), r.name)
+		urls, where = shellQuote(strings.Join(m.PeerURLs, ",")), fmt.Sprintf(" (only if member %s is the new %s)", m.Label(), r.name)
 	}
 	return nil, fail.WithHint(fail.Usagef("no member %q", r.old),
 		"the members are %s. If the old member was already removed, continue with: etcdha member replace %s %s --peer-urls=%s%s",

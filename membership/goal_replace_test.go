@@ -109,7 +109,7 @@ func TestReplaceIsContinued(t *testing.T) {
 			name: "somebody's learner has not started", cluster: "m1 leader\nm2\nm5 learner never-started id=deadbeef00000005",
 			goal: membership.Replace("m3", "m3", nil),
 			wantErr: `no member "m3" | the members are m1, m2, deadbeef00000005. If the old member was already removed, continue with: ` +
-				`etcdha member replace m3 m3 --peer-urls=https://192.0.2.3:2380, if deadbeef00000005 is the new m3`,
+				`etcdha member replace m3 m3 --peer-urls=https://192.0.2.3:2380 (only if member deadbeef00000005 is the new m3)`,
 		},
 		{
 			name: "the new one catches up, on the old host", cluster: "m1 leader\nm2\nm3 learner lagging",

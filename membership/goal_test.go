@@ -93,7 +93,7 @@ func TestAdd(t *testing.T) {
 		},
 		{
 			name: "its name is taken", cluster: threeVoters, goal: membership.Add("m2", []string{url(4)}, false),
-			wantErr: "member m2 already exists with different peer URLs | to move that member: " +
+			wantErr: "member m2 already exists with different peer URLs | to change that member's peer URLs: " +
 				"etcdha member update m2 --peer-urls=https://192.0.2.4:2380; otherwise give the new member another name",
 		},
 		{

@@ -159,7 +159,7 @@ var (
 	ErrLearners   = errors.New("the cluster already has a learner")
 	ErrNotLeader  = errors.New("not the leader")
 	ErrAlarmed    = errors.New("an alarm forbids writes") // NOSPACE or CORRUPT: no leases, no locks
-	ErrLockLost   = errors.New("the lock may have been lost")
+	ErrLockLost   = errors.New("this process may have lost its lock in etcd")
 )
 
 // LockedError means that another operator has the lock.

@@ -128,7 +128,7 @@ type OtherMemberError struct {
 }
 
 func (e *OtherMemberError) Error() string {
-	return fmt.Sprintf("%s: member %s answers there", e.Endpoint, e.ID)
+	return fmt.Sprintf("%s: a different member, %s, responds at this URL", e.Endpoint, e.ID)
 }
 
 // CutOffError means that a member answers but cannot reach its leader.

@@ -127,9 +127,9 @@ func (l *look) askSeeds(ctx context.Context) error {
 		return nil
 	case len(l.foreign) > 0:
 		f := l.foreign[0]
-		return fail.WithHint(fail.Unsafef("%s belongs to another cluster, %x, and no member of cluster %x is responding", f.Endpoint,
-			f.ClusterID,
-			l.clusterID),
+		return fail.WithHint(fail.Unsafef("no member of the expected cluster (id %x) is responding; "+
+			"%s belongs to another cluster, with id %x",
+			l.clusterID, f.Endpoint, f.ClusterID),
 			"stop any etcd that bootstrapped a cluster of its own, and pass the endpoints of running members")
 	}
 	return l.noneAnswers(ctx, answers)
@@ -232,7 +232,7 @@ func (l *look) whySilent(listed Listed) error {
 }
 
 func anotherAnswers(endpoint string, clusterID uint64) error {
-	return &strangerError{endpoint, fmt.Sprintf("another cluster answers there, %x", clusterID)}
+	return &strangerError{endpoint, fmt.Sprintf("the etcd at this URL belongs to another cluster, %x", clusterID)}
 }
 
 // lookUpHosts finds the hosts of client URLs that cannot be resolved.

@@ -50,8 +50,8 @@ func AgreeHash(ctx context.Context, r Reader, o *Observation) ([]Finding, error)
 			if mayStillHash(err) {
 				for _, next := range members[i+1:] {
 					found = append(found, Finding{Severity: Notice, Code: "hash-missing", Member: next.Label(),
-						Text: fmt.Sprintf("%s was skipped, because computing a hash pauses a member's writes, and %s may still be "+
-							"computing its hash", next.Label(), m.Label())})
+						Text: fmt.Sprintf("%s was skipped, because %s may still be computing its hash. A member pauses writes while it "+
+							"computes a hash, so only one member is asked at a time", next.Label(), m.Label())})
 				}
 				break
 			}
@@ -84,8 +84,8 @@ func hashOf(ctx context.Context, r Reader, o *Observation, m *Member, revision i
 	}
 	h, err := r.Hash(ctx, m.Endpoint, 0)
 	if err == nil && h.Revision != m.Status.Revision {
-		err = fmt.Errorf("%s: the member has advanced to revision %d, so the CORRUPT alarm, which blocks writes, must have been "+
-			"cleared while the members were being compared", m.Endpoint, h.Revision)
+		err = fmt.Errorf("%s: the member's data changed during the comparison, and is now at revision %d. "+
+			"A CORRUPT alarm blocks all writes, so the alarm was probably cleared in the meantime", m.Endpoint, h.Revision)
 	}
 	return h, err
 }

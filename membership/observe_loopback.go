@@ -56,7 +56,7 @@ func (l *look) findConnected(ctx context.Context, o *Observation) {
 	for _, m := range o.Listed() {
 		m.connected = m.ID == own.id || peers[m.ID]
 		if !m.connected && m.Started() {
-			m.Err = fmt.Errorf("the local member %s has no peer connection to it", o.Label(own.id))
+			m.Err = fmt.Errorf("this member has no peer connection with the local member, %s", o.Label(own.id))
 		}
 	}
 }

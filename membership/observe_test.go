@@ -112,7 +112,8 @@ func TestOutdatedList(t *testing.T) {
 	if got, want := seen(o), "m1 leader able, m2 able, m4 (the member is cut off from the leader)"; got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
-	if got := texts(membership.Findings(o), "lists-differ"); !slices.Equal(got, []string{"m4 has another member list: m3 is in that list"}) {
+	const differs = "m4 has a different member list: m3 is only in that list"
+	if got := texts(membership.Findings(o), "lists-differ"); !slices.Equal(got, []string{differs}) {
 		t.Errorf("findings: %q", got)
 	}
 }
@@ -132,7 +133,8 @@ func TestListWithoutQuorum(t *testing.T) {
 		if lost := texts(found, "quorum-lost"); len(lost) != 1 || !strings.Contains(lost[0], "newest first: m2 (term 4, index 100001), m4 (term 4, index 100000)") {
 			t.Errorf("findings: %q", lost)
 		}
-		if lists := texts(found, "lists-differ"); !slices.Equal(lists, []string{"m4 has another member list: m3 is in that list"}) {
+		const differs = "m4 has a different member list: m3 is only in that list"
+		if lists := texts(found, "lists-differ"); !slices.Equal(lists, []string{differs}) {
 			t.Errorf("findings: %q", lists)
 		}
 		if len(o.Lists) != 2 {
@@ -210,7 +212,8 @@ func TestEndpointLeadsToAnotherMember(t *testing.T) {
 	c := membershiptest.New(t, "m1 leader\nm2\nm3")
 	c.AnswerAs("m3", "m1")
 	o := lookFrom(t, c, c.Endpoints()[0])
-	if got, want := seen(o), fmt.Sprintf("m1 leader able, m2 able, m3 (member %s answers there)", c.ID("m1")); got != want {
+	other := fmt.Sprintf("a different member, %s, responds at this URL", c.ID("m1"))
+	if got, want := seen(o), "m1 leader able, m2 able, m3 ("+other+")"; got != want {
 		t.Errorf("seen: %s\nwant: %s", got, want)
 	}
 	want := "m3 cannot be reached: its client URL https://192.0.2.3:2379 points to m1"

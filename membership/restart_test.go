@@ -100,7 +100,8 @@ func TestAnInterruptedRestart(t *testing.T) {
 func TestRefusedRestarts(t *testing.T) {
 	for _, c := range []struct{ cluster, refused string }{
 		{"m1 leader\nm2\nm3 stopped", "m3 is not healthy, so it is not safe to take m2 out of service"},
-		{"m1 leader\nm2", "without m2 there is no quorum: 2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
+		{"m1 leader\nm2", "the cluster would lose quorum without m2. The cluster's state would be: " +
+			"2 voters, 1 healthy, quorum 2: quorum is lost, 1 more needed"},
 		{"m1 leader\nm2 stopped\nm3", "m2 is not healthy: https://192.0.2.2:2379: connection refused"},
 		{"m1 stopped\nm2\nm3 stopped", "no leader is responding, so it is not safe to take a member out of service"},
 		{"m1 leader nospace\nm2\nm3", "cannot take the cluster lock while an etcd alarm is active"},

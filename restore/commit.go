@@ -27,7 +27,7 @@ func (t *target) commit() error {
 	}
 	if t.walDir != "" {
 		if err := t.place(t.walPath(), t.walDir); err != nil {
-			return fmt.Errorf("place WAL in %s: %w", t.walDir, err)
+			return fmt.Errorf("move the WAL to %s: %w", t.walDir, err)
 		}
 	}
 	if err := t.placeMember(); err != nil {

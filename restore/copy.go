@@ -17,7 +17,7 @@ import (
 // o is that of the other member, with the token of the cluster. The options of the snapshot have no effect.
 func CopyMember(ctx context.Context, dataDir string, o Options) error {
 	if o.Token == "" {
-		return fail.Usagef("cannot copy a member without the cluster token")
+		return fail.Usagef("the cluster token is required to copy a member's data directory")
 	}
 	p, err := newPlan(o)
 	if err != nil {

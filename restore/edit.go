@@ -148,7 +148,7 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 	}
 	r, err := db.Inspect(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("check the changed db: %w", err)
+		return nil, fmt.Errorf("verify the db after editing it: %w", err)
 	}
 	if !e.hashed {
 		return r, nil
@@ -156,7 +156,7 @@ func (e *edit) check(ctx context.Context, f *os.File) (*dbfile.Report, error) {
 	hash, known := r.HashKVAt(e.revision, e.compact)
 	if !known {
 		if hash, err = db.HashKV(ctx, e.revision, e.compact); err != nil {
-			return nil, fmt.Errorf("check the changed db: %w", err)
+			return nil, fmt.Errorf("verify the db after editing it: %w", err)
 		}
 	}
 	if hash != e.hash {

@@ -141,7 +141,7 @@ func TestTargetIsTakenMeanwhile(t *testing.T) {
 		{"the member", []string{"etcd/"}, "", "etcd/member/snap/db", "place member: "},
 		{"the member, with a new WAL", []string{"etcd/", "disk/"}, "disk/wal", "etcd/member/snap/db", "place member: "},
 		{"the member, with a WAL in an empty directory", []string{"etcd/", "disk/wal/"}, "disk/wal", "etcd/member/snap/db", "place member: "},
-		{"the WAL", []string{"etcd/", "disk/"}, "disk/wal", "disk/wal/0.wal", "place WAL in "},
+		{"the WAL", []string{"etcd/", "disk/"}, "disk/wal", "disk/wal/0.wal", "move the WAL to "},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -61,7 +61,7 @@ func checkNotAnswering(ctx context.Context, url string) error {
 	} else {
 		_ = resp.Body.Close()
 	}
-	return fail.WithHint(fail.Unsafef("a kube-apiserver answers at %s", url), apiserverHint)
+	return fail.WithHint(fail.Unsafef("cannot restore while a kube-apiserver answers at %s", url), apiserverHint)
 }
 
 // speaksTLS reports whether err shows that a server answered.

@@ -42,7 +42,7 @@ func TestAnAnswerOfAnyKindIsAnAPIServer(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second) // enough for a handshake
 			defer cancel()
 			err := restore.CheckNotAnswering(ctx, server.URL+"/")
-			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "a kube-apiserver answers at "+server.URL+"/" {
+			if !errors.Is(err, fail.ErrUnsafe) || err.Error() != "cannot restore while a kube-apiserver answers at "+server.URL+"/" {
 				t.Errorf("error %v", err)
 			}
 			if hint := fail.Hint(err); !strings.HasPrefix(hint, "stop every kube-apiserver first") || !strings.Contains(hint, "--apiserver-stopped") {

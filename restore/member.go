@@ -95,7 +95,7 @@ func (p *plan) replaceMembers(be backend.Backend) error {
 
 func checkBump(revision int64, by uint64) error {
 	if by > math.MaxInt64-uint64(revision) {
-		return fail.WithHint(fail.Usagef("--bump-revision %d is too large", by), "Kubernetes needs an increase of %d",
+		return fail.WithHint(fail.Usagef("--bump-revision %d is too large", by), "for Kubernetes, an increase of %d is enough",
 			int64(KubernetesBump))
 	}
 	return nil

@@ -43,7 +43,7 @@ func TestInvalidCluster(t *testing.T) {
 		{"a bump that is not marked", change(func(o *restore.Options) { o.BumpRevision = 1000 }),
 			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
 		{"a bump beyond all revisions", change(func(o *restore.Options) { o.BumpRevision, o.MarkCompacted = math.MaxInt64-6, true }),
-			"is too large", "Kubernetes needs an increase of 1000000000"},
+			"is too large", "for Kubernetes, an increase of 1000000000 is enough"},
 		{"a mark without a bump", change(func(o *restore.Options) { o.MarkCompacted = true }),
 			"--bump-revision and --mark-compacted must be used together", "--kubernetes sets both"},
 	}

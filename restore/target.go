@@ -50,7 +50,7 @@ func openTarget(o Options, in Input) (*target, error) {
 		t.owner = ownerOf(t.dataDir)
 	}
 	if uid := os.Getuid(); uid != 0 && t.owner.UID != uid {
-		return nil, fail.WithHint(fmt.Errorf("data directory %s belongs to uid %d, and only root can change the owner of files",
+		return nil, fail.WithHint(fmt.Errorf("the restored files in %s must belong to uid %d, but only root can give files to another user",
 			t.dataDir, t.owner.UID),
 			"run as root, or set --owner to your own user")
 	}
@@ -121,8 +121,9 @@ func (t *target) holdsMember(revision int64) error {
 			has += fmt.Sprintf(", which is newer than the snapshot (revision %d)", revision)
 		}
 	}
-	return fail.WithHint(fail.Unsafef("data directory %s already has a member%s", t.dataDir, has),
-		"first try to start etcd with this data, which loses nothing. To restore here anyway, add --set-aside to move the data aside")
+	return fail.WithHint(fail.Unsafef("data directory %s already contains a member's data%s", t.dataDir, has),
+		"first try to start etcd with the existing data: if that works, nothing is lost. "+
+			"To restore here anyway, add --set-aside to move the data aside")
 }
 
 // revisionOf returns the revision of a db, or 0 if it cannot be read. The log of the member may have later ones.

@@ -45,9 +45,10 @@ func TestNothingIsOverwritten(t *testing.T) {
 		text, hint string
 	}{
 		{"a member", []string{"data/member/snap/db", "data/member/wal/0.wal"}, "",
-			"data directory DIR already has a member", "first try to start etcd with this data, which loses nothing"},
+			"data directory DIR already contains a member's data",
+			"first try to start etcd with the existing data: if that works, nothing is lost"},
 		{"a member without content", []string{"data/member/"}, "",
-			"data directory DIR already has a member", "add --set-aside"},
+			"data directory DIR already contains a member's data", "add --set-aside"},
 		{"other files", []string{"data/lost+found/", "data/notes"}, "",
 			"data directory DIR is not empty: it holds notes", "restore into a new or empty directory"},
 		{"a hidden file", []string{"data/.keep"}, "",
@@ -99,7 +100,7 @@ func TestRunningEtcd(t *testing.T) {
 
 	db.Close()
 	_, err = restore.Restore(t.Context(), input(newSnapshot(t)), options(dir, oneMember))
-	if err == nil || !strings.Contains(err.Error(), "already has a member") {
+	if err == nil || !strings.Contains(err.Error(), "already contains a member's data") {
 		t.Errorf("when it has ended: error %v", err)
 	}
 }
@@ -240,7 +241,7 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 		return input(snap).Write(ctx, w)
 	}
 	_, err := restore.Restore(t.Context(), outer, o)
-	if err == nil || !strings.Contains(err.Error(), "place WAL in ") {
+	if err == nil || !strings.Contains(err.Error(), "move the WAL to ") {
 		t.Errorf("error %v", err)
 	}
 	want := append([]string{".", "data", "data/wal", "data/wal/0000000000000000-0000000000000000.wal"},

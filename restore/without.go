@@ -40,7 +40,8 @@ func keep(ctx context.Context, db *dbfile.File, revision int64, keys [][]byte, d
 		}
 		name := strings.TrimPrefix(string(r.Key), "/")
 		if !filepath.IsLocal(name) || filepath.Clean(name) != name {
-			return fail.Usagef("key %q cannot be left out: its value must be saved to a file, but the key is not a valid file name", r.Key)
+			return fail.Usagef("key %q cannot be left out of the restore, because it is not a valid file name. etcdha saves the value "+
+				"of each omitted key in a file that is named after the key", r.Key)
 		}
 		file := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(file), dirMode); err != nil {

@@ -88,7 +88,7 @@ func (b *blob) field(r *mem.Reader) error {
 		}
 		return nil
 	case kind != protowire.BytesType:
-		return fmt.Errorf("field %d has type %d", number, kind)
+		return fmt.Errorf("protobuf field %d has unexpected wire type %d", number, kind)
 	case value > uint64(r.Remaining()):
 		return io.ErrUnexpectedEOF
 	case number == fieldBlob:

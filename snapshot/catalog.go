@@ -258,7 +258,8 @@ func (c *Catalog) readManifest(ctx context.Context, prefix string) (*Manifest, [
 		return nil, nil, err
 	}
 	if backupPrefix(m.Cluster.Name, m.Cluster.Lineage, m.ID) != prefix {
-		return nil, nil, fail.Verificationf("manifest of %s/%s lies under %s", m.Cluster.Name, m.Cluster.Lineage, prefix)
+		return nil, nil, fail.Verificationf("the manifest belongs to %s/%s, but is stored under %s",
+			m.Cluster.Name, m.Cluster.Lineage, prefix)
 	}
 	if len(c.VerifyKeys) == 0 {
 		return m, data, nil

@@ -148,10 +148,10 @@ func TestForbiddenManifest(t *testing.T) {
 // A backup may be removed only while the backups that replace it exist.
 func TestRemovalChecksKeptBackups(t *testing.T) {
 	for name, change := range map[string]func(c *snapshot.Catalog, newest *snapshot.Backup){
-		"is gone": func(c *snapshot.Catalog, newest *snapshot.Backup) {
+		"no longer exists": func(c *snapshot.Catalog, newest *snapshot.Backup) {
 			must(c.Store.Delete(t.Context(), keyOf(newest.Manifest, "manifest.json")))
 		},
-		"is no longer verified": func(c *snapshot.Catalog, newest *snapshot.Backup) {
+		"no longer counts as verified": func(c *snapshot.Catalog, newest *snapshot.Backup) {
 			must(c.AddReport(t.Context(), newest, snapshot.Report{Kind: snapshot.ReportVerification, Time: start.AddDate(0, 1, 0), Checks: failed}))
 		},
 	} {

@@ -209,7 +209,7 @@ func TestAMemberThatMayLackWritesIsRefused(t *testing.T) {
 	}{
 		{"a learner", func(m *fakeMember) { m.status.IsLearner = true }, "is a learner"},
 		{"without a leader", func(m *fakeMember) { m.status.Leader = 0 }, "has no leader"},
-		{"behind", func(m *fakeMember) { m.status.RaftAppliedIndex = 900 }, "is behind: applied 900 of 1000"},
+		{"behind", func(m *fakeMember) { m.status.RaftAppliedIndex = 900 }, "is behind: applied index 900, committed index 1000"},
 		{"cut off", func(m *fakeMember) { m.readErr = status.Error(codes.Unavailable, "etcdserver: no leader") },
 			"is cut off from its leader: "},
 	}

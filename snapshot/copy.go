@@ -208,7 +208,7 @@ func (c *Catalog) checkNotSwept(ctx context.Context, b *Backup) error {
 }
 
 // errSwept means that a prune has removed an upload that was still in progress.
-var errSwept = errors.New("a prune removed the data during the upload: try again")
+var errSwept = errors.New("a concurrent prune removed the data during the upload: try again")
 
 // putSame puts data, unless the object exists with the same content. It always reads the
 // object back, because a store may confirm a put and change the data.

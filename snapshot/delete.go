@@ -32,8 +32,9 @@ func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*Pr
 			"etcdha snapshot verify %s", b.ID)
 	case p.Decisions[0].Keep:
 		return nil, fail.WithHint(fail.Unsafef("cannot delete backup %s: %s", b.ID, strings.Join(p.Decisions[0].Reasons, ", ")),
-			"depending on the reason, release the backup's holds, wait for its lock to expire, or take and verify a newer backup: "+
-				"etcdha snapshot save && etcdha snapshot verify latest")
+			"if the backup is held (protected by etcdha snapshot hold), remove that protection with etcdha snapshot release ID. "+
+				"If the store has locked the backup, wait for the lock to expire. "+
+				"Otherwise, take and verify a newer backup: etcdha snapshot save && etcdha snapshot verify latest")
 	}
 	return p, nil
 }

@@ -98,7 +98,7 @@ func needsIdentity(b *Backup, err error) error {
 	if b.Encryption == nil {
 		return err
 	}
-	return fail.WithHint(err, "give an identity (private key) for one of these recipients: %s\n"+
+	return fail.WithHint(err, "give an identity (private key) whose public key has one of these fingerprints: %s\n"+
 		"to print the fingerprint of an age key: age-keygen -y FILE | tr -d '\\n' | openssl sha256 -binary | base64\n"+
 		"to print the fingerprint of an ssh key: ssh-keygen -lf FILE",
 		strings.Join(b.Encryption.Recipients, ", "))

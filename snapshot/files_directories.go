@@ -88,7 +88,7 @@ func directoriesIn(h *tar.Header) (dirs map[string]HostDirectory, _ error) {
 	}
 	for name, d := range dirs {
 		if !isBaseName(d.Link) {
-			return nil, fmt.Errorf("%q has the invalid link %q", name, d.Link)
+			return nil, fmt.Errorf("directory %q has an invalid link target %q", name, d.Link)
 		}
 	}
 	return dirs, nil

@@ -118,7 +118,7 @@ func (c *Catalog) ResolveTime(ctx context.Context, at time.Time, live func(conte
 		return nil, fail.WithHint(err, "check the cluster name, and list the backups: etcdha snapshot list")
 	}
 	newest := backups[len(backups)-1]
-	return nil, fail.WithHint(err, "%s. If that history is already gone, use the newest backup, %s", stillLive, newest.ID)
+	return nil, fail.WithHint(err, "%s. If the cluster no longer has that history, use the newest backup: %s", stillLive, newest.ID)
 }
 
 // ResolveSince returns as few backups as have the history since a time, oldest first. There can be holes between them. It

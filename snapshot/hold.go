@@ -102,7 +102,7 @@ func (c *Catalog) putHold(ctx context.Context, b *Backup, h Hold) error {
 	h.Format, h.Backup, h.Time = Format, b.ID, h.Time.UTC()
 	key := path.Join(b.prefix, h.Name)
 	if err := c.putRecord(ctx, key, h); err != nil {
-		return fmt.Errorf("hold or release backup %s: %w", b.ID, err)
+		return fmt.Errorf("cannot save a marker (such as a hold) for backup %s: %w", b.ID, err)
 	}
 	b.holds = append(b.holds, key)
 	return nil

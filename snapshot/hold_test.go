@@ -160,7 +160,8 @@ func TestAHoldThatCannotBeKeptIsAnError(t *testing.T) {
 	}
 	h.catalog.Store = &faulty{Store: h.store, put: nil, open: brokenAt(h.store, "20261120T235211Z-0707-hold.json", errDown).open}
 	err := h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, bytes.NewReader([]byte{7, 7}))
-	if !errors.Is(err, errDown) || !strings.HasPrefix(err.Error(), "hold or release backup "+b.ID+": ") {
+	if !errors.Is(err, errDown) ||
+		!strings.HasPrefix(err.Error(), "cannot save a marker (such as a hold) for backup "+b.ID+": ") {
 		t.Errorf("hold that cannot be read back: %v", err)
 	}
 	if err := h.catalog.Hold(t.Context(), b, snapshot.Hold{Time: start}, io.LimitReader(bytes.NewReader([]byte{1}), 1)); err == nil || !strings.Contains(err.Error(), "random") {

@@ -53,7 +53,7 @@ type dbOnHost struct {
 // Reasons not to copy a file that need no attention.
 var (
 	errNotOnHost = errors.New("no cluster member is running on this host")
-	errSmall     = errors.New("the db is below the minimum size for a file copy")
+	errSmall     = errors.New("the db is too small for a file copy")
 )
 
 // errForeign means that a data directory is not that of a connected member.
@@ -83,8 +83,8 @@ func (c *Cluster) ChooseOnHost(ctx context.Context, h *Host, emergency bool) (*M
 	return nil, fail.WithHint(fmt.Errorf("cannot copy the db file from this host: %w", err), "%s", hostHint)
 }
 
-const hostHint = "copying the db file requires a member on this host and a db of 16 MiB or more, and must run as root or as etcd's " +
-	"user. Otherwise, let the member stream its db"
+const hostHint = "to copy the db file, run etcdha on a member's host, as root or as etcd's user. The db must be 16 MiB or more. " +
+	"If that is not possible, let the member stream its db"
 
 // logOnce logs why no file is copied, unless that was logged last.
 func (h *Host) logOnce(log *slog.Logger, err error) {

@@ -32,7 +32,7 @@ const (
 )
 
 var (
-	errHeldTooLong = fmt.Errorf("it took more than %s", holdLimit)
+	errHeldTooLong = fmt.Errorf("the copy took more than %s", holdLimit)
 	errTooSlow     = fmt.Errorf("the disk is too slow to copy the db within %s", holdLimit)
 )
 
@@ -122,7 +122,8 @@ func checkNotOlder(db *os.File, head []byte) error {
 	}
 	newest, err := dbfile.Transaction(db)
 	if err == nil && newest < held {
-		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member was at transaction %d", newest, held)
+		err = fmt.Errorf("the db file is an old copy: it ends at transaction %d, but the member had already reached "+
+			"transaction %d when the snapshot began", newest, held)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", db.Name(), err)

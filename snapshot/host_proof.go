@@ -50,7 +50,8 @@ func (m *Member) checkFiles(ctx context.Context, client *clientv3.Client, files 
 		}
 		if pause > time.Second/2 {
 			return fail.As(errForeign,
-				fmt.Errorf("db file %s appears to belong to member %s, but another member is writing to that file", files.DB, m))
+				fmt.Errorf("cannot confirm that db file %s belongs to member %s: a test request to that member did not appear "+
+					"in the file's WAL. Perhaps another member is writing these files", files.DB, m))
 		}
 		if err := timer.Sleep(ctx, pause); err != nil {
 			return err

@@ -246,7 +246,7 @@ func TestNotCopiedFromHost(t *testing.T) {
 			must(os.CopyFS(o.DataDir+"-clone", os.DirFS(o.DataDir)))
 			o.DataDir += "-clone"
 		}, "another member is writing", true},
-		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "below the minimum size for a file copy",
+		{"a small db", func(h *hostMember, _ *snapshot.Host) { h.status.DbSize = 15 << 20 }, "the db is too small",
 			false},
 		{"a member that is behind", func(h *hostMember, _ *snapshot.Host) { h.status.IsLearner = true }, "is a learner", false},
 	}

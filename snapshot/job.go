@@ -85,7 +85,7 @@ func (c *Catalog) AddJobRecord(ctx context.Context, r JobRecord, v any) error {
 	if there, err := c.readSmall(ctx, c.jobKey(r)); err == nil && bytes.Equal(there, data) {
 		return nil
 	}
-	return fmt.Errorf("record %s of %s: %w", r.Job, r.Slot.UTC().Format(time.RFC3339), putErr)
+	return fmt.Errorf("save the record of job %s for %s: %w", r.Job, r.Slot.UTC().Format(time.RFC3339), putErr)
 }
 
 // ReadJobRecord reads a record into v. Damage is [fail.ErrVerification].

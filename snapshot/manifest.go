@@ -168,12 +168,13 @@ func (m *Manifest) check(id string) error {
 		return fail.Verificationf("manifest has unknown kind %q", m.Kind)
 	case m.Compression != seal.Zstd && m.Compression != seal.None, m.Encryption != nil && m.Encryption.Format != encryptionFormat,
 		m.Stored.Name != dataName(m.format()):
-		return fail.Verificationf("manifest has an invalid combination of object name %q, compression %q and encryption format", m.Stored.Name,
-			m.Compression)
+		return fail.Verificationf("the backup's manifest is invalid: its compression (%q) or encryption format is unknown, "+
+			"or does not match the name of the data file, %q", m.Compression, m.Stored.Name)
 	case len(m.DB.SHA256) != 2*dbfile.DigestSize || len(m.Stored.SHA256) != 2*dbfile.DigestSize || m.DB.Size <= 0 || m.Stored.Size <= 0:
 		return fail.Verificationf("manifest has incomplete checksums")
 	case m.Files != nil && (m.Encryption == nil || m.Files.Name != filesName):
-		return fail.Verificationf("manifest lists host file archive %q, which has an invalid name or is not encrypted", m.Files.Name)
+		return fail.Verificationf("the manifest is invalid: its archive of host files, %q, has the wrong name or is not encrypted",
+			m.Files.Name)
 	case m.Files != nil && (m.Files.Archive.Size <= 0 || m.Files.Archive.Size > 2*maxFiles): // maxFiles, and the end of the archive
 		return fail.Verificationf("manifest has an invalid size for the host file archive: %d bytes", m.Files.Archive.Size)
 	}

@@ -171,7 +171,7 @@ func (m *Member) reconnect(ctx context.Context) error {
 	}
 	if again.ID != m.ID {
 		_ = again.client.Close()
-		return fmt.Errorf("%s: member %s answers instead of %s", m.Endpoint, again.IDString(), m.IDString())
+		return fmt.Errorf("%s: this endpoint now reaches member %s instead of member %s", m.Endpoint, again.IDString(), m.IDString())
 	}
 	_ = m.client.Close() // nothing is in flight
 	m.client = again.client
@@ -289,7 +289,7 @@ func (c *Cluster) Choose(ctx context.Context, emergency bool) (*Member, error) {
 	if emergency {
 		if len(c.config.Endpoints) != 1 {
 			return nil, fail.WithHint(fail.Usagef("--emergency takes exactly one endpoint: the surviving member to back up"),
-				"name it, as in --endpoints=%s", c.Members[0].Endpoint)
+				"specify only that member, for example --endpoints=%s", c.Members[0].Endpoint)
 		}
 		return c.Members[0], nil
 	}
@@ -376,7 +376,7 @@ func (m *Member) checkCurrent(ctx context.Context, committed uint64) string {
 		return err.Error()
 	}
 	if s.RaftAppliedIndex < committed {
-		return fmt.Sprintf("is behind: applied %d of %d", s.RaftAppliedIndex, committed)
+		return fmt.Sprintf("is behind: applied index %d, committed index %d", s.RaftAppliedIndex, committed)
 	}
 	m.Status = s
 	return ""

@@ -77,7 +77,7 @@ func (c *Catalog) newest(ctx context.Context, listed []Listing, w wanted) (found
 func (w wanted) check(b *Backup) error {
 	switch {
 	case b.Kind != KindOrdinary:
-		return fmt.Errorf("is of the kind %s", b.Kind)
+		return fmt.Errorf("is not an ordinary backup (kind: %s)", b.Kind)
 	case !b.Trusted():
 		return fmt.Errorf("is suspicious: it %s", b.Suspicious)
 	case w.lineage != "" && b.Cluster.Lineage != w.lineage:

@@ -95,11 +95,12 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	problems := slices.DeleteFunc(slices.Clone(p.Problems), func(p Problem) bool { return own.IsOther(p.Lineage) })
 	switch {
 	case own.IsNewcomer:
-		return fail.WithHint(fmt.Errorf("the backups under the name %s may belong to another cluster: they were not taken from this "+
-			"cluster's addresses", c.Cluster),
+		return fail.WithHint(fmt.Errorf("the backups stored under the cluster name %s may belong to another cluster: "+
+			"the member addresses in those backups differ from the addresses of this cluster's members", c.Cluster),
 			"take a backup of this cluster first: etcdha snapshot save")
 	case p.isShared && own.Newest == nil:
-		return fail.WithHint(fmt.Errorf("several clusters use the name %s, so the name is ambiguous", c.Cluster), lineageHint)
+		return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
+			lineageHint)
 	}
 	p.Lineage, err = newestLineage(ours, problems, now)
 	p.forked = own.forked(p.Lineage)
@@ -123,8 +124,9 @@ func newestLineage(all []*Backup, problems []Problem, now time.Time) (string, er
 	for _, p := range problems {
 		at, ok := idTime(p.ID)
 		if ok && p.Lineage != newest.Cluster.Lineage && at.After(newest.Started) && !at.After(now) {
-			return "", fail.WithHint(fmt.Errorf("cannot determine the cluster's newest lineage: backup %s of %s cannot be read: %w",
-				p.ID, p.Lineage, p.Err),
+			return "", fail.WithHint(fmt.Errorf("cannot determine the cluster's newest lineage (a restore starts a new lineage). "+
+				"It may be %s, but backup %s of %s cannot be read: %w",
+				p.Lineage, p.ID, p.Lineage, p.Err),
 				lineageHint)
 		}
 	}

@@ -38,13 +38,13 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep t
 	isRecent := func(end time.Time) bool { return p.proven.Started.Sub(end) <= keep }
 	switch {
 	case p.isShared:
-		return nil, errors.New("another cluster uses the same name")
+		return nil, errors.New("another cluster may still be saving backups under the same cluster name")
 	case p.proven == nil:
-		return nil, errors.New("no trusted backup in the newest lineage has been re-verified")
+		return nil, errors.New("it cannot expire until a trusted backup in the newest lineage passes a full verification or a rehearsal")
 	case isRecent(other.Newest):
 		return nil, errors.New("it has not expired")
 	case slices.ContainsFunc(p.Problems, func(problem Problem) bool { return problem.Lineage == other.Lineage }):
-		return nil, errors.New("a backup cannot be read, and may be recent")
+		return nil, errors.New("one of its backups cannot be read, so etcdha cannot tell whether that backup has expired")
 	}
 	log := &changelog.Log{Store: p.catalog.Store, Cluster: p.catalog.Cluster, Lineage: other.Lineage}
 	index, err := log.Index(ctx)

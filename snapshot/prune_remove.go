@@ -229,7 +229,7 @@ func newReports(b, now *Backup) bool {
 // its proof back.
 func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 	if e == nil || !e.committed() {
-		return fmt.Errorf("%w: %s, which stays, is gone", ErrChanged, b.ID)
+		return fmt.Errorf("%w: backup %s, which the plan keeps, no longer exists", ErrChanged, b.ID)
 	}
 	now := b.now(e)
 	if !newReports(b, now) {
@@ -245,7 +245,8 @@ func (c *Catalog) checkKept(ctx context.Context, b *Backup, e *entry) error {
 			return err
 		}
 		if after != before && after != retention.Passed {
-			return fmt.Errorf("%w: backup %s, which the plan keeps, is no longer verified", ErrChanged, b.ID)
+			return fmt.Errorf("%w: backup %s, which the plan keeps, has a new verification or rehearsal result, "+
+				"and no longer counts as verified", ErrChanged, b.ID)
 		}
 	}
 	return nil

@@ -71,7 +71,8 @@ func TestRecordNameIsChecked(t *testing.T) {
 			must(err)
 			defer spool.Close()
 			err = verification.Checks.Err()
-			if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(), keyOf(m, test.to)+` is record "`+test.from+`" of backup "`+m.ID+`"`) {
+			if !errors.Is(err, fail.ErrVerification) || !strings.Contains(err.Error(),
+				keyOf(m, test.to)+` is in the wrong place: its content says that it is the file "`+test.from+`" of backup "`+m.ID+`"`) {
 				t.Errorf("error %v", err)
 			}
 		})

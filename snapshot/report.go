@@ -72,11 +72,11 @@ func (c *Catalog) AddReport(ctx context.Context, b *Backup, r Report) error {
 			return nil
 		}
 		if !errors.Is(err, storage.ErrExist) {
-			return fmt.Errorf("record %s of backup %s: %w", r.Kind, b.ID, err)
+			return fmt.Errorf("save the %s report of backup %s: %w", r.Kind, b.ID, err)
 		}
 		at = at.Add(time.Second)
 	}
-	return fmt.Errorf("record %s of backup %s: %w", r.Kind, b.ID, storage.ErrExist)
+	return fmt.Errorf("save the %s report of backup %s: %w", r.Kind, b.ID, storage.ErrExist)
 }
 
 // Examined returns when the newest report of the given kinds was written, or zero if that
@@ -185,7 +185,7 @@ func parseReport(b *Backup, key string, data []byte) (*Report, error) {
 // another record, which would change the order of the records.
 func (b *Backup) owns(key, id, name string) error {
 	if id != b.ID || path.Join(b.prefix, name) != key {
-		return fail.Verificationf("%s is record %q of backup %q", key, name, id)
+		return fail.Verificationf("%s is in the wrong place: its content says that it is the file %q of backup %q", key, name, id)
 	}
 	return nil
 }

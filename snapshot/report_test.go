@@ -146,7 +146,7 @@ func TestAReportThatCannotBeKeptIsAnError(t *testing.T) {
 	store, c, b := reported(t)
 	c.Store = &faulty{Store: store, put: func(context.Context, string, io.Reader) error { return errDown }}
 	err := c.AddReport(t.Context(), b, snapshot.Report{Kind: snapshot.ReportRehearsal, Time: start, Checks: passed})
-	if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "record rehearsal of backup 20260102T000000Z-r8-beef") {
+	if !errors.Is(err, errDown) || !strings.Contains(err.Error(), "save the rehearsal report of backup 20260102T000000Z-r8-beef") {
 		t.Errorf("error %v", err)
 	}
 	if r, err := c.LatestReport(t.Context(), b, snapshot.ReportRehearsal); r != nil || err != nil {

@@ -138,7 +138,8 @@ func (c *Catalog) whyNone(ref, lineage string, found Found) error {
 			"the store has other lineages: "+lineageHint)
 	}
 	if len(found.Passed) > 0 && errors.Is(found.Passed[0].Reason, ErrMisdated) {
-		return fail.WithHint(fail.Usagef("no backup matches %q: %w", ref, found.Passed[0].Reason), "to use that backup, specify its id")
+		return fail.WithHint(fail.Usagef("no backup matches %q. A backup was skipped: %w", ref, found.Passed[0].Reason),
+			"to use the skipped backup, specify its id")
 	}
 	return nil
 }

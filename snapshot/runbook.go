@@ -22,7 +22,7 @@ const runbookName = "runbook.md"
 func (c *Catalog) AddRunbook(ctx context.Context, b *Backup, markdown []byte) error {
 	err := c.Store.Put(ctx, path.Join(b.prefix, runbookName), bytes.NewReader(markdown))
 	if err != nil && !errors.Is(err, storage.ErrExist) {
-		return fmt.Errorf("store the runbook beside %s: %w", b.ID, err)
+		return fmt.Errorf("save the runbook of backup %s: %w", b.ID, err)
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ func (s *save) take(ctx context.Context) (*sync.WaitGroup, error) {
 	if s.nowhere() {
 		return nil, s.failed()
 	}
-	s.Log.Warn("stopped copying the db file, so the member will stream it instead", "member", s.Member.String(), "reason", err)
+	s.Log.Warn("stopped copying the db file, so the snapshot will be requested from the member over the etcd API instead",
+		"member", s.Member.String(), "reason", err)
 	if err := s.spool.reset(); err != nil {
 		return nil, err
 	}
@@ -56,7 +57,7 @@ func (s *save) takeCopy(ctx context.Context) (*sync.WaitGroup, error) {
 			return s.spool.explain(err)
 		}
 		if leaderless && s.live.verdict != Match {
-			return fmt.Errorf("cannot confirm that the db file belongs to the member: %s", s.live.detail)
+			return fmt.Errorf("cannot confirm that the db file copied from disk belongs to the member being backed up: %s", s.live.detail)
 		}
 		s.verified.Checks[0].Detail = "SHA-256 was computed from the copy of the db file" // the member has sent no trailer
 		return c.compare(s.spool, s.verified)

@@ -79,7 +79,8 @@ func (p Problem) ofStore() bool {
 // storeFailure returns the first problem that is a failure of the store, or nil.
 func storeFailure(problems []Problem) error {
 	if i := slices.IndexFunc(problems, Problem.ofStore); i >= 0 {
-		return fmt.Errorf("cannot read backup %s to determine the cluster's lineage: %w", problems[i].ID, problems[i].Err)
+		return fmt.Errorf("cannot read backup %s, which is needed to tell which lineage (history) of backups the cluster belongs to: %w",
+			problems[i].ID, problems[i].Err)
 	}
 	return nil
 }
@@ -98,10 +99,12 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 	case p.unread != nil && !s.Emergency:
 		err = p.unread
 	case p.damaged != nil:
-		s.Log.Warn("starting a new lineage: the newest backup cannot be read and may belong to another lineage",
+		s.Log.Warn("starting a new lineage (cluster history): the newest backup cannot be read, "+
+			"so etcdha cannot tell whether the cluster continues the history in that backup",
 			"id", p.damaged.ID, "lineage", p.damaged.Lineage, "error", p.damaged.Err)
 	case p.before != nil:
-		s.Log.Warn("starting a new lineage: the store has backups with this cluster name from before a restore, or from another cluster. "+
+		s.Log.Warn("starting a new lineage (cluster history): the cluster does not continue the stored backups that have its name. "+
+			"Those backups were taken before a restore, or from another cluster. "+
 			"If several clusters share the name, give each cluster its own name",
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
 	}

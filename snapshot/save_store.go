@@ -264,7 +264,7 @@ func (s *sealedReader) Read(p []byte) (int, error) {
 func (c *Catalog) readBack(ctx context.Context, b *Backup) (Check, error) {
 	quiet := *c
 	quiet.Progress = nil
-	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back and decoded to the original bytes"},
+	opened, sealed := Check{Name: RungStored, Verdict: Match, Detail: "read back; the decoded data matches the snapshot"},
 		Check{Name: RungStored, Verdict: Match, Detail: "read back without decrypting, SHA-256 matches the upload"}
 	if !quiet.CanOpen(b) {
 		return sealed, quiet.CheckStored(ctx, b)

@@ -65,7 +65,7 @@ func TestManifestOfASealedBackup(t *testing.T) {
 				t.Errorf("encryption %+v, want that for %q", b.Encryption, r.Fingerprints())
 			case r != nil && !strings.Contains(saved.Check.Detail, "without decrypting"):
 				t.Errorf("an object without an identity was opened: %+v", saved.Check)
-			case r == nil && saved.Check.Detail != "read back and decoded to the original bytes":
+			case r == nil && saved.Check.Detail != "read back; the decoded data matches the snapshot":
 				t.Errorf("check %+v", saved.Check)
 			}
 			if test.options.Format().Suffix() == "" && !bytes.Equal(data, e.Snapshot()) {
@@ -108,7 +108,7 @@ func TestSaveWithAnIdentityVerifiesThePlainBytes(t *testing.T) {
 	key := newAgeKey(t)
 	s := newSaving(t, newSource(t, newKubernetes(t)), "store")
 	s.options.Seal.Recipients, s.catalog.Identities = key.recipients, key.identities
-	if check := s.mustSave().Stores[0].Check; check.Detail != "read back and decoded to the original bytes" {
+	if check := s.mustSave().Stores[0].Check; check.Detail != "read back; the decoded data matches the snapshot" {
 		t.Errorf("check %+v", check)
 	}
 }
@@ -175,8 +175,8 @@ func TestWithoutTheRightIdentityNothingIsFetched(t *testing.T) {
 			t.Errorf("%s: %d bytes, error %v", name, plain.Len(), err)
 		}
 		keys, compare, _ := strings.Cut(fail.Hint(err), "\n")
-		if keys != "give an identity (private key) for one of these recipients: "+b.Encryption.Recipients[0] || !strings.HasPrefix(compare,
-			"to print the fingerprint of an age key: age-keygen -y FILE ") {
+		if keys != "give an identity (private key) whose public key has one of these fingerprints: "+b.Encryption.Recipients[0] ||
+			!strings.HasPrefix(compare, "to print the fingerprint of an age key: age-keygen -y FILE ") {
 			t.Errorf("%s: hint %q, %q", name, keys, compare)
 		}
 		if wrong := strings.Contains(err.Error(), "the given identity does not match"); wrong != (identities != nil) {

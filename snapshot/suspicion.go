@@ -147,6 +147,7 @@ func (c *Catalog) WarnOfSuspicious(ref string, found *Backup, later []*Backup) {
 		return
 	}
 	newest := passed[len(passed)-1]
-	c.Log.Warn("newer backups are suspicious (they may lack data): if a backup's data is correct, accept it with etcdha snapshot accept ID",
+	c.Log.Warn("using an older backup, because the newer backups are suspicious (they may lack data). "+
+		"If the data in a suspicious backup is correct, accept that backup with etcdha snapshot accept ID",
 		"asked", ref, "used", found.ID, "suspicious", len(passed), "newest", newest.ID, "reason", newest.Suspicious)
 }

@@ -69,8 +69,9 @@ func (c *Catalog) checkRecords(ctx context.Context, b *Backup) (Checks, error) {
 	}
 	if err := errors.Join(damaged...); err != nil {
 		check.Verdict, check.Detail = Mismatch,
-			err.Error()+": find the cause, then manually remove the damaged verification report or hold from the store. "+
-				"The remaining checks cover the backup itself"
+			err.Error()+": find the cause, then manually remove the damaged file from the store. "+
+				"That file is a report, or a marker from a command such as etcdha snapshot hold or etcdha snapshot accept. "+
+				"The other checks show whether the backup itself is intact"
 	}
 	return Checks{check}, nil
 }

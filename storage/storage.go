@@ -138,7 +138,7 @@ const maxKey = 700
 // and does not start with a dot.
 func CheckKey(key string) error {
 	if len(key) > maxKey {
-		return fmt.Errorf("%w %.40q…, of %d bytes", ErrInvalidKey, key, len(key))
+		return fmt.Errorf("%w %.40q…: too long (%d bytes)", ErrInvalidKey, key, len(key))
 	}
 	for element := range strings.SplitSeq(key, "/") {
 		if err := CheckElement(element); err != nil {
@@ -175,7 +175,7 @@ func (o Openers) Open(ctx context.Context, rawURL string, create bool) (Store, e
 	}
 	open, ok := o[u.Scheme]
 	if !ok {
-		return nil, fmt.Errorf("%w: unknown scheme %q, known are: %s", ErrUnavailable, u.Scheme, strings.Join(o.schemes(), ", "))
+		return nil, fmt.Errorf("%w: unknown scheme %q, supported schemes: %s", ErrUnavailable, u.Scheme, strings.Join(o.schemes(), ", "))
 	}
 	return open(ctx, u, create)
 }

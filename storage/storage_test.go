@@ -114,7 +114,8 @@ func TestOpenBySchemeOrDirectory(t *testing.T) {
 func TestInvalidURLsAreUnavailable(t *testing.T) {
 	const secret = "hunter2"
 	for _, c := range []struct{ url, want string }{
-		{"gopher://key:" + secret + "@bucket/" + secret + "?secret=" + secret, `store unavailable: unknown scheme "gopher", known are: file, s3`},
+		{"gopher://key:" + secret + "@bucket/" + secret + "?secret=" + secret,
+			`store unavailable: unknown scheme "gopher", supported schemes: file, s3`},
 		{"s3://key:" + secret + "@bucket:port/" + secret, "store unavailable: store URL is malformed"},
 		{"s3://bucket/%zz?secret=" + secret, "store unavailable: store URL is malformed"},
 		{"s3 ://" + secret, "store unavailable: store URL is malformed"},

@@ -206,7 +206,7 @@ func (r *reader) secret(from section, name string) (Secret, value) {
 		named, inFile := m.entries[name+"File"]
 		switch {
 		case isPlain && inFile:
-			r.fail(named.line, named.path+": "+name+" is set as well", "remove one of them")
+			r.fail(named.line, named.path+": cannot be used together with "+name, "remove one of them")
 			return Placeholder, r.value(plain)
 		case isPlain:
 			v := r.value(plain)

@@ -145,7 +145,7 @@ func (r *reader) checkStore(store *Store, at func(name string) value) {
 		case lacking >= 0:
 			r.wrong(at(given[lacking].Name), given[lacking].Needs+" is missing", kind.Credentials.Rule)
 		case len(given) > 1 && kind.Credentials.Alternatives:
-			r.wrong(at(given[1].Name), given[0].Name+" is set as well", kind.Credentials.Rule)
+			r.wrong(at(given[1].Name), "cannot be used together with "+given[0].Name, kind.Credentials.Rule)
 		}
 	}
 }

@@ -143,7 +143,7 @@ func (s *Service) checkMembers(ctx context.Context, w *jobs.Worker, cluster conf
 	t.skips(cluster)
 	t.roomFor(cluster)
 	t.zones(cluster.Zones, seen)
-	t.add("lock", "can be taken as "+s.Jobs.Instance, s.tryLock(ctx, cluster))
+	t.add("lock", "this host can take part in the daemon election as instance "+s.Jobs.Instance, s.tryLock(ctx, cluster))
 	if cluster.Local != "" {
 		t.local(ctx, w, cluster.Local)
 	}
@@ -166,7 +166,7 @@ func (t *Checked) local(ctx context.Context, w *jobs.Worker, endpoint string) {
 		t.warn("local", "%s is a member of another cluster, so this host cannot take emergency backups of cluster %s", endpoint, t.Name)
 	default:
 		t.add("local", local.Name+" at "+endpoint, nil)
-		t.add("emergency", "the member can be backed up without quorum", w.CheckEmergency(ctx))
+		t.add("emergency", "this member can be backed up even if quorum is lost", w.CheckEmergency(ctx))
 	}
 }
 

@@ -81,7 +81,7 @@ func (s *Service) checkedHost(clusters []Checked) Checked {
 	f := s.first
 	t := Checked{Kind: "host", Name: s.Jobs.Instance}
 	if f.Server.Listen != "" {
-		t.add("server", "can be served at "+f.Server.Listen, failure(checkServer(f)))
+		t.add("server", "the settings are valid; the daemon will listen on "+f.Server.Listen, failure(checkServer(f)))
 	}
 	var largest int64
 	for _, c := range clusters {
@@ -111,7 +111,7 @@ func (t *Checked) rehearsal(r config.Rehearsal) {
 	_, err := exec.LookPath(r.Etcd)
 	if err != nil {
 		err = fail.WithHint(fmt.Errorf("rehearsal.etcd: %w", err),
-			"set rehearsal.etcd to an etcd binary on this host, or remove the key")
+			"set rehearsal.etcd to an etcd binary on this host, or remove that setting to use the built-in etcd")
 	}
 	t.add("rehearsal", r.Etcd+" can be run", err)
 }
@@ -154,7 +154,7 @@ func (t *Checked) zones(zones map[string]string, seen shown.Observation) {
 	slices.Sort(names)
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(zones)), func(name string) bool { return slices.Contains(names, name) })
 	if len(unknown) == 0 {
-		t.add("zones", "every name matches a member", nil)
+		t.add("zones", "every member named in the zones setting exists", nil)
 		return
 	}
 	t.warn("zones", "no member is named %s; the members are %s", strings.Join(unknown, ", "), strings.Join(names, ", "))

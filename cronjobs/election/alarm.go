@@ -11,7 +11,7 @@ import (
 )
 
 // errOutdated ends a term without a lock when the attendance list could not be read for too long.
-var errOutdated = errors.New("the list of running daemons is out of date")
+var errOutdated = errors.New("this daemon cannot be sure that it should stay active, because its list of running daemons is out of date")
 
 // precedence takes the place of the lock in a term without one: the attendance list said that this instance
 // comes first. It is valid for a lease duration, like a lock. If this instance has an entry on the list, that has
@@ -36,7 +36,7 @@ func (p *precedence) Held(d time.Duration) error {
 	defer p.mu.Unlock()
 	now := p.now()
 	if age := max(now.Sub(p.seen), now.Round(0).Sub(p.seen.Round(0))); p.lease-age <= d {
-		return fmt.Errorf("%w: it was seen %s ago", errOutdated, age.Round(time.Second/10))
+		return fmt.Errorf("%w: the list was last read %s ago", errOutdated, age.Round(time.Second/10))
 	}
 	return nil
 }
@@ -81,7 +81,8 @@ func (e *Elector) alarmed(ctx context.Context, lead func(context.Context, Term))
 func (e *Elector) leave(who string) {
 	e.trouble.forget()
 	if who != "" && who != e.left {
-		e.o.Log.Warn("an etcd alarm is blocking the election lock; leaving backups to another daemon", "instance", who)
+		e.o.Log.Warn("this daemon is not taking backups: an etcd alarm is blocking the election lock, "+
+			"and another daemon has priority during an alarm", "instance", who)
 	}
 	e.left = who
 }

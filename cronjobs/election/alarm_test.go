@@ -324,7 +324,8 @@ func TestLogsWhoActsInstead(t *testing.T) {
 		time.Sleep(time.Hour)
 		w.finish()
 		_, text, _ := strings.Cut(log.String(), "level=")
-		if want := `WARN msg="an etcd alarm is blocking the election lock; leaving backups to another daemon" ` +
+		if want := `WARN msg="this daemon is not taking backups: an etcd alarm is blocking the election lock, ` +
+			`and another daemon has priority during an alarm" ` +
 			`cluster=production instance="the daemon on the same host as the voter with the lowest member ` +
 			`id"`; strings.TrimSpace(text) != want {
 			t.Errorf("log:\n%s\nwant:\n%s", log.String(), want)

@@ -78,7 +78,7 @@ type Attendance struct {
 }
 
 // ErrAlarmed means that an alarm forbids every lock.
-var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock")
+var ErrAlarmed = errors.New("an etcd alarm is blocking the election lock, which decides which etcdha instance runs the jobs")
 
 // OnceSuffix ends the names of instances that exist for one run only. No cluster prefers them, so
 // no active instance hands over to them.

@@ -212,7 +212,7 @@ func TestWithoutQuorum(t *testing.T) {
 		}
 		want := []string{
 			`INFO msg="this instance is active" cluster=production unlocked=false`,
-			`INFO msg="this instance is no longer active" cluster=production why="the lock may have been lost"`,
+			`INFO msg="this instance is no longer active" cluster=production why="this process may have lost its lock in etcd"`,
 			`WARN msg="cannot take part in electing the active daemon" cluster=production why="no answer" hint=""`,
 			`INFO msg="rejoined the election" cluster=production`,
 			`INFO msg="this instance is active" cluster=production unlocked=false`,

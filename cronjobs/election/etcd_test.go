@@ -189,12 +189,12 @@ func (l *lock) Held(d time.Duration) error {
 		return err
 	}
 	if l.name != "active" && l.key.value != l.p.who() {
-		return errors.New("the member on this host has changed")
+		return errors.New("the registered etcd member is no longer on this host")
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Until(l.deadline) <= d {
-		return errors.New("the lock may have been lost")
+		return errors.New("this process may have lost its lock in etcd")
 	}
 	return nil
 }

@@ -14,9 +14,9 @@ import (
 var (
 	errReturned = errors.New("its work is done")
 	errGaveWay  = errors.New("another instance is preferred")
-	errUnfit    = errors.New("this daemon cannot take backups, so it is letting another daemon try")
-	errLocked   = errors.New("the election lock is working again, so the daemons are holding a new election")
-	errNotFirst = errors.New("another instance has priority while the election lock is blocked")
+	errUnfit    = errors.New("this daemon cannot take backups, so it lets another daemon become active")
+	errLocked   = errors.New("the election lock is available again, so the daemons are holding a normal election")
+	errNotFirst = errors.New("an etcd alarm is blocking the election, and the fallback rules no longer select this instance")
 )
 
 // serve is active under a lock, and releases it at the end. After a handover it waits, so that
@@ -75,7 +75,7 @@ func (e *Elector) term(ctx context.Context, by holds, unlocked bool, lead func(c
 	})
 	mayAct := func() error {
 		if ctx.Err() != nil { // the lock may still be valid until lead has returned
-			return fmt.Errorf("the term has ended: %w", context.Cause(ctx))
+			return fmt.Errorf("this instance is no longer active: %w", context.Cause(ctx))
 		}
 		return by.Held(e.spare())
 	}

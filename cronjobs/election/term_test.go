@@ -28,7 +28,7 @@ func TestMayActAfterTerm(t *testing.T) {
 				left = term
 				return
 			}
-			if err := left.MayAct(); err == nil || err.Error() != "the term has ended: its work is done" {
+			if err := left.MayAct(); err == nil || err.Error() != "this instance is no longer active: its work is done" {
 				t.Errorf("after the first term: %v", err)
 			}
 			if err := term.MayAct(); err != nil {
@@ -36,7 +36,8 @@ func TestMayActAfterTerm(t *testing.T) {
 			}
 			stop()
 			for range 10 {
-				if err := term.MayAct(); err == nil || err.Error() != "the term has ended: context canceled" || w.lockedBy() != "cp-1" {
+				if err := term.MayAct(); err == nil || err.Error() != "this instance is no longer active: context canceled" ||
+					w.lockedBy() != "cp-1" {
 					t.Errorf("at its end: %v; %q has the lock", err, w.lockedBy())
 				}
 				time.Sleep(retry)

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrOutdated means that an installation would bring back a key that may have been retired.
-var ErrOutdated = errors.New("the saved configuration may be outdated: it lists a recipient that the newest backup is not encrypted to")
+var ErrOutdated = errors.New("it may be outdated, because it lists a recipient that the newest backup is not encrypted to")
 
 // Found is the installation that counts for a cluster.
 type Found struct {
@@ -34,7 +34,7 @@ func Find(backups []*snapshot.Backup, identities *seal.Identities) (Found, error
 		}
 		missing, err := in.compare(backups[len(backups)-1].Encryption.Recipients)
 		if err != nil {
-			return Found{From: b}, fmt.Errorf("the installation in backup %s: %w", b.ID, err)
+			return Found{From: b}, fmt.Errorf("the installation (saved configuration and secrets) in backup %s: %w", b.ID, err)
 		}
 		return Found{in, b, missing}, nil
 	}

@@ -52,7 +52,7 @@ func open(m *snapshot.Manifest, identities *seal.Identities) (*Installation, err
 		err = in.reduce(m.Cluster.Name)
 	}
 	if err != nil {
-		return nil, fail.Verificationf("the installation in backup %s: %v", m.ID, err)
+		return nil, fail.Verificationf("cannot read the installation (saved configuration and secrets) in backup %s: %v", m.ID, err)
 	}
 	in.Secrets = files
 	return in, in.collect(nil, in.secret)

@@ -87,7 +87,8 @@ func checkOwnKeys(file string, content []byte, c config.Cluster, recovery string
 		case other.Name == c.Name:
 			return fmt.Errorf("the recovery key in %s has changed", file)
 		case slices.ContainsFunc(private(other), isOwn):
-			return fmt.Errorf("clusters %s and %s share a private key, but have different recoveryRecipient settings", c.Name, other.Name)
+			return fmt.Errorf("clusters %s and %s share a private key, so they must also have the same recoveryRecipient. "+
+				"Otherwise, one cluster's recovery key could be used to decrypt or sign the other's backups", c.Name, other.Name)
 		}
 	}
 	return nil

@@ -93,7 +93,7 @@ func (w *Worker) concludeAudit(seen *status.Audit) (string, error) {
 	failed := seen.Count(audit.Failed.String())
 	passed, warned := seen.Count(audit.Passed.String()), seen.Count(audit.Warning.String())
 	if failed+passed+warned == 0 && need != "" {
-		return "", fail.As(fail.ErrFindings, fmt.Errorf("no audit check could run: the first check needs %s", need))
+		return "", fail.As(fail.ErrFindings, fmt.Errorf("none of the audit checks could run; for example, one check needs %s", need))
 	}
 	if failed == 0 {
 		summary := english.Plural(passed, "check", "") + " passed"

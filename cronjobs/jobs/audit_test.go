@@ -160,7 +160,7 @@ func TestAuditWithoutChecks(t *testing.T) {
 	t.Parallel()
 	seen := &status.Audit{Results: []status.AuditResult{{ID: "nodes-zones", Verdict: "skipped", Note: "one rack"}, {ID: "nodes-count", Verdict: "not-checked", Note: "the Kubernetes API"}}}
 	_, err := new(Worker).concludeAudit(seen)
-	if !errors.Is(err, fail.ErrFindings) || !strings.HasSuffix(err.Error(), "the first check needs the Kubernetes API") {
+	if !errors.Is(err, fail.ErrFindings) || !strings.HasSuffix(err.Error(), "for example, one check needs the Kubernetes API") {
 		t.Errorf("got %v", err)
 	}
 }

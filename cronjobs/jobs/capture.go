@@ -135,7 +135,8 @@ func (c *capturing) save(ctx context.Context, asked time.Time, newLineage bool) 
 	}
 	c.Log.Info("took a base backup for the change log", "summary", s.summary())
 	if s.unkept != nil {
-		c.Log.Warn("the base backup for the change log is incomplete", "error", s.unkept, "hint", fail.Hint(s.unkept))
+		c.Log.Warn("the base backup for the change log was saved, but some or all host files are missing from it",
+			"error", s.unkept, "hint", fail.Hint(s.unkept))
 	}
 	return nil
 }

@@ -59,7 +59,8 @@ func checkNewestOpens(ctx context.Context, v *vault) error {
 	}
 	if opens, err := v.Decrypts(ctx, newest); !opens && err == nil { // the verification of the backup reports other errors
 		return fail.WithHint(fmt.Errorf("cannot decrypt the change log after backup %s: %w", newest.ID, seal.ErrNoIdentity),
-			"add the matching private key to identityFiles, or stop the process that is capturing changes with a different key")
+			"add the private key for that backup to identityFiles, "+
+				"or stop the process that is encrypting the change log with a key that this daemon does not have")
 	}
 	return nil
 }
@@ -124,8 +125,8 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 		return c.save(ctx, w.Now(), false)
 	})
 	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
-		return "", fail.WithHint(errors.New("the backup lacks an encryption-at-rest key that later changes need, and taking a new backup "+
-			"failed: "+err.Error()),
+		return "", fail.WithHint(errors.New("changes made after the backup are encrypted with an encryption-at-rest key that is "+
+			"not in the backup. etcdha tried to take a new backup to save that key, but failed: "+err.Error()),
 			"etcdha snapshot save && etcdha restore rehearse latest")
 	}
 	if _, err := v.index(ctx); err != nil {

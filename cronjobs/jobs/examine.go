@@ -258,7 +258,7 @@ func (e *examination) summary(all []*snapshot.Backup, slot time.Time, good strin
 			before++
 		}
 	}
-	return fmt.Sprintf("nothing left to read: %d of %s had already been read since this run was due at %s",
+	return fmt.Sprintf("nothing left to verify: %d of %s had already been checked after %s, the scheduled time of this run",
 		before, of, slot.UTC().Format(time.RFC3339))
 }
 

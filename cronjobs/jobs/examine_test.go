@@ -44,8 +44,8 @@ func TestSamplesTakeTurns(t *testing.T) {
 		t.Errorf("second sample: %v", got)
 	}
 	summary = w.mustDo(jobname.VerifySample, slot) // another attempt for the same slot has nothing to do
-	if want := "local: nothing left to read: 3 of 4 backups had already been read since this run was due at " +
-		slot.UTC().Format(time.RFC3339); summary != want {
+	if want := "local: nothing left to verify: 3 of 4 backups had already been checked after " +
+		slot.UTC().Format(time.RFC3339) + ", the scheduled time of this run"; summary != want {
 		t.Errorf("second attempt: %q, want %q", summary, want)
 	}
 	if got := looked(); !reflect.DeepEqual(got, []int{2, 1, 1, 2}) {
@@ -192,8 +192,8 @@ func TestRehearse(t *testing.T) {
 	if err != nil || !r.Passed || !r.Reached("boot") || !r.Reached("keys") || !r.Reached(snapshot.RungDigest) {
 		t.Errorf("report %+v, %v", r, err)
 	}
-	if again := w.mustDo(jobname.Rehearse,
-		slot); again != "s3: "+ids[1]+" was restored in an earlier attempt; local: "+ids[1]+" was restored in an earlier attempt" {
+	earlier := ids[1] + " was already rehearsed in an earlier attempt"
+	if again := w.mustDo(jobname.Rehearse, slot); again != "s3: "+earlier+"; local: "+earlier {
 		t.Errorf("again %q", again)
 	}
 	w.flip(w.file("local", ids[1], "db.zst"))

@@ -24,8 +24,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			files, err = nil, foreign
 		}
 	}
-	return files, fail.WithHint(err, "the daemon needs read access to these files on every host; to grant it (for example, to files under "+
-		"/home or /root), run as root on each host: etcdha init")
+	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. By default, it cannot read some "+
+		"places, such as /home and /root. To grant access, run as root on each host: etcdha init")
 }
 
 func (w *Worker) readKeptFiles() (*snapshot.Files, error) {
@@ -59,9 +59,9 @@ func withoutFiles(kept *snapshot.Files, err error) error {
 		return nil
 	}
 	if kept != nil {
-		return fmt.Errorf("the backup is missing some host files: %w", err)
+		return fmt.Errorf("the backup includes only some of the host files: %w", err)
 	}
-	return fmt.Errorf("the backup is missing the host files: %w", err)
+	return fmt.Errorf("the backup does not include the host files: %w", err)
 }
 
 // hasMoreFiles reports whether a new backup would keep files that b lacks.

@@ -40,7 +40,7 @@ func TestFilesOfTheHost(t *testing.T) {
 	for range 2 {
 		summary, err := w.do(jobname.Snapshot, slot)
 		if !errors.Is(err, fail.ErrUsage) || !strings.Contains(err.Error(),
-			"the backup is missing the host files: keep file: open "+ca) || fail.Hint(err) == "" {
+			"the backup does not include the host files: keep file: open "+ca) || fail.Hint(err) == "" {
 			t.Errorf("error %v, hint %q", err, fail.Hint(err))
 		}
 		if all := w.backups("local"); len(all) != 2 || all[1].Files != nil || !strings.HasPrefix(summary, all[1].ID+", ") {

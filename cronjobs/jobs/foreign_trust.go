@@ -49,7 +49,8 @@ func (w *Worker) trustForeign(ctx context.Context, f storage.File, r *dbfile.Rep
 	}
 	if why := snapshot.ForeignSuspicion(now.manifest(), before.manifest()); why != "" && w.AcceptForeign != f.Key {
 		return fail.WithHint(fail.Verificationf("the cluster may have lost its data: the snapshot %s", why),
-			"make a copy of snapshot %s before the other backup tool deletes it\nif the data was deleted on purpose, run this command, "+
+			"%s is the last trusted snapshot: copy it before the other backup tool deletes it\n"+
+				"if the data was deleted on purpose, run this command, "+
 				"adding the daemon's --config flag: "+
 				"etcdha daemon --once verify-foreign --cluster %s --accept %s", before.Name, w.cluster.Name, text.Quote(f.Key))
 	}
@@ -104,8 +105,9 @@ func (w *Worker) seeForeign(ctx context.Context) status.ForeignStore {
 	defer cancel()
 	newest, err := within(ctx, w.Log, 0, func() (storage.File, error) { return w.NewestForeign(ctx) })
 	if err == nil && newest.Key != trusted.Name && newest.Modified.Before(trusted.Modified) {
-		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and the newest remaining snapshot, %s, is older", trusted.Name, newest.Key),
-			"find out what is deleting the snapshots; to verify the older snapshot: etcdha daemon --once verify-foreign")
+		err = fail.WithHint(fmt.Errorf("snapshot %s is gone, and only older snapshots remain; the newest of them is %s",
+			trusted.Name, newest.Key),
+			"find out what is deleting the snapshots; to verify the newest remaining snapshot: etcdha daemon --once verify-foreign")
 	}
 	if err == nil {
 		return status.ForeignStore{}

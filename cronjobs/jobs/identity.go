@@ -30,7 +30,8 @@ func (w *Worker) localID(ctx context.Context) uint64 {
 	w.local.mu.Lock()
 	defer w.local.mu.Unlock()
 	if foreign && !w.local.foreign {
-		w.Log.Warn("this host will not take emergency backups: its etcd member belongs to another cluster",
+		w.Log.Warn("this host will not take emergency backups: they are taken from the local etcd member, "+
+			"which belongs to a different cluster than the endpoints",
 			"local", w.local.endpoint, "its", fmt.Sprintf("%x", w.local.cluster), "endpoints", fmt.Sprintf("%x", w.id.Load()))
 	}
 	if w.local.foreign = foreign; foreign {
@@ -58,8 +59,8 @@ func (w *Worker) checkSurvivor(ctx context.Context, id uint64) error {
 		w.id.CompareAndSwap(0, id)
 		return nil
 	case "":
-		err = fmt.Errorf("cannot determine whether %s belongs to this cluster: no endpoint has answered since the daemon started, "+
-			"and there is no backup yet", w.cluster.Local)
+		err = fmt.Errorf("cannot determine whether %s belongs to this cluster, because this cluster's id is unknown. "+
+			"No endpoint has answered since the daemon started, and there is no backup yet to read the id from", w.cluster.Local)
 	default:
 		err = fmt.Errorf("%s belongs to another cluster, with id %s; this cluster has id %s", w.cluster.Local, theirs, ours)
 	}

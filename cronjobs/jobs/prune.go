@@ -147,7 +147,7 @@ func (p *pruning) summary() string {
 		words = append(words, english.Plural(p.leftovers, "leftover", "")+" removed")
 	}
 	if p.old > 0 {
-		words = append(words, english.Plural(p.old, "old record", "")+" removed")
+		words = append(words, english.Plural(p.old, "old job record", "")+" removed")
 	}
 	for _, o := range p.others {
 		words = append(words, fmt.Sprintf("%s of the lineage %s not touched", english.Plural(o.Backups, "backup", ""), o.Lineage))

@@ -79,7 +79,7 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 		w.must(os.Chtimes(name, time.Now().Add(-48*time.Hour), time.Now().Add(-48*time.Hour)))
 	}
 	summary := w.mustDo(jobname.Prune, w.slot())
-	if !strings.HasPrefix(summary, "local: 0 backups removed, 1 left, 2 leftovers removed, 3 old records removed") {
+	if !strings.HasPrefix(summary, "local: 0 backups removed, 1 left, 2 leftovers removed, 3 old job records removed") {
 		t.Errorf("summary %q", summary)
 	}
 	records, err := w.vault("local").JobRecords(t.Context(), "verify-sample")
@@ -100,7 +100,7 @@ func TestPruneOfTrustedSnapshotsOfAnotherTool(t *testing.T) {
 	for i := range keptRecords + 2 {
 		w.must(v.AddJobRecord(t.Context(), snapshot.JobRecord{Job: trustedForeign, Slot: first.AddDate(0, 0, -i)}, trustedFile{}))
 	}
-	if summary := w.mustDo(jobname.Prune, w.slot()); !strings.Contains(summary, "2 old records removed") {
+	if summary := w.mustDo(jobname.Prune, w.slot()); !strings.Contains(summary, "2 old job records removed") {
 		t.Errorf("summary %q", summary)
 	}
 }

@@ -129,7 +129,7 @@ func (w *Worker) Unrecorded(ctx context.Context, last *status.Record) (*status.R
 	return &status.Record{
 		Format: snapshot.Format, Cluster: w.cluster.Name, Job: jobname.Snapshot, Slot: slot,
 		Started: backup.Started, Finished: backup.Finished, Attempts: 1, Missed: w.missed(last, slot, backups), Passed: true,
-		Summary: backup.ID + ", found without a record", Etcdha: w.Version,
+		Summary: backup.ID + " was found in the store, but the job history has no entry for this run", Etcdha: w.Version,
 	}, nil
 }
 

@@ -55,7 +55,7 @@ func (r *Registry) whoAmI(ctx context.Context) (self election.Instance, inAlarm 
 }
 
 // errMoved means that the entry names a member that is no longer on this host.
-var errMoved = errors.New("the member on this host has changed")
+var errMoved = errors.New("the registered etcd member is no longer on this host")
 
 // localEntry is the entry of an instance that has a member on its host.
 type localEntry struct {

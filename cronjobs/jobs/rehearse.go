@@ -46,7 +46,7 @@ func (w *Worker) rehearseOnce(ctx context.Context, v *vault, b *snapshot.Backup,
 	case err != nil:
 		return "", err
 	case id != "":
-		return id + " was restored in an earlier attempt", nil
+		return id + " was already rehearsed in an earlier attempt", nil
 	}
 	began := w.Now()
 	if err := w.rehearseOne(ctx, v, b); err != nil {
@@ -160,7 +160,7 @@ func (w *Worker) reportEncryption(check snapshot.Check) {
 	case w.OnEncryption != nil:
 		w.OnEncryption(check)
 	case check.LacksKeys:
-		w.Log.Warn("after a restore, a new host could not decrypt some Kubernetes objects", "reason", check.Detail, "hint",
-			installer.KeepKeys)
+		w.Log.Warn("if this backup is restored on a new host, that host will be unable to decrypt some Kubernetes objects",
+			"reason", check.Detail, "hint", installer.KeepKeys)
 	}
 }

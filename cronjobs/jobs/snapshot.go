@@ -198,7 +198,8 @@ func (s *slot) copyInto(ctx context.Context, have []*kept, v *vault) (backup *sn
 		copied, err = from.Copy(ctx, from.backup, v.Store)
 		if err == nil {
 			if copied.Damaged != nil {
-				s.Log.Warn("copied a backup, but skipped its damaged metadata files", "store", from.name, "id", from.backup.ID,
+				s.Log.Warn("copied a backup, but skipped damaged metadata files (reports or holds); the backup itself was copied in full",
+					"store", from.name, "id", from.backup.ID,
 					"error", copied.Damaged)
 			}
 			return from.backup, nil
@@ -273,7 +274,8 @@ func (s *slot) summary() string {
 		}
 	}
 	b := s.kept[0].backup
-	text := fmt.Sprintf("%s, %s, in %s, verified, live %s", and(ids), humanize.IBytes(uint64(b.DB.Size)), s.where(), b.HashKV.Live)
+	text := fmt.Sprintf("%s, %s, in %s, verified, live comparison: %s",
+		and(ids), humanize.IBytes(uint64(b.DB.Size)), s.where(), b.HashKV.Live)
 	if i := slices.IndexFunc(s.kept, func(k *kept) bool { return !k.backup.Trusted() }); i >= 0 {
 		text += "; suspicious: " + s.kept[i].backup.Suspicious
 	}
@@ -292,7 +294,7 @@ func (s *slot) where() string {
 func (s *slot) err() error {
 	err := errors.Join(s.failed...)
 	if err != nil && len(s.kept) > 0 {
-		err = inStore(fmt.Errorf("%s has the backup %s, but: %w", s.where(), s.kept[0].backup.ID, err))
+		err = inStore(fmt.Errorf("backup %s was saved in %s, but part of the job failed: %w", s.kept[0].backup.ID, s.where(), err))
 	}
 	if slices.ContainsFunc(s.kept, func(k *kept) bool { return !k.backup.Files.AreComplete() }) { // an earlier run may have kept them
 		err = errors.Join(err, s.unkept)

@@ -30,7 +30,8 @@ func TestSnapshot(t *testing.T) {
 
 	slot := w.slot()
 	summary := w.mustDo(jobname.Snapshot, slot)
-	if !regexp.MustCompile(`^\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}, \d+ KiB, in s3 and local, verified, live match$`).MatchString(summary) {
+	if !regexp.MustCompile(`^\d{8}T\d{6}Z-r\d+-[0-9a-f]{4}, \d+ KiB, in s3 and local, verified, live comparison: match$`).
+		MatchString(summary) {
 		t.Errorf("summary %q", summary)
 	}
 	id, _, _ := strings.Cut(summary, ",")
@@ -61,9 +62,11 @@ func TestFailedStoreGetsCopy(t *testing.T) {
 	slot := w.slot()
 	summary, err := w.do(jobname.Snapshot, slot)
 	id := w.newestID("s3")
-	if err == nil || kindOf(err) != "store" || !errors.Is(err, storage.ErrUnavailable) ||
-		!strings.Contains(err.Error(), "s3 has the backup "+id) || !strings.Contains(err.Error(), "store local: open store") {
+	if !errors.Is(err, storage.ErrUnavailable) || kindOf(err) != "store" {
 		t.Fatalf("error %v of kind %q", err, kindOf(err))
+	}
+	if !strings.Contains(err.Error(), "backup "+id+" was saved in s3,") || !strings.Contains(err.Error(), "store local: open store") {
+		t.Fatal(err)
 	}
 	if !strings.Contains(summary, id+", ") || !strings.Contains(summary, "in s3,") {
 		t.Errorf("summary %q", summary)

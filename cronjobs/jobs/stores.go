@@ -131,7 +131,8 @@ func (s *Stores) open(ctx context.Context, c config.Store, o Options) (*watched,
 	}
 	opened, err := await(ctx, going, 0)
 	if err != nil && store != nil {
-		o.Log.Warn("cannot reopen a store; its previous settings stay in use", "store", name, "error", err)
+		o.Log.Warn("cannot reopen a store, so etcdha keeps using the CA certificates and credentials that it read earlier",
+			"store", name, "error", err)
 		return store, nil
 	}
 	return opened, err

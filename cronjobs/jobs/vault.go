@@ -126,7 +126,7 @@ func (w *Worker) eachVault(ctx context.Context, do func(context.Context, *vault)
 			done = append(done, v.name+": "+summary)
 		}
 		if err != nil && late && ctx.Err() == nil {
-			err = fmt.Errorf("timed out on this store (the job's time is divided among the stores): %w", err)
+			err = fmt.Errorf("this store did not finish in time (each store gets a share of the job's deadline): %w", err)
 		}
 		if err != nil {
 			failed = append(failed, v.failed(err))

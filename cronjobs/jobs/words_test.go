@@ -72,7 +72,7 @@ func TestErrorsNameNoFlags(t *testing.T) {
 	w.config.Encryption.Recipients = []string{key.Recipient().String()}
 	w.mustDo(jobname.Snapshot, w.slot())
 	_, err = w.do(jobname.Rehearse, w.slot())
-	says(t, "no identity", err, "give an identity (private key) for one of these recipients: SHA256:")
+	says(t, "no identity", err, "give an identity (private key) whose public key has one of these fingerprints: SHA256:")
 
 	w.config.Stores[0].URL = t.TempDir()
 	_, err = w.do(jobname.Rehearse, w.slot())

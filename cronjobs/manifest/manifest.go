@@ -68,7 +68,7 @@ type Options struct {
 // that cannot run in a pod is a usage error.
 func Daemon(c *config.File, text []byte, o Options) (*Manifest, error) {
 	if o.Kind != "" && o.Kind != DaemonSet && o.Kind != Deployment {
-		return nil, fail.Usagef("kind %q: %s or %s", o.Kind, DaemonSet, Deployment)
+		return nil, fail.Usagef("invalid kind %q: must be %s or %s", o.Kind, DaemonSet, Deployment)
 	}
 	return render(c, text, o)
 }
@@ -135,7 +135,7 @@ var objectName = regexp.MustCompile(`^[a-z0-9]([-.a-z0-9]{0,251}[a-z0-9])?$`)
 // checkName does not repeat an invalid name: the user may have given the secret itself.
 func checkName(kind, name string) error {
 	if !objectName.MatchString(name) {
-		return fail.WithHint(fail.Usagef("invalid name of a %s", kind), "use lower-case letters, digits, hyphens and dots")
+		return fail.WithHint(fail.Usagef("invalid %s name", kind), "use lower-case letters, digits, hyphens and dots")
 	}
 	return nil
 }

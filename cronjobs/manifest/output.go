@@ -38,7 +38,7 @@ func tooLargeToApply(configMap string) ([]string, error) {
 // YAML renders one document for each object. A comment at the top has the lines of [Manifest.Prepare].
 func (m *Manifest) YAML() ([]byte, error) {
 	var out bytes.Buffer
-	fmt.Fprintf(&out, "# etcdha as %s. It refers to secrets and contains none.\n", m.form)
+	fmt.Fprintf(&out, "# This manifest runs etcdha as %s. It contains no secret values, only references to them.\n", m.form)
 	for i, command := range m.commands {
 		if i == 0 {
 			fmt.Fprint(&out, "# Create the Secrets first, from files beside the configuration:\n")

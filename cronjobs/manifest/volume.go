@@ -23,13 +23,14 @@ func (o Options) storeVolumes(c *config.File) (map[string]any, error) {
 	directories := slices.DeleteFunc(slices.Clone(c.Stores), func(s config.Store) bool { return !s.IsDirectory() })
 	switch len(directories) {
 	case 0:
-		return nil, fail.WithHint(fail.Usagef("cannot mount the volume: none of the stores is a directory"),
-			"add a store such as /var/backups/etcd: the pods mount the volume there\n"+
+		return nil, fail.WithHint(fail.Usagef("the volume from --pvc or --nfs has no mount path: none of the stores is a directory"),
+			"add a store that is a directory, such as /var/backups/etcd. The pods then mount the volume at that directory\n"+
 				"for a CronJob that backs up only to the volume, pass --schedule, and omit both --store and --config")
 	case 1:
 		return map[string]any{directories[0].Name: source}, nil
 	}
-	return nil, fail.WithHint(fail.Usagef("%d stores are directories, but a volume holds only one store", len(directories)),
+	return nil, fail.WithHint(fail.Usagef("%d stores are directories, but the volume from --pvc or --nfs can be used for only one store",
+		len(directories)),
 		"use only one directory as a store, or set storeVolumes in the Helm chart")
 }
 

@@ -43,7 +43,7 @@ var (
 	notifications  = counter("notifications_total", "Number of webhook events by result: sent or failed.", "webhook", "result")
 )
 
-var clusterVerdict = gauge("cluster_verdict", "1 for the level that the cluster has now: safe, warning or danger.", "cluster", "level")
+var clusterVerdict = gauge("cluster_verdict", "1 for the cluster's current verdict: safe, warning or danger.", "cluster", "level")
 
 // A cluster and its members.
 var (
@@ -96,7 +96,7 @@ var (
 	backupDB       = gauge("backup_db_size_bytes", "Uncompressed size of the newest backup.", "cluster", "store")
 	backupStored   = gauge("backup_stored_size_bytes", "Stored size of the newest backup.", "cluster", "store")
 	backupRevision = gauge("backup_revision", "Revision of the newest backup.", "cluster", "store")
-	backupDuration = gauge("backup_duration_seconds", "Duration of the newest backup.", "cluster", "store")
+	backupDuration = gauge("backup_duration_seconds", "How long the newest backup took.", "cluster", "store")
 	storeBackups   = gauge("store_backups", "Number of backups by kind: ordinary or emergency.", "cluster", "store", "kind")
 	storeBytes     = gauge("store_backup_bytes", "Total size of all backups.", "cluster", "store")
 	storeTampered  = gauge("store_tampered_backups",
@@ -110,7 +110,7 @@ var (
 // The capture of every change into a store.
 var (
 	captureBehind = gauge("capture_behind",
-		"1 if the capture lags by over 2 minutes, is refused, or did not start within 5 minutes.", "cluster", "store")
+		"1 if the capture lags by over 2 minutes, has a permanent error, or did not start within 5 minutes.", "cluster", "store")
 	captureLoss     = gauge("capture_loss_seconds", "A restore now would lose at most this many seconds of writes.", "cluster", "store")
 	captureComplete = gauge("capture_complete_timestamp_seconds", "Time up to which all changes are captured.", "cluster", "store")
 	captureSince    = gauge("capture_since_timestamp_seconds",

@@ -146,9 +146,9 @@ func TestUnreachableWebhooks(t *testing.T) {
 	gone.Close()
 	for url, says := range map[string]string{
 		untrusted.URL + secretPath:               "the server's certificate is not trusted",
-		gone.URL + secretPath:                    "it cannot be reached: connection refused",
+		gone.URL + secretPath:                    "the server cannot be reached: connection refused",
 		"https://invalid.example\x7f/s3cr3t":     "its URL is invalid",
-		"nothing://invalid.example" + secretPath: "it cannot be reached",
+		"nothing://invalid.example" + secretPath: "the server cannot be reached",
 	} {
 		n := newTold(t)
 		n.Use([]config.Webhook{{Name: "chat", URL: config.Secret(url)}})
@@ -183,7 +183,7 @@ func TestOldEvents(t *testing.T) {
 		n.Use([]config.Webhook{{Name: "chat", URL: "https://invalid.example" + secretPath}})
 		n.start()
 		n.Tell(failure("a"))
-		n.want("chat", "it cannot be reached")
+		n.want("chat", "the server cannot be reached")
 		mu.Lock()
 		tries := slices.Clone(all)
 		mu.Unlock()

@@ -130,11 +130,11 @@ func explain(ctx context.Context, err error) string {
 		return "the server's certificate is not trusted"
 	}
 	if code, ok := errors.AsType[syscall.Errno](err); ok {
-		return "it cannot be reached: " + code.Error()
+		return "the server cannot be reached: " + code.Error()
 	}
 	_, isReset := errors.AsType[http2.StreamError](err)
 	if isReset || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "the connection was closed without a response"
 	}
-	return "it cannot be reached"
+	return "the server cannot be reached"
 }

@@ -13,8 +13,9 @@ func TestCapture(t *testing.T) {
 		"captured": {"Capture": "up to date", "Would be lost": "1 second", "Every moment": "since 7 days ago 2026-07-24 02:23", "Holes": "none",
 			"Can restore to": "1 second ago 2026-07-31 14:23 UTC, in s3, local; not encrypted"},
 		"captured by another": {"Capture": "up to date", "Would be lost": "50 seconds or less as the store was 3 minutes ago"},
-		"capture behind": {"Capture": "9 minutes behind why store revisions 48212007 to 48212031: 503 Slow Down", "Would be lost": "9 minutes",
-			"Every moment": "since 7 days ago 2026-07-24 02:23 to 2026-07-31 14:14", "Can restore to": "1 second ago 2026-07-31 14:23 UTC, in local; not encrypted"},
+		"capture behind": {"Capture": "9 minutes behind why cannot store revisions 48212007 to 48212031: 503 Slow Down",
+			"Would be lost": "9 minutes", "Every moment": "since 7 days ago 2026-07-24 02:23 to 2026-07-31 14:14",
+			"Can restore to": "1 second ago 2026-07-31 14:23 UTC, in local; not encrypted"},
 		"capture with a hole": {"Every moment": "since 8 hours ago 2026-07-31 05:54", "Holes": "46 minutes from 2026-07-31 05:08"},
 		"capture refused":     {"Every moment": "–", "Holes": "–"},
 	} {

@@ -187,7 +187,10 @@ func TestBackupsAsATable(t *testing.T) {
 func TestPlots(t *testing.T) {
 	c := statustest.Healthy("production")
 	d := get(t, statustest.Fleet(c), "/?range=2w")
-	for name, scale := range map[string]string{"Size of the db: 1.2 GiB at last": "2.0 GiB 1.0 GiB 0", "Time a snapshot takes: 9.0 s at last": "20 s 10 s 0"} {
+	for name, scale := range map[string]string{
+		"Size of the db: 1.2 GiB most recently":      "2.0 GiB 1.0 GiB 0",
+		"Time a snapshot takes: 9.0 s most recently": "20 s 10 s 0",
+	} {
 		p := d.picture(name)
 		points := slices.Collect(all(p, element("circle")))
 		if len(points) != 37 || len(strings.Fields(attr(first(p, element("polyline")), "points"))) != 37 {

@@ -71,7 +71,7 @@ func newPlot(name string, samples []sample, a axis, scale func(float64) float64,
 	p.Line = strings.Join(line, " ")
 	p.Area = fmt.Sprintf("%.0f,1000 %s %.0f,1000", float64(a.x(samples[0].at))*10, p.Line, float64(a.x(last.at))*10)
 	p.Now = words(last.value)
-	p.Words = fmt.Sprintf("%s: %s at last, between %s and %s", name, words(last.value), words(least), words(most))
+	p.Words = fmt.Sprintf("%s: %s most recently, ranging from %s to %s", name, words(last.value), words(least), words(most))
 	return p
 }
 

@@ -51,8 +51,10 @@ func doubtSixth(fields []string) error {
 	if err != nil || fiveErr != nil || fields[1] == "*" || fields[2] != "*" || fields[5] != "*" {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("%q runs every %s, because a six-field schedule starts with the seconds", six, inUnits(is.Interval())),
-		"write %q for every %s, or %q", five, inUnits(meant.Interval()), strings.Join(fields[1:], " "))
+	return fail.WithHint(fmt.Errorf("%q runs every %s, because it has six fields, so the first field means seconds, not minutes",
+		six, inUnits(is.Interval())),
+		"to run every %s, write %q; to keep the current interval, write %q",
+		inUnits(meant.Interval()), five, strings.Join(fields[1:], " "))
 }
 
 // inUnits formats a duration in the largest unit of which it is a multiple.

@@ -30,7 +30,7 @@ func TestCheck(t *testing.T) {
 		"no key":                         {config.Server{CertFile: certFile, KeyFile: none}, []string{"server.keyFile: " + absent}},
 		"the key of another certificate": {config.Server{CertFile: other, KeyFile: keyFile}, []string{"server.certFile: read the server's certificate: tls: private key"}},
 		"no CA, no token": {config.Server{ClientCAFile: keyFile, TokenFile: empty},
-			[]string{"server.clientCAFile: read the client CA: the file has no certificate, but: private key",
+			[]string{"server.clientCAFile: read the client CA: the file has no certificate; it contains: private key",
 				"server.tokenFile: cannot read the token: the first line of the file is empty"}},
 		"no token file": {config.Server{TokenFile: none}, []string{"server.tokenFile: " + absent}},
 	} {

@@ -136,7 +136,7 @@ func (j *judgement) captures() {
 	if j.Here {
 		look = daemonLog
 	} else if j.Active == "" {
-		look = "only a daemon captures changes: start the daemon, or see its log"
+		look = "changes are captured only while the daemon runs: start the daemon, or check its log"
 	}
 	for _, v := range j.Coverages(j.now) {
 		hint := cmp.Or(v.Hint, look)
@@ -148,11 +148,11 @@ func (j *judgement) captures() {
 			j.addCaused(Warning, hint, v.Err, "the change log in store %s is %s behind", v.Store, Age(v.At.Sub(v.Complete)))
 		}
 		if v.Damage != "" {
-			j.addCaused(Warning, "to check whether a moment can be restored: etcdha snapshot verify --at TIME", v.Damage,
-				"changes in the store %s are damaged", v.Store)
+			j.addCaused(Warning, "to check whether you can restore to a point in time: etcdha snapshot verify --at TIME", v.Damage,
+				"the change log in the store %s is damaged", v.Store)
 		}
 		if v.Log.Err != "" {
-			j.addCaused(Warning, "etcdha storage check URL", v.Log.Err, "changes in the store %s cannot be read", v.Store)
+			j.addCaused(Warning, "etcdha storage check URL", v.Log.Err, "the change log in the store %s cannot be read", v.Store)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func (j *judgement) daemons() {
 }
 
 // spreadKeys is the remedy for hosts with different keys.
-const spreadKeys = "to copy the correct keys to the other hosts, run on a host that has them: etcdha init --hosts HOST"
+const spreadKeys = "to copy the keys to the other hosts, run this on a host that has the correct keys: etcdha init --hosts HOST"
 
 // sameKeys finds a daemon that has missed a change of keys. While it is active, its own backups look right to it.
 func (j *judgement) sameKeys() {

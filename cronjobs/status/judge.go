@@ -133,7 +133,7 @@ func (j *judgement) emergency() {
 	}
 	hint := j.Remedies.Quorum()
 	if j.Err == "" && j.Quorum && j.Observed.After(e.Since) {
-		hint = lines("the other members have a quorum: "+installer.CheckPeers, askMembers)
+		hint = lines("the other members have a quorum, so this member is cut off from them: "+installer.CheckPeers, askMembers)
 	}
 	since := Age(j.now.Sub(e.Since))
 	if e.Backup == "" {

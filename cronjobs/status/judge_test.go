@@ -190,7 +190,8 @@ func TestEmergencyAfterRestart(t *testing.T) {
 
 // If a member is cut off from a cluster that has quorum, neither a restore nor another member is suggested.
 func TestMemberCutOff(t *testing.T) {
-	want := "the other members have a quorum: check its network to the other members, and the peer certificates\n" +
+	want := "the other members have a quorum, so this member is cut off from them: " +
+		"check the network between the members, and their peer certificates\n" +
 		"to see the cause, and what to do: etcdha member status"
 	if got := status.Judge(statustest.In("cut off", "production"), statustest.Now).Reasons[0].Hint; got != want {
 		t.Errorf("the hint is %q", got)

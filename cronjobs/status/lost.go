@@ -84,8 +84,8 @@ func (s *Store) Suspicious() *Backup {
 
 // SuspiciousHint says what to do about a suspicious backup in a store.
 func (s *Store) SuspiciousHint(b *Backup) string {
-	return "find out why data is missing (etcdha recover --at TIME rolls back the whole cluster); if it was deleted on purpose, " +
-		"accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
+	return "find out why data is missing; to get it back, roll back the whole cluster with etcdha recover --at TIME; " +
+		"if the data was deleted on purpose, accept the backup in the store " + s.Name + ": etcdha snapshot accept " + b.ID
 }
 
 // lost judges whether the cluster lacks data, or else the newest backup in a store.

@@ -18,7 +18,7 @@ func (s *Store) NamesakeText(n Namesake) string {
 }
 
 // NamesakeHint says what to do about a [Namesake].
-const NamesakeHint = "rename one of the two clusters in its configuration; then run on the cluster that keeps the name: " +
+const NamesakeHint = "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename: " +
 	"etcdha snapshot accept latest"
 
 func (c *Cluster) hasNamesake() bool {

@@ -15,7 +15,7 @@ func (j *judgement) protection() {
 			j.setKind(ReasonTampered)
 			j.setBrief("the store " + s.Name + " was tampered with")
 		case t.Err != "" && s.Err == "":
-			j.addCaused(Warning, t.Hint, t.Err, "tampering with the store %s would not be detected", s.Name)
+			j.addCaused(Warning, t.Hint, t.Err, "cannot check the store %s for tampering", s.Name)
 		}
 		if left := s.Expires.Sub(j.now); 0 < left && left < credentialsWarning {
 			j.add(Warning, "give the store a new SAS token", "the credentials for store %s expire %s", s.Name, Relative(s.Expires, j.now))

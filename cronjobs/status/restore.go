@@ -42,13 +42,13 @@ func (j *judgement) restore() {
 		j.addCaused(Warning, "if no other cluster uses this name any more: etcdha snapshot accept latest",
 			r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
-		j.addCaused(Danger, lines(r.Hint, "to check it: etcdha snapshot verify now"), r.Err, "a restore would fail")
+		j.addCaused(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")
 	case r.OfOther:
 		j.add(Danger, j.byHand(jobname.Snapshot), "a restore would use backup %s, which belongs to another cluster", r.Backup.ID)
 		j.setBrief("a restore would use another cluster's backup")
 		return
 	case r.Unopened:
-		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
+		j.add(Danger, lines(spreadKeys, "if all hosts already have the correct keys: "+j.byHand(jobname.Snapshot)),
 			"this host's keys cannot decrypt the newest backup, %s in the store %s", r.Backup.ID, r.Store)
 		j.setBrief("this host's keys cannot decrypt the newest backup")
 	}
@@ -64,14 +64,14 @@ func (j *judgement) recoveryKey() {
 	case key == "":
 		if first := j.firstWithOtherKeys(); first != nil {
 			j.add(Warning, hint,
-				"new backups may not be encrypted to the recovery key: they cannot be decrypted with a key that was used for backup %s",
+				"new backups may not be encrypted to the recovery key: backup %s was encrypted to a key that cannot decrypt new backups",
 				first.ID)
 		}
 	case !slices.Contains(j.Keys.Recipients, key):
 		j.add(Danger, hint, "the recovery key is not a recipient: it cannot decrypt new backups")
 		j.setBrief("the recovery key is not a recipient")
 	case b.Encrypted && !slices.Contains(b.Recipients, key):
-		j.add(Danger, lines(spreadKeys, "if all have them: "+j.byHand(jobname.Snapshot)),
+		j.add(Danger, lines(spreadKeys, "if all hosts already have the correct keys: "+j.byHand(jobname.Snapshot)),
 			"the recovery key cannot decrypt the newest backup, %s in the store %s", b.ID, j.Restore.Store)
 		j.setBrief("the recovery key cannot decrypt the newest backup")
 	}

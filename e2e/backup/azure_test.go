@@ -41,7 +41,7 @@ func TestAzure_long(t *testing.T) {
 	if _, err := c.Client.Put(t.Context(), "/registry/secrets/ns/token", marker); err != nil {
 		t.Fatal(err)
 	}
-	typed("read back and decoded to the original bytes", save...)
+	typed("read back; the decoded data matches the snapshot", save...)
 	ids := e2etest.BackupIDs(t, server.URL("etcd"))
 	if len(ids) != 2 {
 		t.Fatalf("listed are %q", ids)

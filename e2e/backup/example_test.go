@@ -36,7 +36,8 @@ func TestProgramOfAnotherModule_long(t *testing.T) {
 	}
 
 	_, stderr, code := e2etest.Run(t, e2etest.Tool("example"), endpoints[0], store, data)
-	if code != 1 || !strings.Contains(stderr, "refused: data directory "+data+" already has a member") || !strings.Contains(stderr, "\nhint: ") {
+	if code != 1 || !strings.Contains(stderr, "refused: data directory "+data+" already contains a member's data") ||
+		!strings.Contains(stderr, "\nhint: ") {
 		t.Errorf("a second restore into the directory: exit %d\n%s", code, stderr)
 	}
 

@@ -118,7 +118,7 @@ func copyFromHost(t *testing.T, c *e2etest.Cluster, file string) {
 		switch {
 		case code == 0 && strings.Contains(stderr, "copying the db file from this host") && strings.Contains(stdout, "ok    live"):
 			return nil
-		case strings.Contains(stderr, "stream has stalled"), strings.Contains(stderr, "it took more than"),
+		case strings.Contains(stderr, "stream has stalled"), strings.Contains(stderr, "the copy took more than"),
 			strings.Contains(stdout, "has already been compacted"):
 			return seen
 		}

@@ -113,7 +113,7 @@ func TestLogSaysWhatIsMissing(t *testing.T) {
 	e2etest.MustEtcdha(t, e2etest.With(c.Flags(), "snapshot", "save", file)...)
 	for since, want := range map[string]string{
 		c.at(1): "begins after --since, so earlier changes are not listed\" from=" + c.at(1) + " to=" + c.at(2),
-		c.at(5): "the snapshot ends before --since\" end=" + c.at(3),
+		c.at(5): "the snapshot's history ends before the --since time\" end=" + c.at(3),
 	} {
 		_, stderr, _ = e2etest.Etcdha(t, "snapshot", "log", file, "--since", since)
 		c.says(stderr, want)

@@ -114,7 +114,7 @@ func TestAStandbyIsRestored_long(t *testing.T) {
 	}
 	follower, killed := follow(first), follow(second)
 	standbyHas(t, first, c.Put("/a", "1"))
-	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", first}, "another etcdha follows")
+	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", first}, "another etcdha process is already maintaining a standby")
 	standbyHas(t, second, c.Put("/a", "2"))
 	killed.Kill()
 
@@ -240,7 +240,8 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 		t.Errorf("%s was made from an empty store", fresh)
 	}
 	c.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, fmt.Sprintf("restore the standby at revision %d", last))
-	c.ExpectFailure(2, []string{"restore", "follow", "--data-dir", site}, "holds the standby for cluster log, not for cluster default")
+	c.ExpectFailure(2, []string{"restore", "follow", "--data-dir", site},
+		"already contains a standby copy of cluster log, so it cannot be used for cluster default")
 	standbyHas(t, site, last)
 
 	other := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
@@ -251,7 +252,7 @@ func TestWrongStoreChangesNothing(t *testing.T) {
 	follower = e2etest.StartEtcdha(t, c.ReadArgs("restore", "follow", "--data-dir", site)...)
 	standbyHas(t, site, c.Put("/b", "after the backup of the other cluster"))
 	follower.Kill()
-	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "but its newest backup is older than the standby")
+	other.ExpectFailure(2, []string{"restore", "now", "--data-dir", site}, "lineage's newest backup is older than the standby")
 
 	c.ExpectFailure(11, []string{"restore", "now", "--data-dir", c.Members[0].DataDir}, "in use by a running etcd")
 	c.ExpectFailure(11, []string{"restore", "follow", "--data-dir", c.Members[0].DataDir}, "already contains etcd data")

@@ -233,7 +233,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 	proxy.Plan()
 	c.UntilCaughtUp()
 	_, stderr, _ := e2etest.Etcdha(t, c.ReadArgs("snapshot", "verify", "--at", away.Format(time.RFC3339Nano))...)
-	e2etest.ExpectAll(t, stderr, "nothing was captured at the requested time")
+	e2etest.ExpectAll(t, stderr, "some writes from before the requested time may be missing")
 
 	second := e2etest.StartEtcdha(t, c.WriteArgs("snapshot", "capture")...)
 	wait.Until(t, "one of two captures yields", func(context.Context) error {
@@ -271,7 +271,7 @@ func TestCaptureWithKeys(t *testing.T) {
 	// The new keys alone are enough, and a capture without any is refused.
 	c.OpenFlags[len(c.OpenFlags)-1] = filepath.Join(dir, "other.pub")
 	c.PutStored("/a", "signed again")
-	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, but the captured changes would be stored unencrypted")
+	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "capture"), "is encrypted, but the change log would be stored unencrypted")
 	c.OpenFlags = nil
 	c.ExpectFailure(1, []string{"snapshot", "verify", "now"}, "give an identity")
 }

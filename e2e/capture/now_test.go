@@ -46,7 +46,7 @@ func TestAFork_long(t *testing.T) {
 	}
 	c.Kill()
 	c.ExpectFailure(2, e2etest.With(c.Flags(), "snapshot", "verify", "--rev", fmt.Sprint(shared)),
-		"several lineages cover that moment", "first): --cluster default/"+fork)
+		"that moment exists in several lineages", "first): --cluster default/"+fork)
 
 	// The restore is undone. The old lineage is the newest one again, and a segment that is deleted comes back.
 	c.Process.Kill()
@@ -111,9 +111,10 @@ func TestACaptureFollowsUsersAndBackups_long(t *testing.T) {
 	c.PutStored("/a", "the capture has read its new backup")
 	damageNewest("manifest.json")
 	c.Save()
-	wait.Until(t, "the capture follows", c.Process.Saying("are in another lineage"))
+	wait.Until(t, "the capture follows", c.Process.Saying("belong to another lineage"))
 	c.PutStored("/a", "in the new lineage")
-	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()}, "only: captured changes are not copied")
+	c.ExpectFailure(10, []string{"snapshot", "copy", "--all", "--to", t.TempDir()},
+		"only: the change log (the writes saved by snapshot capture) is not copied")
 }
 
 // untilBackups waits until the capture has taken so many backups.

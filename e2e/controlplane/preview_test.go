@@ -70,7 +70,7 @@ func TestPreview(t *testing.T) {
 			"shop 1", "The restore will bring back Nodes that no longer exist: retired",
 			"customresourcedefinitions.apiextensions.k8s.io/rings.example.com", "blocks reading and changing rings.example.com",
 			"validatingwebhookconfigurations.admissionregistration.k8s.io/policy", "Service shop/hook", "blocks changes of pods",
-			"before: claimed by shop/data after the restore, and by shop/other now",
+			"before: bound to shop/other now, and will be bound to shop/data after the restore",
 		},
 	} {
 		for _, want := range wants {

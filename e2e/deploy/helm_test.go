@@ -242,7 +242,7 @@ func TestNotes_long(t *testing.T) {
 			t.Errorf("%s: no commands", name)
 		}
 		for line := range strings.Lines(commands) {
-			namesDirectory := strings.HasPrefix(line, "# Create the Secrets from") // Helm gets only the text of the file
+			namesDirectory := strings.HasPrefix(line, "# To create the Secrets, run") // Helm gets only the text of the file
 			if !namesDirectory && !strings.Contains(notes, "  "+line) {
 				t.Errorf("%s: the notes do not have %q:\n%s", name, line, notes)
 			}

@@ -107,7 +107,7 @@ func addThatTakesTooLong(t *testing.T) {
 	s := newSite(t, "37", 1, 2)
 	add := e2etest.With(s.on("m1"), "member", "add", "m2", "--peer-urls="+s.host("m2").PeerURL, "--wait=3s")
 	_, stderr, code := e2etest.Run(t, e2etest.Tool("etcdha"), add...)
-	if code != 1 || len(s.members()) != 1 || !strings.Contains(stderr, "removed again") {
+	if code != 1 || len(s.members()) != 1 || !strings.Contains(stderr, "has therefore been removed") {
 		t.Errorf("never started: exit %d, members %v\n%s", code, s.members(), stderr)
 	}
 

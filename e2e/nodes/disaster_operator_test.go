@@ -77,9 +77,9 @@ func (d *disaster) twice() {
 func (d *disaster) follow(r result) {
 	says := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(r.stderr) }
 	switch {
-	case says("the store and the hosts belong to two clusters") && d.store == foreignStore:
+	case says("the store belongs to one cluster and the hosts to another") && d.store == foreignStore:
 		d.store = store
-	case says("belong to two clusters") && (slices.Contains(d.hosts, stranger) || len(d.with(foreign)) > 0):
+	case says("belong to two clusters|and the hosts to another") && (slices.Contains(d.hosts, stranger) || len(d.with(foreign)) > 0):
 		d.dropForeignHosts()
 	case says("--replace ") && len(d.with(foreign)) > 0:
 		d.dropForeignHosts()

@@ -123,7 +123,11 @@ func (d *disaster) checkDeclared(lost acknowledged) {
 	declared := all[len(all)-1]
 	revision, err := strconv.ParseInt(declared[1], 10, 64)
 	check(d.t, err)
-	after, _ := time.Parse("none before 2006-01-02 15:04:05 MST", declared[2]) // it may not be known
+	var after time.Time
+	if declared[2] != "time unknown" {
+		after, err = time.Parse("which has all writes up to 2006-01-02 15:04:05 MST", declared[2])
+		check(d.t, err)
+	}
 	if lost.revision <= revision || lost.at.Before(after) {
 		d.t.Fatalf("%+v is lost: %s", lost, declared[0])
 	}

@@ -61,7 +61,8 @@ etcdha snapshot save --store=` + store)
 
 	c.logf("what was stopped stays stopped after a power cut")
 	cp1.must("kubectl create configmap later; cp /etc/kubernetes/manifests/etcd.yaml{,.bak}")
-	cp1.prints("etcdha host stop etcd apiserver", 11, "kubelet can run etcd from /etc/kubernetes/manifests/etcd.yaml.bak")
+	cp1.prints("etcdha host stop etcd apiserver", 11,
+		"an extra manifest defines the etcd pod, and kubelet may run the pod from that file: /etc/kubernetes/manifests/etcd.yaml.bak")
 	cp1.must("rm /etc/kubernetes/manifests/etcd.yaml.bak")
 	twice := cp1.start("etcdha host stop etcd apiserver")
 	cp1.must("etcdha host stop etcd apiserver; flock -n /var/lib/etcd/member/snap/db true")

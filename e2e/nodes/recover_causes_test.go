@@ -88,7 +88,7 @@ func TestRecoverARebuiltCluster(t *testing.T) {
 
 	rebuilt := s.install(s.ca, "w1").withKubernetes()
 	w1.must("echo notes >/var/lib/etcd/.bashrc")
-	refusal := w1.prints(recoverLine+anyLoss, 11, "skipping a damaged backup", "w1 holds a different cluster, whose objects",
+	refusal := w1.prints(recoverLine+anyLoss, 11, "skipping a damaged backup", "w1 has the data of a different cluster, and",
 		"5 objects, installed ")
 	if _, id := rebuilt.lostOn(w1); id != rebuilt.id {
 		t.Fatal("the cluster was replaced without a request")

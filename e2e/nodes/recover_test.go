@@ -124,7 +124,7 @@ func (r *recovery) withoutEvents() {
 func (r *recovery) comesBack(n *node) {
 	r.t.Helper()
 	n.powerOn()
-	r.cp1.recovers("--hosts="+n.address, "The cluster serves without "+n.name)
+	r.cp1.recovers("--hosts="+n.address, "The cluster serves requests without "+n.name)
 	r.hasVoters(r.members...)
 	r.cp1.serves(r.members...)
 	r.cp1.eventually("kubectl get configmap kept last")

@@ -81,7 +81,7 @@ func (b *book) typeStep(step bookStep, lost []*node) string {
 		for _, set := range assignment.FindAllStringSubmatch(step.lines, -1) {
 			b.variables[n.name] += set[1] + "\n"
 		}
-		if strings.HasSuffix(string(step.on), "one after the other") {
+		if strings.HasSuffix(string(step.on), "one at a time") {
 			typed[len(typed)-1].wait()
 		}
 	}

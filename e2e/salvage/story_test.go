@@ -144,7 +144,7 @@ func (c *crash) takesWhatIsLeft(t *testing.T) {
 	if keys[key] || lost > 15 {
 		t.Errorf("%d keys differ; %s is there: %t", lost, key, keys[key])
 	}
-	prints(t, 0, "restore "+id+store+" --data-dir="+t.TempDir(), `PARTIAL .* lost revisions: \d+ to \d+`)
+	prints(t, 0, "restore "+id+store+" --data-dir="+t.TempDir(), `PARTIAL .* missing from the backup: \d+ to \d+`)
 
 	check(t, os.WriteFile(file+".old", c.backups[0], 0o600))
 	prints(t, 0, line+" --accept-missing -w json "+file+".old", `"verdict":"partial"`, `"affected":`, key)
@@ -225,7 +225,7 @@ func TestEtcdHasRunWithoutTheEndOfItsWAL(t *testing.T) {
 	c.kill()
 
 	file := filepath.Join(t.TempDir(), "salvaged.db")
-	prints(t, 0, "restore salvage --out="+file+" "+c.dirs[0], "the db contains writes that the WAL lacks",
+	prints(t, 0, "restore salvage --out="+file+" "+c.dirs[0], "the db contains writes that are missing from the WAL",
 		fmt.Sprint("Everything up to revision ", c.revision()))
 	if !e2etest.KeysIn(t, file)["/only-in-the-db"] {
 		t.Error("the write is lost")

@@ -63,7 +63,7 @@ func Choose(root fs.FS, runtimes []string) (string, error) {
 		return asBefore[0], nil
 	}
 	return "", fail.WithHint(fail.Usagef("found the sockets of several container runtimes on this host: %s", strings.Join(present, ", ")),
-		"set the socket that kubelet uses in /etc/crictl.yaml, for example: runtime-endpoint: unix://%s", present[0])
+		"find out which socket kubelet uses, and set it in /etc/crictl.yaml, for example: runtime-endpoint: unix://%s", present[0])
 }
 
 func namedSockets(root fs.FS) (sockets []string) {

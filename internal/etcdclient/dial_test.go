@@ -37,7 +37,9 @@ func TestDialRefusesInvalidOptions(t *testing.T) {
 				"-2: no such file or directory; read key of the client certificate: stat " + missing + "-3: no such file or directory"},
 		{"certificate without key", etcdclient.Config{Cert: cert}, "a client certificate and its key must be set together"},
 		{"key without certificate", etcdclient.Config{CACert: a.File, Key: key}, "a client certificate and its key must be set together"},
-		{"key of another", etcdclient.Config{Cert: cert, Key: otherKey}, cert + " with the key " + otherKey + ": tls: private key does not match public key"},
+		{"key of another", etcdclient.Config{Cert: cert, Key: otherKey},
+			"cannot use the client certificate " + cert + " with the private key " + otherKey +
+				": tls: private key does not match public key"},
 		{"no certificate in it", etcdclient.Config{Cert: garbage, Key: key}, garbage + " has no certificate in PEM or DER"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

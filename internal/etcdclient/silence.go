@@ -115,8 +115,8 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 
 // searching returns the error of an etcd that serves no clients yet. It names the members that are missing.
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
-	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\nif they are already running, " +
-		"their addresses may have changed: docs/membership.md#new-addresses\n" +
+	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
+		"if the other members are already running, their addresses may have changed: docs/membership.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {
@@ -130,7 +130,8 @@ func (c Config) searching(ctx context.Context, endpoint string, security *tls.Co
 	err = errors.Join(ErrSearching, err)
 	missing := notListening(ctx, members)
 	if len(missing) == 0 {
-		return because(endpoint, err, "etcd is running and "+ErrSearching.Error()+", although all members accept connections",
+		return because(endpoint, err, "etcd is running, but "+ErrSearching.Error()+
+			". All members accept connections, so they may still be connecting to each other",
 			"try again in a minute; if the members still do not connect, check etcd's log")
 	}
 	return because(endpoint, err, "etcd is running, but "+ErrSearching.Error()+": no answer from "+strings.Join(missing, " and "), start)

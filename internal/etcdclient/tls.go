@@ -48,7 +48,8 @@ func (c Config) keyPair() (*tls.Certificate, error) {
 	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
-		return nil, fail.As(fail.ErrUsage, fmt.Errorf("%s with the key %s: %w", c.Cert, c.Key, err))
+		return nil, fail.As(fail.ErrUsage, fmt.Errorf("cannot use the client certificate %s with the private key %s: %w",
+			c.Cert, c.Key, err))
 	}
 	return &pair, nil
 }

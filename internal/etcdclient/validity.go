@@ -13,7 +13,8 @@ const refusedAsExpired = "the client certificate has expired according to the se
 
 // renewHint is for every expired certificate, because those of kubeadm expire on the same day.
 const renewHint = "renew it; if kubeadm made it, run on every control-plane node: kubeadm certs renew all\n" +
-	"then restart etcd, the control plane and any kube-vip there (docs/disasters.md#certificates-that-ran-out). No data is lost"
+	"then restart etcd, the control plane and kube-vip (if used) on each node (docs/disasters.md#certificates-that-ran-out). " +
+	"No data is lost"
 
 // period says why a certificate is not valid now.
 type period struct{ text, hint string }
@@ -31,7 +32,8 @@ func parsePeriod(text string) (p period, ok bool) {
 	}
 	return period{
 		fmt.Sprintf("is not valid before %s, but this host's clock says %s", found[3], found[1]),
-		"compare the clocks of the hosts (date -u); if this host's clock is right, the issuer's clock was ahead: renew the certificate",
+		"compare the clocks of the hosts (date -u); if this host's clock is right, " +
+			"the certificate was issued on a host whose clock was ahead: renew the certificate",
 	}, true
 }
 

@@ -52,11 +52,11 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		return s.ownDropIn(), text, nil
 	}
 	if isPackaged(s.Path) {
-		return "", "", fail.WithHint(fail.Unsafef("%s belongs to a package, so the next package update would undo the change",
+		return "", "", fail.WithHint(fail.Unsafef("%s was installed by an OS package, so the next package update would undo the change",
 			s.Path), "copy it to %s, and repeat the command", unitDirs[0])
 	}
-	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely, because its value is assembled from several places",
-		s.Path, initialCluster),
+	return "", "", fail.WithHint(fail.Unsafef("%s: --%s cannot be changed safely: etcdha found no single place where it can edit "+
+		"the value without changing anything else", s.Path, initialCluster),
 		"set these flags by hand: --%s=%s --%s=%s", initialCluster, cluster, initialClusterState, existing)
 }
 

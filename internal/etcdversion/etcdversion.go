@@ -28,7 +28,7 @@ func (s Server) Check(storage string) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("etcd %s cannot start with data from etcd %s", s.Version, minorOf(storage)),
-		"change %s to etcd %s or later, or restore a backup from before the upgrade", s.From, minorOf(storage))
+		"change %s so that etcd %s or later is used, or restore a backup from before the upgrade", s.From, minorOf(storage))
 }
 
 // Limit says which servers do not start with a db of this storage version. It returns "" if all do.

@@ -62,8 +62,8 @@ func k0sRecovery(root string) *Recovery {
 		RestoreNote:   "If k0s has a configuration file, use this host's addresses in that file, and the same externalAddress as before.",
 		Rejoin:        []string{hasToken, SetAside(root + "/etcd"), SetAside(root + "/pki"), start}, // with a CA, earlier versions do not join
 		RejoinNote: "**First run `k0s token create --role=controller` on a working controller, and save the output in the --token-file " +
-			"of this host's unit.** The first controller lacks that flag: add it, and run `systemctl daemon-reload`. " +
-			"Without a token, k0s bootstraps an empty cluster." + copyFiles,
+			"of this host's unit.** The unit of the cluster's first controller has no --token-file: on that host, add the flag, " +
+			"and run `systemctl daemon-reload`. Without a token, k0s bootstraps an empty cluster." + copyFiles,
 	}
 }
 

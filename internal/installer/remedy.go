@@ -18,7 +18,7 @@ const (
 const (
 	FreeSpace    = "etcdha compact && etcdha member defrag"
 	NearQuota    = FreeSpace + "\nor raise --quota-backend-bytes"
-	CheckPeers   = "check its network to the other members, and the peer certificates"
+	CheckPeers   = "check the network between the members, and their peer certificates"
 	AskElsewhere = "on a host that reaches every member: etcdha member status"
 )
 

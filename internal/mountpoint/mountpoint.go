@@ -44,8 +44,8 @@ func Check(dir string) error {
 				"mount it; if its disk is lost, remove its fstab entry")
 		}
 		if file := unitFile(at); file != "" {
-			return fail.WithHint(fmt.Errorf("%s has the mount unit %s, but is not mounted", at, file),
-				"start that unit; if its disk is lost, remove or mask the unit")
+			return fail.WithHint(fmt.Errorf("nothing is mounted on %s, but systemd has the mount unit %s for it", at, file),
+				"start that unit; if the disk that it mounts is lost, remove or mask the unit")
 		}
 	}
 	return nil

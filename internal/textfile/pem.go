@@ -71,7 +71,7 @@ func notFound(name, kind string, others []string, empty bool) error {
 		return fail.WithHint(fmt.Errorf("%s is a PKCS #12 store, but a %s in PEM format is required", name, names[kind]),
 			"extract the certificate and the key: (umask 077; openssl pkcs12 -in %s -nodes -out NEW)", text.Quote(name))
 	case len(others) > 0:
-		return fmt.Errorf("%s has no %s, but: %s", name, names[kind], strings.ToLower(strings.Join(others, ", ")))
+		return fmt.Errorf("%s has no %s; it contains: %s", name, names[kind], strings.ToLower(strings.Join(others, ", ")))
 	}
 	return fmt.Errorf("%s has no %s in PEM or DER", name, names[kind])
 }

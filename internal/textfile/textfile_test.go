@@ -69,8 +69,8 @@ func TestWhatIsNoCertificate(t *testing.T) {
 		want, hint string
 	}{
 		{"an empty file", textfile.Certificate, []byte("\n"), "is empty, but should contain a certificate", ""},
-		{"a key", textfile.Certificate, key, "has no certificate, but: private key", ""},
-		{"a certificate", textfile.PrivateKey, cert, "has no private key, but: certificate", ""},
+		{"a key", textfile.Certificate, key, "has no certificate; it contains: private key", ""},
+		{"a certificate", textfile.PrivateKey, cert, "has no private key; it contains: certificate", ""},
 		{"a key with a password", textfile.PrivateKey, pem.EncodeToMemory(block), "is protected by a password", "openssl pkey -in"},
 		{"something else", textfile.PrivateKey, []byte("hunter2"), "has no private key in PEM or DER", ""},
 	} {

@@ -173,7 +173,7 @@ func (a *APIServer) wait(ctx context.Context, path string) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("wait for kube-apiserver: %w (%w)", ctx.Err(), err)
+			return fmt.Errorf("kube-apiserver did not become ready: %w (last check: %w)", ctx.Err(), err)
 		case <-time.After(pollInterval):
 		}
 	}
@@ -188,7 +188,7 @@ func (a *APIServer) Get(ctx context.Context, path string, into any) error {
 	err := a.request(ctx, path, func(r io.Reader) error { return json.NewDecoder(r).Decode(into) })
 	if _, answered := errors.AsType[*StatusError](err); err != nil && !answered {
 		if a.process.exited() {
-			err = fmt.Errorf("%w; it has exited: %s", err, lastLine(a.LogFile))
+			err = fmt.Errorf("%w; the kube-apiserver process has exited: %s", err, lastLine(a.LogFile))
 		}
 		return &hostError{fmt.Errorf("kube-apiserver does not answer: %w", err)}
 	}

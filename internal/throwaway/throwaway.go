@@ -240,7 +240,7 @@ func (c *Cluster) checkReady(ctx context.Context, clients []*clientv3.Client) er
 		case s.Leader == 0:
 			return fmt.Errorf("%s has no leader", m.Name)
 		case i > 0 && s.Leader != leader:
-			return fmt.Errorf("%s follows another leader than %s", m.Name, c.Members[i-1].Name)
+			return fmt.Errorf("%s and %s report different leaders", m.Name, c.Members[i-1].Name)
 		}
 		leader = s.Leader
 	}

@@ -25,13 +25,14 @@ var (
 	// upgrade will rewrite its manifests.
 	ErrNoKubeadm = errors.New("the cluster has no " + kubeadmConfig)
 	// ErrKubeadmStacked means that kubeadm's configuration describes a stacked etcd.
-	ErrKubeadmStacked = errors.New(kubeadmConfig + " describes a stacked etcd: kubeadm upgrade would point this apiserver at 127.0.0.1 again")
+	ErrKubeadmStacked = errors.New(kubeadmConfig + " says that etcd is stacked, so kubeadm upgrade would point this apiserver at " +
+		"127.0.0.1 again")
 	// ErrKubeadmExternal means that kubeadm's configuration describes an external etcd.
-	ErrKubeadmExternal = errors.New(kubeadmConfig + " describes an external etcd: kubeadm upgrade would point this apiserver at the " +
-		"external endpoints again")
+	ErrKubeadmExternal = errors.New(kubeadmConfig + " says that etcd is external, so kubeadm upgrade would point this apiserver at " +
+		"the external endpoints again")
 	// ErrKubeadmLoopback means that a list is not written to kubeadm's configuration, because other hosts cannot use it.
-	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed: it applies to all hosts, but this host's server list has a " +
-		"loopback address")
+	ErrKubeadmLoopback = errors.New(kubeadmConfig + " was not changed, because this host's list of etcd servers has a loopback " +
+		"address. All hosts share that configuration, and the other hosts cannot use the address")
 )
 
 // The hints of [ErrKubeadmStacked] and [ErrKubeadmExternal]. The configuration is for all hosts: a change of one apiserver is

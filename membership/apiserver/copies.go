@@ -39,7 +39,7 @@ func (c copies) outside(manifests ...string) error {
 	}
 	dir, err := resolved(c.dir)
 	if err != nil {
-		return fmt.Errorf("cannot find the directory for backup copies: %w", err)
+		return fmt.Errorf("cannot resolve the directory in which etcdha saves the apiserver's files before editing them: %w", err)
 	}
 	for _, m := range manifests {
 		m, err := resolved(m)
@@ -47,8 +47,8 @@ func (c copies) outside(manifests ...string) error {
 			return err
 		}
 		if rel, err := filepath.Rel(m, dir); err == nil && rel != ".." && !strings.HasPrefix(rel, "../") {
-			return fail.Unsafef("cannot keep backup copies in %s: it is in the manifest directory, so kubelet would run them as static "+
-				"pods", c.dir)
+			return fail.Unsafef("cannot keep copies of the edited file in %s: that path is in the manifest directory, "+
+				"so kubelet would run them as static pods", c.dir)
 		}
 	}
 	return nil

@@ -75,7 +75,7 @@ func (d *dialer) config() (etcdclient.Config, error) {
 			continue
 		}
 		if _, err := os.Stat(file.name); err != nil {
-			return etcdclient.Config{}, fmt.Errorf("read %s of the apiserver: %w", file.flag, err)
+			return etcdclient.Config{}, fmt.Errorf("cannot read the file named in the apiserver's %s flag: %w", file.flag, err)
 		}
 	}
 	if (cert == "") != (key == "") {

@@ -46,8 +46,10 @@ func TestAskRealMembers(t *testing.T) {
 		{"no client certificate", []string{ca}, []string{one + ": the server requires a client certificate",
 			"hint: specify a client certificate and its key"}},
 		{"another CA", []string{"--etcd-cafile=" + strange.File, cert, key}, []string{one + ": the server's certificate is signed by a CA that is not trusted here"}},
-		{"a file that is not there", []string{ca + ".old", cert, key}, []string{one + ": read --etcd-cafile of the apiserver: ", "no such file"}},
-		{"no file is there", []string{ca + ".old", cert + ".old", key + ".old"}, []string{one + ": read --etcd-cafile of the apiserver: "}},
+		{"a file that is not there", []string{ca + ".old", cert, key},
+			[]string{one + ": cannot read the file named in the apiserver's --etcd-cafile flag: ", "no such file"}},
+		{"no file is there", []string{ca + ".old", cert + ".old", key + ".old"},
+			[]string{one + ": cannot read the file named in the apiserver's --etcd-cafile flag: "}},
 		{"a key is missing", []string{ca, cert}, []string{"only one of --etcd-certfile and --etcd-keyfile"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

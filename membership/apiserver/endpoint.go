@@ -50,7 +50,7 @@ func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string,
 			return "", err
 		}
 		if seen < before || seen > after {
-			return address, fmt.Errorf("%w, with revision %d instead of %d", ErrOtherCluster, seen, after)
+			return address, fmt.Errorf("%w: its revision is %d, expected %d", ErrOtherCluster, seen, after)
 		}
 	}
 	return address, nil

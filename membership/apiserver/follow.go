@@ -211,7 +211,7 @@ func (v *visit) resume(ctx context.Context) (bool, error) {
 func (v *visit) site(ctx context.Context) (*Site, error) {
 	s, err := v.local.Site(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("look at the host: %w", err)
+		return nil, fmt.Errorf("inspect this host: %w", err)
 	}
 	s.Reporter = progress{v.Follower}
 	if restart := s.Restart; restart != nil {

@@ -71,7 +71,7 @@ func (f *Follower) Retire(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()
 	if err := f.retire(ctx); err != nil {
-		f.Log.Warn("cannot report that the agent has stopped", "why", err)
+		f.Log.Warn("cannot save in etcd that this agent has stopped; it may be listed as running until its last report expires", "why", err)
 	}
 }
 

@@ -17,7 +17,8 @@ func (v *visit) rewire(ctx context.Context, choice Choice) error {
 	}
 	switch {
 	case errors.Is(err, errMoved), errors.Is(err, ErrChanged):
-		v.Log.Info("the file or the member list has changed; checking again", "file", v.file.Path, "what", err)
+		v.Log.Info("did not update the kube-apiserver's file, because the file or the etcd member list changed in the meantime; "+
+			"checking again whether an update is needed", "file", v.file.Path, "what", err)
 		v.pending = pending{}
 		return nil
 	case err != nil && ctx.Err() != nil:

@@ -41,7 +41,7 @@ func (a *Agent) stopGrace() time.Duration {
 // check refuses a file that does not run an apiserver.
 func (a *Agent) check() error {
 	if a.File.Form == etcdservers.KubeadmConfig {
-		return fail.WithHint(fail.Usagef("%s does not run an apiserver", a.File.Path),
+		return fail.WithHint(fail.Usagef("%s is a kubeadm configuration, not a file that starts an apiserver", a.File.Path),
 			"pass the apiserver's manifest or systemd unit with --file")
 	}
 	return nil

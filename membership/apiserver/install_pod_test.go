@@ -193,7 +193,7 @@ func TestRefusedPods(t *testing.T) {
 	for name, spoil := range map[string]func(*Agent){
 		"container image":           func(a *Agent) { a.Image = "" },
 		"not a static pod":          func(a *Agent) { a.File.Form = etcdservers.SystemdUnit },
-		"does not run an apiserver": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
+		"not a file that starts an": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
 		"to probe the pod":          func(a *Agent) { a.Listen = "unix:///run/etcdha.sock" },
 		"is not host:port":          func(a *Agent) { a.Listen = "8383" },
 	} {

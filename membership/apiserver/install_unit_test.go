@@ -103,7 +103,7 @@ func TestRefusedAgentUnits(t *testing.T) {
 	for name, spoil := range map[string]func(*Agent){
 		"absolute path":             func(a *Agent) { a.Binary = "etcdha" },
 		"contains a line break":     func(a *Agent) { a.Args = []string{"--restart-command=a\nExecStart=b"} },
-		"does not run an apiserver": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
+		"not a file that starts an": func(a *Agent) { a.File.Form = etcdservers.KubeadmConfig },
 	} {
 		a := unitAgent(t)
 		spoil(a)

@@ -70,7 +70,7 @@ func openKube(kubeconfig string, overrides *clientcmd.ConfigOverrides) (*KubeCli
 	case server.Scheme != "https":
 		return nil, errors.New("its server does not use https")
 	case config.Insecure:
-		return nil, fail.WithHint(errors.New("it has insecure-skip-tls-verify, which accepts any server"),
+		return nil, fail.WithHint(errors.New("it sets insecure-skip-tls-verify, so the server would not be verified"),
 			"set certificate-authority in the kubeconfig instead")
 	}
 	config.Timeout = kubeTimeout

@@ -118,7 +118,8 @@ func judge(address string, status int, body string) error {
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		return fail.WithHint(fmt.Errorf("ask %s: %w (status %d)", address, errNotAllowed, status),
-			"if anonymous requests are disabled, etcdha logs in with the --kubelet-client-certificate, which the apiserver must trust")
+			"etcdha authenticates with the certificate in the apiserver's --kubelet-client-certificate flag, if that flag is set. "+
+				"If anonymous requests are disabled, make sure that the apiserver accepts this certificate from clients")
 	case status == http.StatusOK && slices.Contains(lines(body), etcdPassed):
 		return nil
 	case status == http.StatusOK:

@@ -113,7 +113,7 @@ func (r *EtcdRegistry) Withdrawals(ctx context.Context) ([]Withdrawal, int64, er
 // Report implements [Registry].
 func (r *EtcdRegistry) Report(ctx context.Context, report Report) error {
 	if report.Host == "" || strings.Contains(report.Host, "/") || !path.IsAbs(report.File) {
-		return fail.Usagef("invalid report: host %q, file %q", report.Host, report.File)
+		return fail.Usagef("cannot report the apiserver's server list: invalid host or file (host %q, file %q)", report.Host, report.File)
 	}
 	report.At = report.At.UTC()
 	value, err := json.Marshal(report)
@@ -154,7 +154,7 @@ func (r *EtcdRegistry) Endpoints(ctx context.Context) ([]Endpoint, error) {
 	}
 	var kvs [3][]*mvccpb.KeyValue
 	if len(found.Responses) != len(kvs) {
-		return nil, fmt.Errorf("etcd answered %d of %d reads", len(found.Responses), len(kvs))
+		return nil, fmt.Errorf("etcd returned results for only %d of %d read requests", len(found.Responses), len(kvs))
 	}
 	for i := range kvs {
 		kvs[i] = found.Responses[i].GetResponseRange().GetKvs()

@@ -37,7 +37,7 @@ func replaceable(path string) error {
 	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Nlink > 1 {
 		return fail.WithHint(fail.Unsafef("%s has %d hard links, and only one of them would be updated", path, stat.Nlink),
-			"replace the hard link with a copy: cp -p, then mv")
+			"replace the hard link with a copy: copy the file with cp -p, then move the copy over the original with mv")
 	}
 	return nil
 }
@@ -70,11 +70,11 @@ func keepAttributes(f *os.File, path string) error {
 	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
 		if err := f.Chown(int(stat.Uid), int(stat.Gid)); err != nil {
-			return fmt.Errorf("keep the owner of %s: %w", path, err)
+			return fmt.Errorf("cannot preserve the owner of %s: %w", path, err)
 		}
 	}
 	if err := f.Chmod(info.Mode().Perm()); err != nil {
-		return fmt.Errorf("keep the mode of %s: %w", path, err)
+		return fmt.Errorf("cannot preserve the permissions of %s: %w", path, err)
 	}
 	return keepExtended(f, path)
 }

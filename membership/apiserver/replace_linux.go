@@ -27,14 +27,14 @@ func keepExtended(f *os.File, path string) error {
 		}
 		value, err := readAttribute(func(buffer []byte) (int, error) { return unix.Getxattr(path, name, buffer) })
 		if err != nil {
-			return fmt.Errorf("read %s of %s: %w", name, path, err)
+			return fmt.Errorf("cannot read the extended attribute %s of %s: %w", name, path, err)
 		}
 		has, err := readAttribute(func(buffer []byte) (int, error) { return unix.Fgetxattr(int(f.Fd()), name, buffer) })
 		if err == nil && bytes.Equal(has, value) {
 			continue
 		}
 		if err := unix.Fsetxattr(int(f.Fd()), name, value, 0); err != nil {
-			return fmt.Errorf("keep %s of %s: %w", name, path, err)
+			return fmt.Errorf("cannot preserve the extended attribute %s of %s: %w", name, path, err)
 		}
 	}
 	return withoutList(f, names)

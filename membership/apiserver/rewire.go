@@ -92,7 +92,7 @@ func (s *Site) Rewire(ctx context.Context, f *etcdservers.File, servers []string
 		return err
 	}
 	if err := c.resume(ctx); err != nil {
-		return fmt.Errorf("resume the interrupted change: %w", err)
+		return fmt.Errorf("cannot resume an earlier change that was interrupted: %w", err)
 	}
 	if SameServers(f.Servers, servers) {
 		return c.restarted(ctx)
@@ -189,7 +189,8 @@ func (s *Site) Previous(f *etcdservers.File) ([]string, error) {
 			return old.Servers, nil
 		}
 	}
-	return nil, fail.Usagef("directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
+	return nil, fail.Usagef("cannot find the previous server list: "+
+		"directory %s has no copy of %s whose server list differs from the current one", c.Copies, f.Path)
 }
 
 // Resume completes a change whose Rewire was killed. If the apiserver is ready with the

@@ -52,7 +52,8 @@ func (c *rewrite) putBack() error {
 		return err
 	}
 	if sum(old) != c.record.Old {
-		return fmt.Errorf("backup copy %s has changed since it was written", filepath.Join(c.Copies, c.record.Copy))
+		return fmt.Errorf("the old version of %s was not restored: its saved copy %s has changed since it was written",
+			c.path, filepath.Join(c.Copies, c.record.Copy))
 	}
 	return replace(c.path, old)
 }
@@ -160,7 +161,7 @@ func (c *rewrite) checkRestart(ctx context.Context, servers []string) error {
 	}
 	if !slices.ContainsFunc(answers, func(a answer) bool { return checkAnswer(a) == nil }) {
 		err := fail.WithHint(fmt.Errorf("none of the old etcd servers is responding: %w", checkAnswer(answers[0])),
-			"%s was not changed. Rewire the apiserver with a working server list", c.path)
+			"%s was not changed. Run etcdha apiserver rewire with etcd servers that are responding", c.path)
 		return errors.Join(err, c.forget())
 	}
 	if err := sameHistory(c.askAll(ctx, slices.Concat(c.record.From, c.record.To))); err != nil {

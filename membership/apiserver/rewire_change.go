@@ -43,7 +43,8 @@ type rewrite struct {
 // recognised by that.
 func (s *Site) begin(f *etcdservers.File) (*rewrite, error) {
 	if len(f.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("cannot determine from %s how kube-apiserver is started", f.Path),
+		return nil, fail.WithHint(fail.Usagef("%s does not contain the command line of kube-apiserver, which etcdha needs to "+
+			"recognize the running process", f.Path),
 			"pass the systemd unit that reads this file")
 	}
 	return s.prepare(f)
@@ -76,7 +77,7 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 func (c *rewrite) unchanged() error {
 	data, err := textfile.Read(c.path)
 	if err != nil {
-		return fmt.Errorf("read the file again: %w", err)
+		return fmt.Errorf("cannot check whether the file has changed: %w", err)
 	}
 	if !bytes.Equal(data, c.file.Data()) {
 		return fail.WithHint(fmt.Errorf("%s: %w", c.path, ErrChanged), "review the file, and repeat the command")
@@ -135,7 +136,7 @@ func (c *rewrite) make(ctx context.Context) error {
 		return errors.Join(cause, c.forget())
 	}
 	if lost := c.lock.Held(0); lost != nil { // the old file has to come back all the same
-		cause = fmt.Errorf("%w; meanwhile %w, so another apiserver may restart at the same time", cause, lost)
+		cause = fmt.Errorf("%w; also, %w. Without the lock, another apiserver may restart at the same time as this one", cause, lost)
 	}
 	if err := c.restore(ctx); err != nil {
 		return fail.As(ErrTakenBack, fmt.Errorf("%w; restoring the old file also failed: %w", cause, err))

@@ -67,7 +67,8 @@ func (c *rewrite) checkMembers(ctx context.Context, a answers) error {
 		return fmt.Errorf("observe the members: %w", err)
 	}
 	if m.ClusterID != a.clusterID {
-		return fail.Unsafef("the lock for apiserver restarts was taken in cluster %s, but the new etcd servers belong to cluster %s",
+		return fail.Unsafef("the lock for apiserver restarts was taken in cluster %s, but the new etcd servers belong to cluster %s. "+
+			"The lock protects a restart only if it is in the same cluster as the new servers",
 			formatID(m.ClusterID), formatID(a.clusterID))
 	}
 	for _, added := range a.all {
@@ -169,8 +170,9 @@ func sameHistory(all []answer) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the servers have different data: %s", strings.Join(each, ", ")),
-		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop it. To switch to different "+
-			"data on purpose, stop all apiservers and change their files with --offline")
+		"if an etcd was started with old flags on an empty disk, it has bootstrapped a new cluster: stop that etcd. "+
+			"If you do want the apiservers to use an etcd with different data, "+
+			"stop all apiservers, then run etcdha apiserver rewire with --offline for each apiserver")
 }
 
 // checkOthers refuses to restart this apiserver if there are others and none of them is
@@ -205,11 +207,11 @@ func (c *rewrite) checkOthers(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case own != nil: // there is nothing to lose
-		c.Reporter.Done("no other ready apiserver was found, but this apiserver is not ready either")
+		c.Reporter.Done("no other apiserver is ready. Continuing, because this apiserver is not ready either")
 		return nil
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, fmt.Errorf("no other apiserver is ready: %w", errors.Join(errs...))),
-		"this is the last apiserver that is ready: repair another apiserver first")
+		"only this apiserver is ready, so the Kubernetes API would be down while it restarts: repair another apiserver first")
 }
 
 // ownWait is how long an apiserver may take to say whether it is ready. After its start, it refuses to until it has read the
@@ -238,7 +240,7 @@ func (c *rewrite) visible(ctx context.Context, ready bool) error {
 	if err != nil || len(processes) > 0 || !ready {
 		return err
 	}
-	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches %s", c.Own,
-		c.file.Path),
+	return fail.WithHint(fail.Unsafef("kube-apiserver is responding at %s, but etcdha cannot see a process that matches the flags "+
+		"in %s. Without seeing the process, etcdha could not confirm a restart", c.Own, c.file.Path),
 		"in a container, etcdha needs access to the host's processes (hostPID)")
 }

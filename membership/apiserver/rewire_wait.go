@@ -111,7 +111,7 @@ func (c *rewrite) only(ctx context.Context, g goal) (Process, string) {
 			return p, fmt.Sprintf("the old process %d is still running", p.PID)
 		case old && g.staying.After(c.Now()):
 			left := g.staying.Sub(c.Now()).Round(time.Second)
-			return p, fmt.Sprintf("process %d may be about to exit: waiting up to %s", p.PID, left)
+			return p, fmt.Sprintf("process %d may be about to restart: waiting up to %s to see if it does", p.PID, left)
 		}
 	}
 	switch {

@@ -116,7 +116,7 @@ func (t target) external() (Choice, error) {
 	c.Servers = append(c.Servers, added...)
 	c.LeftOut = append(left, strange...)
 	if len(c.Servers) == 0 {
-		return Choice{}, fail.Unsafef("no server would be left in the list%s", because(c.LeftOut))
+		return Choice{}, fail.Unsafef("the list of etcd servers would be empty%s", because(c.LeftOut))
 	}
 	return c, nil
 }

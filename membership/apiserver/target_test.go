@@ -84,8 +84,9 @@ func TestChoose(t *testing.T) {
 			[]string{"http://127.0.0.1:1", "http://127.0.0.1:2", "http://127.0.0.1:3"}, "", ""},
 		{"all at the same loopback", []string{"http://localhost:2379", "http://localhost:2380"}, "",
 			members(2, on(1, withURLs("http://localhost:2379")), on(2, withURLs("http://localhost:2379"))), true, nil, "",
-			"no server would be left in the list: m1 has the client URL http://localhost:2379, which other hosts cannot reach"},
-		{"nobody is left", at(1, 2), "", members(2, on(1, learner), on(2, unstarted)), false, nil, "", "no server would be left in the list: m1 is a learner, 2 has not been started"},
+			"the list of etcd servers would be empty: m1 has the client URL http://localhost:2379, which other hosts cannot reach"},
+		{"nobody is left", at(1, 2), "", members(2, on(1, learner), on(2, unstarted)), false, nil, "",
+			"the list of etcd servers would be empty: m1 is a learner, 2 has not been started"},
 
 		{"stacked", []string{here}, "", members(3), false, []string{here}, "", ""},
 		{"stacked by its address", at(1), "", members(3), false, at(1), "", ""},

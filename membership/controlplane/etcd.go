@@ -57,7 +57,7 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 	}
 	marks, revision, err := e.Registry.Withdrawals(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the withdrawn members: %w", err)
+		return nil, fmt.Errorf("read which members are marked for removal: %w", err)
 	}
 	return membersFor(o, marks, revision), nil
 }

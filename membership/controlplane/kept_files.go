@@ -70,8 +70,9 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 			return nil
 		}
 	}
-	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the backed-up cluster, because the local "+
-		"kube-apiserver's etcd servers could not be queried: %w", errors.Join(silent...)), keptHint)
+	return fail.WithHint(fmt.Errorf("cannot check that this host's files belong to the cluster being backed up. "+
+		"The check needs the cluster id of the etcd that the local kube-apiserver uses, "+
+		"but that etcd could not be queried: %w", errors.Join(silent...)), keptHint)
 }
 
 const keptHint = "to include these files, take the backup on a control-plane node of the same cluster"

@@ -146,12 +146,13 @@ func (r *Rewiring) CheckAgent(ctx context.Context) error {
 	if err != nil || apiserver.SameServers(kept.Servers, r.Choice.Servers) {
 		return nil // the agent does not change this list
 	}
-	return fail.WithHint(fail.Unsafef("the agent on this host would change the server list back to %s", strings.Join(kept.Servers, ",")),
-		"stop the agent first: systemctl stop etcdha-follow, or move its manifest away")
+	return fail.WithHint(fail.Unsafef("the agent on this host (etcdha apiserver follow) would change the server list back to %s",
+		strings.Join(kept.Servers, ",")),
+		"stop the agent first: systemctl stop etcdha-follow, or move the agent's static pod manifest out of the manifests directory")
 }
 
 // ErrAwaited means that a removal waits for a report that could not be written.
-var ErrAwaited = errors.New("a member removal is waiting for this apiserver's server list report")
+var ErrAwaited = errors.New("a member removal is waiting for this apiserver to report its etcd servers")
 
 // Report writes to etcd which members the apiserver uses. f is its file as it is now. Report reads the members
 // first, because the report confirms the withdrawals up to that moment.

@@ -143,7 +143,7 @@ func FindWithdrawn(ctx context.Context, registry apiserver.Registry, o *membersh
 			Text: fmt.Sprintf("%s was marked for removal by %s at %s. The mark tells kube-apiservers to stop using the member",
 				m.Label(), mark.Who, mark.Since.UTC().Format(time.RFC3339)),
 			Remedy: "if that removal has stopped, resume it: etcdha member remove " + text.Quote(m.Label()) + "; to keep the member, " +
-				"run the same command and interrupt it while it waits for the kube-apiservers",
+				"clear the mark: run the same command, and interrupt it while it waits for the kube-apiservers",
 		})
 	}
 	return found

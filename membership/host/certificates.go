@@ -35,7 +35,7 @@ func CheckNewMember(ctx context.Context, setup *etcdflags.Setup, peerURL string)
 		return fail.WithHint(fmt.Errorf("%s is not the CA used by the member at %s", client.CACert, peerURL), certificateHint)
 	}
 	if alert, is := errors.AsType[*net.OpError](err); is && alert.Op == "remote error" { // as crypto/tls reports an alert
-		return fail.WithHint(fmt.Errorf("the member at %s refuses %s: %w", peerURL, client.Cert, alert), certificateHint)
+		return fail.WithHint(fmt.Errorf("the member at %s rejects the certificate %s: %w", peerURL, client.Cert, alert), certificateHint)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func checkListener(setup *etcdflags.Setup, prefix, urlFlag string) error {
 	}
 	pair, err := textfile.KeyPair(files.Cert, files.Key)
 	if err != nil {
-		return fmt.Errorf("read %s and its key: %w", files.Cert, err)
+		return fmt.Errorf("cannot load the certificate %s and its private key: %w", files.Cert, err)
 	}
 	if files.CACert != "" && !HasContent(files.CACert) {
 		return fmt.Errorf("the CA %s is missing", files.CACert)

@@ -35,5 +35,5 @@ func TestCertificatesOfANewMemberAreChecked(t *testing.T) {
 	expect.Contains(t, check(cert, copiedKey, ca.File), "does not match")
 	expect.Contains(t, check(copiedCert, copiedKey, ca.File), "was issued for another host")
 	expect.Contains(t, check(foreignCert, foreignKey, other.File), "is not the CA used by the member")
-	expect.Contains(t, check(foreignCert, foreignKey, ca.File), "refuses "+foreignCert)
+	expect.Contains(t, check(foreignCert, foreignKey, ca.File), "rejects the certificate "+foreignCert)
 }

@@ -62,7 +62,7 @@ func (c *Control) awaitStart(ctx context.Context, p *Program, before state) erro
 	case err != nil && !p.foreign:
 		return withCause(ctx, err, p)
 	case err != nil:
-		c.Did("kubelet keeps trying to start " + p.Name + ": " + err.Error())
+		c.Did("stopped waiting for " + p.Name + " to start, but kubelet keeps trying to start it. The wait ended with: " + err.Error())
 	case p.foreign:
 		c.Did(p.Name + " was restarted, because it mounts a certificate managed by kubeadm")
 	}

@@ -66,7 +66,7 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
 		if errors.Is(err, errLimit) {
 			return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-				"stop that %s by hand. If the container runtime is stopped, start the runtime instead. Then repeat the command", p.Name)
+				"if the container runtime is stopped, start the runtime. Otherwise stop %s by hand. Then repeat the command", p.Name)
 		}
 		if err != nil {
 			return err
@@ -184,7 +184,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 			if p.sign == nil || p.sign() != "" {
 				return "", nil
 			}
-			return fmt.Sprintf("%s does not run: %v", p.Name, unknown), nil
+			return fmt.Sprintf("%s is not running: %v", p.Name, unknown), nil
 		}
 		if s.run != last.run {
 			seen = c.Now()
@@ -198,7 +198,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 		case exits >= maxExits, s.gaveUp:
 			return "", fmt.Errorf("%s %w", p.Name, ErrExits)
 		case s.run == "", s.stale, age < p.timeToSettle(s):
-			return p.Name + " does not run yet", nil
+			return p.Name + " is not running yet", nil
 		}
 		return "", nil
 	}

@@ -22,9 +22,9 @@ func TestEndedEtcdDoesNotCountAsStarted(t *testing.T) {
 		age        time.Duration
 		sign, want string
 	}{
-		{time.Second, "the db is locked", "etcd does not run yet"},
+		{time.Second, "the db is locked", "etcd is not running yet"},
 		{3 * time.Second, "the db is locked", ""},
-		{3 * time.Second, "", "etcd does not run yet"},
+		{3 * time.Second, "", "etcd is not running yet"},
 		{time.Minute, "", ""}, // its db may be elsewhere
 	} {
 		c := &Control{Now: func() time.Time { return started.Add(tt.age) }}

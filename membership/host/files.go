@@ -69,7 +69,7 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 		i := etcdflags.OfHost("/").Installer
 		if i == nil || i.Word() != name {
 			err = fail.WithHint(fmt.Errorf("this host does not run %s", name),
-				"list the files individually instead; if you meant a file in the current directory, pass ./%s", name)
+				"replace %s with the paths of the files to back up; if you meant a file in the current directory, pass ./%[1]s", name)
 			continue
 		}
 		found, skipped := filesearch.OfInstaller("/", i)

@@ -29,7 +29,8 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 	const byHand = "edit the etcd configuration by hand, and set --initial-cluster-state=existing"
 	bootstraps, known := Bootstraps(s)
 	if !known {
-		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which etcdha has not read", s.Path), byHand)
+		return "", "", fail.WithHint(fail.Unsafef("%s starts etcd with a configuration file, which etcdha has not read. "+
+			"So etcdha cannot tell whether etcd would bootstrap a new cluster after losing its data", s.Path), byHand)
 	}
 	for _, flag := range []string{"discovery", "discovery-srv", "discovery-endpoints"} {
 		if s.Value(flag) != "" {

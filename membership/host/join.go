@@ -92,8 +92,8 @@ func withData(s Seen) Decision {
 		return Decision{Action: Nothing, Why: m.Label() + " is already a member and has its data"}
 	case s.isAhead():
 		return Decision{Action: Start,
-			Why: "this host has etcd data that may be newer than the data on member " + o.Listed()[0].Label() + ": " +
-				"was that member's cluster bootstrapped on an empty disk?"}
+			Why: "this host has etcd data that may be newer than the data on member " + o.Listed()[0].Label() + ". " +
+				"That member may have started on an empty disk and bootstrapped a new cluster"}
 	case !own:
 		return Decision{Action: Refuse, Why: fmt.Sprintf("belongs to another cluster, %x; this cluster is %x", s.Owner.Cluster, o.ClusterID)}
 	case m == nil || m.Ghost:

@@ -26,7 +26,7 @@ func GuardedByKubeadm(configuration string) (string, error) {
 		return "", err
 	}
 	if again, err := guardKubeadm(guarded, new(yaml.Node)); again || err != nil {
-		return "", fail.WithHint(fail.Unsafef("kubeadm's configuration in the cluster cannot be changed safely"),
+		return "", fail.WithHint(fail.Unsafef("etcdha cannot safely edit kubeadm's configuration in the cluster: edit it by hand"),
 			"kubectl -n kube-system edit configmap kubeadm-config: set initial-cluster-state to existing in etcd.local.extraArgs")
 	}
 	return guarded, nil

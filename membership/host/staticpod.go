@@ -36,7 +36,8 @@ func (p *staticPod) check(starts bool) error {
 	own := p.manifest()
 	for _, other := range otherManifests(p.inPlace) {
 		if other.Name == own.name && other.Namespace == own.namespace {
-			return fail.WithHint(fail.Unsafef("kubelet can run %s from %s", p.name, other.Path),
+			return fail.WithHint(fail.Unsafef("an extra manifest defines the %s pod, and kubelet may run the pod from that file: %s",
+				p.name, other.Path),
 				"move that file out of %s, or rename it to %s if no other manifest runs this component", filepath.Dir(other.Path),
 				p.inPlace)
 		}

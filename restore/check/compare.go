@@ -38,7 +38,7 @@ func (was *Snapshot) compareVoters(o *membership.Observation) snapshot.Check {
 		check.Detail += "; etcdha member status shows why"
 	}
 	if before := len(was.voters); before > n.Voters {
-		check.Detail += fmt.Sprintf("; there were %d: %s", before, strings.Join(was.voters, ", "))
+		check.Detail += fmt.Sprintf("; before the restore there were %d: %s", before, strings.Join(was.voters, ", "))
 		if n.Able == n.Voters {
 			check.Verdict = snapshot.NotComparable
 		}

@@ -145,7 +145,7 @@ func (c *client) missing(ctx context.Context, cluster *throwaway.Cluster, certai
 	defer cancel()
 	there, err := etcd.Get(ctx, c.keys, clientv3.WithPrefix(), clientv3.WithKeysOnly())
 	if err != nil {
-		return 0, etcdclient.Explain("the cluster after the recovery", err)
+		return 0, etcdclient.Explain("read the cluster after the recovery", err)
 	}
 	missing := maps.Clone(c.acknowledged)
 	for _, kv := range there.Kvs {

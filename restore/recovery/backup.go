@@ -138,8 +138,8 @@ func (v *View) PassedOver() []string {
 	for _, h := range v.where(func(h *Host) bool { return h.Backup != nil }) {
 		backups = append(backups, h.Backup.Passed...)
 		if v.Backup.suspects(h.Backup) {
-			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host reports that its lineage may have lost data",
-				h.Backup.ID, h.Name))
+			backups = append(backups, fmt.Sprintf("backup %s on %s, because another host reports that this backup's lineage "+
+				"may have lost data", h.Backup.ID, h.Name))
 		}
 	}
 	slices.Sort(backups)
@@ -219,17 +219,18 @@ func (v *View) checkBackup() error {
 			strings.Join(b.Keys, ", "))
 	case v.Revision == 0 && b.Unavailable != "":
 		return fail.WithHint(fmt.Errorf("a backup that is newer than %s is unavailable: %s", b.ID, b.Unavailable),
-			"repeat the command; if the store keeps failing, add --rev %d to skip the newer backup", b.Log.Revision)
+			"repeat the command; if the store keeps failing, add --rev %d to recover without the newer backup. "+
+				"Changes after that revision are then not restored", b.Log.Revision)
 	case v.Revision == 0 && b.Log.Damage != "":
 		return fail.WithHint(fail.Verificationf("some changes after backup %s cannot be restored: %s", b.ID, b.Log.Damage),
-			"to restore the newest verifiable moment (%s), add --rev %d", clock(b.Log.Until), b.Log.Revision)
+			"to restore only the changes that can be verified (up to %s), add --rev %d", clock(b.Log.Until), b.Log.Revision)
 	case v.Revision != b.Revision && b.Log.Unread != "":
 		return fail.WithHint(fmt.Errorf("cannot read the changes after backup %s: %s", b.ID, b.Log.Unread),
 			"repeat the command; if the store keeps failing, add --rev %d to restore the backup without the later changes", b.Revision)
 	case v.Revision == 0 && b.Log.Suspicion != "" && b.Log.Revision > b.Revision:
 		return fail.WithHint(fail.Unsafef("the cluster may have lost data after backup %s: %s", b.ID, b.Log.Suspicion),
-			"choose a moment from --rev %d (the backup) to --rev %d (the last change); "+
-				"etcdha snapshot log shows what happened between them", b.Revision, b.Log.Revision)
+			"choose the revision to restore, between --rev %d (the backup) and --rev %d (the last change); "+
+				"etcdha snapshot log shows the changes in that range", b.Revision, b.Log.Revision)
 	case v.Revision != 0 && (v.Revision < b.Revision || v.Revision > b.Log.Revision):
 		return fail.WithHint(fail.Usagef("--rev %d: backup %s and its change log cover only the revisions from %d to %d", v.Revision,
 			b.ID, b.Revision, b.Log.Revision),

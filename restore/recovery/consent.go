@@ -77,7 +77,7 @@ func (p *Plan) beforeReturn() string {
 	case len(empty) == 0:
 		return "\nif a missing host is just powered off, start it instead, and repeat the command"
 	}
-	return fmt.Sprintf("\nif a missing host returns with outdated data, a member without data could vote to make it the leader. "+
+	return fmt.Sprintf("\nif a missing host returns with outdated data, a member without data could elect that host as leader. "+
 		"Before you start a missing host, run on %s: etcdha host stop etcd", names(empty))
 }
 
@@ -100,7 +100,7 @@ func (m Moment) String() string {
 	if m.Time.Equal(unknownTime) {
 		return fmt.Sprintf("revision %d (time unknown)", m.Revision)
 	}
-	return fmt.Sprintf("revision %d (none before %s)", m.Revision, clock(m.Time))
+	return fmt.Sprintf("revision %d (which has all writes up to %s)", m.Revision, clock(m.Time))
 }
 
 // covers reports whether an approved plan has the next step of a view, and all of its risks. p may be nil.

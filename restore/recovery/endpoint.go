@@ -134,7 +134,8 @@ func (v *View) EndpointErr(e Endpoint) error {
 	if !e.fails() || v.EndpointTasks(e) != nil {
 		return nil
 	}
-	return fail.WithHint(fmt.Errorf("the cluster is up, but %s cannot reach it at %s", names(v.readyAPIServers()), e.Address),
+	return fail.WithHint(fmt.Errorf("the cluster is up, but %s cannot reach the cluster's controlPlaneEndpoint %s",
+		names(v.readyAPIServers()), e.Address),
 		"the data needs no further recovery: point the load balancer or the DNS name only at %s\n"+
 			"if kube-vip has an old certificate, run on each of these hosts: etcdha host restart clients\n"+
 			"then check the endpoint: %s", names(v.readyAPIServers()), v.checkAgain())

@@ -21,8 +21,9 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
-		"repeat the command\nif ConfigMaps are encrypted or use another etcd key prefix, first remove kubeadm from the PATH of the hosts,\n"+
-			"and then set up each node with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
+		"repeat the command\nif ConfigMaps are encrypted or use another etcd key prefix, that alone will not help. In that case:\n"+
+			"remove kubeadm from the PATH of the hosts, so that etcdha does not run it, and repeat the command;\n"+
+			"then set up each node yourself with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }
 
 // etcdHasOwnHosts reports whether a kube-apiserver runs apart from etcd. The hosts of a target are then only members.

@@ -97,8 +97,8 @@ func (v *View) CheckStore() error {
 	if v.Backup.Content == nil && v.checkBackup() != nil { // its content may show that they belong together
 		return v.checkBackup()
 	}
-	return fail.WithHint(fail.Unsafef("the store and the hosts belong to two clusters (they have %s):\n  %s\n  %s", why, h.identity(),
-		v.Backup.identity()),
+	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another "+
+		"(the two clusters have %s):\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
 		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+
 			"to restore the store's backup on new hosts, add --target FILE")
 }
@@ -160,18 +160,19 @@ func (v *View) checkRebuiltCAs() error {
 	if len(rebuilt) == 0 {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the CAs on %s belong to the cluster that --replace would overwrite, "+
-		"and differ from the CAs in the backup", names(rebuilt)),
+	return fail.WithHint(fail.Unsafef("cannot restore on %s: the CAs there differ from the CAs in the backup. "+
+		"The CAs there belong to the cluster that you named with --replace, "+
+		"so the nodes of the backed-up cluster would not trust them", names(rebuilt)),
 		"before you retry, back up and reset those hosts: ETCDHA_STORE= etcdha snapshot save FILE && kubeadm reset")
 }
 
 func (v *View) rivalError(s *source, rival *Host) error {
 	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(),
-		"--replace "+s.state.Fingerprint()+", while it is running"
+		"--replace "+s.state.Fingerprint()+" (the first cluster must be running)"
 	if s.way == restores {
 		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
-	return fail.WithHint(fail.Unsafef("%s holds a different cluster, whose objects the recovery would overwrite:\n  %s\n  %s",
+	return fail.WithHint(fail.Unsafef("%s has the data of a different cluster, and the recovery would overwrite that data:\n  %s\n  %s",
 		rival.Name, rival.identity(), source),
 		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
 		rival.state().Fingerprint(), keep)

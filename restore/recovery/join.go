@@ -80,7 +80,7 @@ func (v *View) isUp(m dbfile.Member, s *source) bool {
 // joinObstacle returns why a host cannot become a working member now, or nil.
 func (v *View) joinObstacle(h *Host, s *source) error {
 	if err := h.Etcd.DiskErr.Err(); err != nil && h.hasSoundData(s.state) {
-		return fmt.Errorf("%s has sound data, but %w", h.Name, err)
+		return fmt.Errorf("%s has intact data, but %w", h.Name, err)
 	}
 	if err := v.obstacle(h, s.hosts); err != nil || h.hasSoundData(s.state) || h.isLearner(s.state) {
 		return err

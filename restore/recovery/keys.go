@@ -20,8 +20,10 @@ func (v *View) checkKeys(s *source) error {
 	if !isUp || lacking == nil {
 		return nil
 	}
-	return fail.WithHint(fail.Unsafef("the rollback could take the API down: %v", lacking),
-		"%s\nthen repeat the command; to roll back without the key, first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
+	return fail.WithHint(fail.Unsafef("the rollback could take the API down, because the backup contains objects "+
+		"that a kube-apiserver cannot read: %v", lacking),
+		"%s\nthen repeat the command\nto roll back without the key and accept that the API may stay down, "+
+			"first run on each host: etcdha host stop apiserver", fail.Hint(lacking))
 }
 
 // MissingKeys returns warnings about keys that the restored objects need. For a plan without steps, they are about a loss of all disks.
@@ -96,5 +98,6 @@ func (v *View) keysLackedByBackup(c *Content, isTrial bool) error {
 		return fail.WithHint(err, installer.KeepKeys)
 	}
 	return fail.WithHint(err,
-		"each new host needs the key in its --encryption-provider-config file, and that file must be at its old path\n%sFILE", inOtherBackup)
+		"on each new host, add the key to the --encryption-provider-config file of kube-apiserver. "+
+			"The file must have the same path as on the old hosts\n%sFILE", inOtherBackup)
 }

@@ -44,7 +44,7 @@ func (v *View) Tasks() (all []Task) {
 	}
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
 		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +
-			"After etcd has exited", Command: "etcdha recover"})
+			"Wait until etcd has exited, then run", Command: "etcdha recover"})
 	}
 	for _, h := range v.where(func(h *Host) bool { return v.isBare(h) && h.Named }) {
 		all = append(all, Task{Why: h.Name + " is not a control-plane node. To add it to the control plane (see " +

@@ -50,7 +50,8 @@ var ErrNoData = errors.New("no backup is known")
 
 func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
-		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s, and %w", names(s.hosts), ErrNoData),
+		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: that would need a backup, but %w",
+			names(s.hosts), ErrNoData),
 			"specify the backup store with --store URL\nor %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
@@ -117,7 +118,7 @@ func (v *View) restore(s *source) (*Step, error) {
 
 func (v *View) checkRestore(s *source) error {
 	if v.hasDone(Restore) {
-		return fail.WithHint(errors.New("this recovery already restored the data, but the data is missing or damaged again"),
+		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
 	err := v.checkAllSeen()
@@ -148,7 +149,7 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 	}
 	if err == nil && len(group) > 0 {
 		return nil, fail.WithHint(fail.Usagef("no etcd host can read backup %s: %s", v.Backup.ID,
-			cmp.Or(group[0].BackupErr, "the hosts have only older backups")),
+			cmp.Or(group[0].BackupErr, "the backups that the hosts can read are all older than this one")),
 			"if the store is a directory, copy it to one of the etcd hosts")
 	}
 	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member is reachable"),

@@ -46,12 +46,13 @@ func TestSituations(t *testing.T) {
 			s := &State{Cluster: 9, Members: []dbfile.Member{member(9)}, UID: "other"}
 			v.Hosts = append(v.Hosts, &Host{Name: "m9", Etcd: Etcd{Serving: s}})
 		}, "two clusters (they have different members)"},
-		"the store of a twin at the same addresses": {"whole", func(v *View) { v.Backup.Content.UID = "twin" }, "the store and the hosts belong to two clusters"},
+		"the store of a twin at the same addresses": {"whole", func(v *View) { v.Backup.Content.UID = "twin" },
+			"the store belongs to one cluster and the hosts to another"},
 		"that store, and no data": {"empty", func(v *View) {
 			v.Backup.Content.KubernetesCAs, v.Hosts[0].KubernetesCAs = []string{"twin"}, []string{"own"}
-		}, "the store and the hosts belong to two clusters (they have different CAs)"},
-		"a rebuilt cluster":          {"founded used", nil, "m1 holds a different cluster, whose objects"},
-		"a rebuilt cluster, stopped": {"founded used off", nil, "m1 holds a different cluster, whose objects"},
+		}, "the store belongs to one cluster and the hosts to another (the two clusters have different CAs)"},
+		"a rebuilt cluster":          {"founded used", nil, "m1 has the data of a different cluster, and"},
+		"a rebuilt cluster, stopped": {"founded used off", nil, "m1 has the data of a different cluster, and"},
 		"a rebuilt cluster, on request": {"founded used", func(v *View) { v.Replace = []string{v.Hosts[0].state().Fingerprint()} },
 			"etcdha restore backup "},
 		"empty clusters": {"founded bare, founded bare, founded", (*View).loseStore, "no reachable host has"},
@@ -73,7 +74,7 @@ func TestSituations(t *testing.T) {
 		}, "The cluster serves, with 1 voter.\n<nil>"},
 		"a sound majority, and the backup of another restore": {"whole off, whole off, empty", func(v *View) {
 			v.Backup.Cluster, v.Backup.Revision = 8, 1_000_000_700
-		}, "m1 holds a different cluster, whose objects"},
+		}, "m1 has the data of a different cluster, and"},
 		"a removal that only damaged data know": {"whole damaged off, whole off", func(v *View) {
 			d := v.Hosts[0].Etcd.Data
 			d.Members, d.Removed = d.Members[:1], 1
@@ -170,13 +171,14 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{"empty", whole, 650, "etcdha restore backup --rev 650 .*--lose-after 2026-02-02T"},
 		{"empty", whole, 701, "cover only the revisions from 500 to 700"},
 		{"empty", whole, 499, "cover only the revisions from 500 to 700"},
-		{"empty", damaged, 0, "segment 9 is missing: to restore the newest verifiable moment .2026-03-03 00:00:00 UTC., add --rev 700"},
+		{"empty", damaged, 0, "segment 9 is missing: to restore only the changes that can be verified " +
+			".up to 2026-03-03 00:00:00 UTC., add --rev 700"},
 		{"empty", damaged, 700, "etcdha restore backup --rev 700 "},
 		{"empty", damaged, 500, "etcdha restore backup --set-aside"},
 		{"empty", unread, 0, "cannot read the changes after backup backup: 503: repeat the command;"},
 		{"empty", unread, 650, "503: repeat the command;"},
 		{"whole off, empty, empty", unread, 0, "The changes in the store may be newer, but could not be read: 503."},
-		{"empty", suspicious, 0, "backup later has no keys: choose a moment from --rev 500 .the backup. to --rev 700"},
+		{"empty", suspicious, 0, "backup later has no keys: choose the revision to restore, between --rev 500 .the backup. and --rev 700"},
 		{"empty", suspicious, 650, "etcdha restore check backup --rev 650"},
 		{"whole off, empty, empty", whole, 550, "--rev has no effect.*etcdha restore salvaged.db "},
 		{"whole off, empty, empty", whole, 0, "The store has newer data than m1"},
@@ -212,11 +214,12 @@ func TestPartialSalvageIsOfferedBesideTheBackup(t *testing.T) {
 
 func TestDamagedDataAreSalvaged(t *testing.T) {
 	for want, result := range map[string]Salvage{
-		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$":        {Verdict: salvage.Complete, Revision: 600},
-		"restore salvaged.db .*writes after revision 550 .none before 2026-02-02": {Verdict: salvage.Prefix, Revision: 550},
-		"restore backup .*writes after revision 500":                              {Verdict: salvage.Prefix, Revision: 450},
-		"Cannot recover a complete, consistent state.*restore backup ":            {Err: fail.ErrVerification},
-		"^salvage on m1: no room":                                                 {Err: errors.New("no room")},
+		"every acknowledged write from m1, m2.*restore salvaged.db [^(]*$": {Verdict: salvage.Complete, Revision: 600},
+		"restore backup .*writes after revision 500":                       {Verdict: salvage.Prefix, Revision: 450},
+		"Cannot recover a complete, consistent state.*restore backup ":     {Err: fail.ErrVerification},
+		"^salvage on m1: no room":                                          {Err: errors.New("no room")},
+
+		"restore salvaged.db .*writes after revision 550 .which has all writes up to 2026-02-02": {Verdict: salvage.Prefix, Revision: 550},
 	} {
 		v := world("whole damaged off, whole off, empty")
 		due := v.SalvageDue()

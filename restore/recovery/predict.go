@@ -68,7 +68,7 @@ func (v *View) checkKeepsVoters(end *View) error {
 	if all == nil {
 		return nil
 	}
-	return fail.As(fail.ErrUnsafe, fmt.Errorf("the rollback would drop healthy voters from the cluster: %w", all))
+	return fail.As(fail.ErrUnsafe, fmt.Errorf("the rollback would remove healthy voters from the cluster: %w", all))
 }
 
 func (v *View) clone() *View {

@@ -32,7 +32,7 @@ func (v *View) Obstacles() (all []error) {
 		all = append(all, errors.New("no host can read a backup: "+v.Hosts[0].BackupErr))
 	} else if v.lacksBackup(&s) {
 		all = append(all, fail.WithHint(fmt.Errorf("the newest backup, %s, was taken before this cluster was restored, "+
-			"or from a separately restored copy of the cluster", v.Backup.ID), "%s", v.saveByHand()))
+			"or it belongs to a separately restored copy of the cluster", v.Backup.ID), "%s", v.saveByHand()))
 	} else if errors.Join(all...) == nil {
 		_, err := v.withoutData().Plan()
 		all = append(all, err)

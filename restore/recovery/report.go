@@ -46,7 +46,8 @@ func (v *View) Faults() (all []error) {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
 		}
 		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
-			all = append(all, fail.WithHint(fmt.Errorf("%s: ignoring old data that was moved aside: %s", h.Name, strings.Join(old, ", ")),
+			all = append(all, fail.WithHint(fmt.Errorf("%s has old etcd data that was moved aside. The recovery will not use that data: %s",
+				h.Name, strings.Join(old, ", ")),
 				"if that is the newest data, stop etcd and rename the directory back to its original name"))
 		}
 		for _, c := range h.Certificates {
@@ -54,7 +55,7 @@ func (v *View) Faults() (all []error) {
 		}
 	}
 	if s := v.source(); s.way == restores && len(s.hosts) > 0 && v.Salvage.Err != nil {
-		all = append(all, fail.WithHint(fmt.Errorf("%s: the remaining data may contain writes that are missing from the store",
+		all = append(all, fail.WithHint(fmt.Errorf("the data on %s may contain writes that are missing from the backups",
 			names(s.hosts)),
 			"instead of this recovery, you can %s", takeWhatIsLeft(s.hosts[0])))
 	}
@@ -129,7 +130,7 @@ func (v *View) Diagnosis() string {
 		return v.describeServing(&s)
 	case s.way == starts:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
-		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd there will not lose any data.",
+		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd on those hosts will not lose any data.",
 			len(voters), text.Count(len(s.state.voters()), "member")) + store
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("The data is damaged, but a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
@@ -156,7 +157,7 @@ func (v *View) describeServing(s *source) string {
 		}
 	}
 	if slices.Sort(without); len(without) > 0 {
-		return "The cluster serves without " + strings.Join(without, ", ") + "."
+		return "The cluster serves requests without " + strings.Join(without, ", ") + "."
 	}
 	return "The cluster serves, with " + english.Plural(len(s.state.voters()), "voter", "") + "."
 }

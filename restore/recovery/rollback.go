@@ -146,7 +146,8 @@ func (v *View) checkCanSave() error {
 	if !v.lacksSaveKey() {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("a rollback with --at takes new backups, but the key to encrypt or sign them is missing"),
+	return fail.WithHint(fail.Usagef("cannot roll back with --at: the key to encrypt or sign backups is missing. "+
+		"The key is needed because a rollback saves new backups of the cluster"),
 		"pass the --encrypt-to and --sign-key that you use for backups, or run this on a host with the configuration and its keys")
 }
 
@@ -175,7 +176,8 @@ func (v *View) checkNoRollback(s *source) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("the rollback to %s has not finished", r.At),
-		"to continue, add: --at %s\nto abandon the rollback and keep the later data, remove %s on each host, and repeat the command",
+		"to continue, add: --at %s\nto abandon the rollback and keep the data written after that point, "+
+			"remove %s on each host, and repeat the command",
 		r.At, RosterFile)
 }
 
@@ -185,8 +187,9 @@ func (v *View) checkNotReplaced(s *source) error {
 	for _, last := range v.recordedRollbacks() {
 		isReplaced := last.From != 0 && s.state.Cluster == last.From
 		if isReplaced && s.way != serves && seen.Before(last.Ended) {
-			return fail.WithHint(fail.Unsafef("the newest available data was superseded by the rollback to %s", last.At),
-				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the superseded data "+
+			return fail.WithHint(fail.Unsafef("the newest data that etcdha found is from before an earlier rollback. "+
+				"That rollback, to %s, discarded this data", last.At),
+				"specify the store that has the backups taken since %s, or roll back again with --at %s\nto use the discarded data "+
 					"anyway, remove %s on each host",
 				clock(last.Ended), last.At, RollbackFile)
 		}
@@ -234,8 +237,8 @@ func (v *View) isPresentSaved(s *source) bool {
 func (v *View) savePresent(s *source) (*Step, error) {
 	on := v.savers(s)
 	if len(on) == 0 {
-		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up: no host has both a working etcd and access to "+
-			"the store"),
+		return nil, fail.WithHint(fail.Unsafef("the current state cannot be backed up before the rollback: "+
+			"no host has both a working etcd and access to the store"),
 			"first run this command without --at to recover the cluster, then repeat it with --at")
 	}
 	return newStep(SavePresent, on[:1], func(h *Host) []remote.Command {
@@ -258,7 +261,7 @@ func (v *View) withSaved(saved *Saved) *Roster {
 }
 
 func (v *View) describeRollback(s *source) string {
-	what := "The cluster goes back to " + v.Stored() + "."
+	what := "The cluster will be rolled back to " + v.Stored() + "."
 	if s.way == restores {
 		return what + " No host has the cluster's current data, so the current state will not be backed up."
 	}

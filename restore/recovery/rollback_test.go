@@ -39,7 +39,7 @@ func TestRollbackPlans(t *testing.T) {
 		"it is down":         {"whole off", nil, "stop apiserver\netcdha host start etcd\netcdha recover save"},
 		"its data are lost":  {"empty", nil, "current state will not be backed up.*stop etcd\netcdha restore backup "},
 		"a lost majority":    {"whole off, empty, empty", nil, "first run this command without --at"},
-		"a rebuilt cluster":  {"founded used", nil, "holds a different cluster"},
+		"a rebuilt cluster":  {"founded used", nil, "has the data of a different cluster"},
 		"an alarm":           {"whole", func(v *View) { v.Hosts[0].Etcd.Alarm = "NOSPACE" }, "etcdha restore backup "},
 		"no recipient":       {"whole", func(v *View) { v.Backup.Keys = []string{"age1"} }, "pass the --encrypt-to"},
 		"a host is off":      {"whole, whole, whole", func(v *View) { v.loseLogin(2, Blocked) }, "add: --gone m3\n"},
@@ -146,7 +146,7 @@ func TestPlainRecoveryAfterAnInterruptedRollback(t *testing.T) {
 	}{
 		"etcd still serves":          {SavePresent, 0, "with 3 voters.\netcdha host start apiserver\n<nil>"},
 		"etcd is stopped":            {Restore, 0, "to continue, add: --at noon"},
-		"the data are restored":      {Join, 0, "The cluster serves without m2, m3."},
+		"the data are restored":      {Join, 0, "The cluster serves requests without m2, m3."},
 		"the restored disk is lost":  {Join, 1, "to continue, add: --at noon"},
 		"all is lost, and not saved": {Save, 3, "to continue, add: --at noon"},
 	} {

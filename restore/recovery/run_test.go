@@ -159,7 +159,8 @@ func TestAnEtcdThatDoesNotStartIsLeftOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(m.taken, v.Diagnosis(), v.LeftOut()); got != "[m1, m2, m3: start etcd]The cluster serves without m2.[m2: unknown flag]" {
+	if got := fmt.Sprint(m.taken, v.Diagnosis(), v.LeftOut()); got != "[m1, m2, m3: start etcd]"+
+		"The cluster serves requests without m2.[m2: unknown flag]" {
 		t.Error(got)
 	}
 }
@@ -189,7 +190,8 @@ func TestAnInterruptedRecoveryGoesOn(t *testing.T) {
 	if v.Services().AreComplete() {
 		t.Error("the missing service is not reported")
 	}
-	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. revision 500 (none before 2026-02-02 00:00:00 UTC)\n" {
+	if got := fmt.Sprintln(v.Diagnosis(), v.Loss()); got != "The cluster serves, with 2 voters. "+
+		"revision 500 (which has all writes up to 2026-02-02 00:00:00 UTC)\n" {
 		t.Error(got)
 	}
 }
@@ -227,7 +229,7 @@ func TestAFailedJoinDoesNotKeepOthersOut(t *testing.T) {
 		return errors.New("no space")
 	}
 	v, err := m.recover(t.Context())
-	if err != nil || fmt.Sprint(v.Diagnosis(), v.LeftOut()) != "The cluster serves without m2.[m2: no space]" {
+	if err != nil || fmt.Sprint(v.Diagnosis(), v.LeftOut()) != "The cluster serves requests without m2.[m2: no space]" {
 		t.Errorf("%v after %q", err, m.taken)
 	}
 }

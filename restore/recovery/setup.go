@@ -69,12 +69,14 @@ func (v *View) certify(s *source) (*Step, error) {
 					"install etcd on that host with the old settings and the old CA, and repeat the command; see "+
 						"docs/kubespray.md#new-hosts")
 		case !slices.Contains(v.Readers(), h):
-			return nil, fail.WithHint(fail.Unsafef("cannot set up host %s: it has no access to a backup with kubeadm's settings", h.Name),
+			return nil, fail.WithHint(fail.Unsafef("cannot set up host %s: kubeadm's settings must come from a backup, "+
+				"and that host cannot read the backup", h.Name),
 				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
 		case !v.Backup.mayKeepCAs() && !hasCAs:
 			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
 				"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
-					"if the certificatesDir is not %s, make that path a link to the certificatesDir", host.KubeadmPKI)
+					"if the certificatesDir is not %s, also create %[1]s as a link to the certificatesDir, "+
+					"because etcdha looks for the CAs there", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
 		}

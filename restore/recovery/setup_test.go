@@ -119,7 +119,7 @@ func TestAnUnreadConfigurationIsNotTakenForStacked(t *testing.T) {
 func TestAdviceForMissingCAsFitsAnyCertificatesDir(t *testing.T) {
 	v := externalWorld()
 	v.Backup.Files = false
-	if got := v.describe(); !strings.Contains(got, "is not /etc/kubernetes/pki, make that path a link") {
+	if got := v.describe(); !strings.Contains(got, "is not /etc/kubernetes/pki, also create /etc/kubernetes/pki as a link") {
 		t.Error(got)
 	}
 }

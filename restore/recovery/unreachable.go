@@ -78,7 +78,8 @@ func (v *View) isDeclaredGone(u *Unreachable) bool { return slices.ContainsFunc(
 
 // refusal returns the error of a plan that cannot do without the host.
 func (u *Unreachable) refusal(because string) error {
-	return fail.WithHint(fail.Unsafef("etcd on %s %s, but etcdha is not logged in to that host: %v", u.Label(), because, u.Err),
+	return fail.WithHint(fail.Unsafef("etcd on %s %s, but etcdha cannot inspect it, because etcdha is not logged in to that host: %v",
+		u.Label(), because, u.Err),
 		"%s", cmp.Or(fail.Hint(u.Err), "repeat the command once you can log in to that host"))
 }
 

@@ -22,7 +22,7 @@ func TestPlanComparesVersions(t *testing.T) {
 		"no restore":          {"whole off", "3.6.5", "3.7.0", false, "start etcd.*<nil>: $"},
 		"a rollback":          {"whole", "3.6.5", "3.7.0", true, "^m1: " + refusal},
 		"it loses a voter": {"whole, whole", "3.7.0,3.6.5", "3.7.0",
-			true, "^the rollback would drop healthy voters from the cluster: m2: " + refusal},
+			true, "^the rollback would remove healthy voters from the cluster: m2: " + refusal},
 	} {
 		v := world(c.hosts)
 		v.Backup.Content.Storage = c.storage

@@ -122,7 +122,7 @@ func (a *kubeAPI) objects(ctx context.Context) (string, error) {
 		total += n
 		served++
 	}
-	return fmt.Sprintf("served by the API: %d, types: %d", total, served), nil
+	return fmt.Sprintf("served by the API: %d, resource types: %d", total, served), nil
 }
 
 func byName(t, u objects.Type) int { return cmp.Compare(t.String(), u.String()) }

@@ -69,7 +69,7 @@ func TestEveryObjectHasToBeServed(t *testing.T) {
 		s.serves(answers(pods, 1))
 		checks := s.mustPass(snap)
 		for name, want := range map[string]string{
-			"kube-apiserver": "v1.36.0 serves", "objects": fmt.Sprintf("served by the API: %d, types: 2", pods+1), "readyz": "ok",
+			"kube-apiserver": "v1.36.0 serves", "objects": fmt.Sprintf("served by the API: %d, resource types: 2", pods+1), "readyz": "ok",
 		} {
 			if got := detail(t, checks, name); got != want {
 				t.Errorf("%s: %q, want %q", name, got, want)

@@ -121,7 +121,8 @@ func (s *stages) history(ctx context.Context) (string, error) {
 	defer cancel()
 	_, err := s.clients[0].Get(ctx, "\x00", clientv3.WithRev(max(s.snap.Report.Revision, 1)))
 	if err == nil {
-		return "", errors.New("the restore raised the revision, but an old revision that should have been compacted can still be read")
+		return "", errors.New("the snapshot's revision can still be read after the restore. The restore should have marked it as " +
+			"compacted, so that all watchers start again")
 	}
 	if !strings.Contains(err.Error(), "required revision has been compacted") {
 		return "", s.explain(0, err)

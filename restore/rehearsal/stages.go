@@ -256,7 +256,7 @@ func (s *stages) read(ctx context.Context) (string, error) {
 			return "", s.explain(i, err)
 		}
 		if resp.Header.Revision < s.revision {
-			return "", fmt.Errorf("%s serves reads at revision %d, but was restored to revision %d", s.cluster.Members[i].Name,
+			return "", fmt.Errorf("%s reports revision %d, which is lower than the restored revision %d", s.cluster.Members[i].Name,
 				resp.Header.Revision, s.revision)
 		}
 	}

@@ -54,14 +54,14 @@ func Follow(ctx context.Context, o FollowOptions) error {
 	f := &follower{FollowOptions: o, dir: standbyIn(o.DataDir), refused: make(map[copyOf]error)}
 	if f.restored() {
 		return fail.WithHint(fail.Unsafef("data directory %s already contains etcd data", o.DataDir),
-			"specify the data directory that a later restore will use")
+			"set --data-dir to a directory without etcd data. A later restore will create the member there")
 	}
 	if err := os.MkdirAll(string(f.dir), 0o700); err != nil {
 		return err
 	}
 	lock, err := filelock.Open(string(f.dir), os.O_RDONLY)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return fail.Unsafef("another etcdha follows into %s", o.DataDir)
+		return fail.Unsafef("another etcdha process is already maintaining a standby in %s", o.DataDir)
 	}
 	if err != nil {
 		return err

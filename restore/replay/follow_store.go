@@ -33,7 +33,8 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	}
 	s := f.state()
 	if f.db != nil && s.Cluster != n.Catalog.Cluster {
-		err := fail.Usagef("%s holds the standby for cluster %s, not for cluster %s", f.dir, s.Cluster, n.Catalog.Cluster)
+		err := fail.Usagef("the directory %s already contains a standby copy of cluster %s, so it cannot be used for cluster %s",
+			f.dir, s.Cluster, n.Catalog.Cluster)
 		return nil, fail.WithHint(err, "use a different --data-dir, or remove that directory")
 	}
 	f.doubt = n.Doubt
@@ -42,7 +43,8 @@ func (f *follower) choose(ctx context.Context, hasFailed bool) (*snapshot.Backup
 	case err != nil:
 		return nil, err
 	case s.isAheadOf(n) && hasFailed:
-		return nil, fmt.Errorf("store %s has older data than the standby, which was built from %s", n.Catalog.Store, s.Store)
+		return nil, fmt.Errorf("cannot update the standby from store %s: the standby already has newer data, from store %s",
+			n.Catalog.Store, s.Store)
 	case s.isAheadOf(n), !hasFailed && s.keepsUpWith(n):
 		return nil, nil
 	default:

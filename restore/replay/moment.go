@@ -54,7 +54,8 @@ func (m *Moment) Build(ctx context.Context, path string) (State, error) {
 		return m.buildFromBackup(ctx, path)
 	}
 	if m.Standby != nil && (errors.Is(err, seal.ErrNoIdentity) || errors.Is(err, fail.ErrVerification)) {
-		err = fail.ReplaceHint(err, "%s\nto use only the standby, at revision %d, add --config /dev/null and omit --store and ETCDHA_STORE",
+		err = fail.ReplaceHint(err, "%s\nthe standby db is at revision %d. To use only that db, run the command without a store: "+
+			"add --config /dev/null, omit --store, and unset ETCDHA_STORE",
 			fail.Hint(err), m.Standby.Revision)
 	}
 	return state, err
@@ -71,7 +72,8 @@ func (m *Moment) buildFromStandby(ctx context.Context, path string) (State, erro
 		return State{}, err
 	}
 	if !m.fits(d.state) {
-		return State{}, errors.Join(fmt.Errorf("the standby has already advanced to revision %d", d.state.Revision), d.close())
+		return State{}, errors.Join(fmt.Errorf("the standby has changed since this command started: it is now at revision %d, "+
+			"and can no longer be used to reach revision %d", d.state.Revision, m.Revision), d.close())
 	}
 	return m.replay(ctx, d)
 }

@@ -146,8 +146,8 @@ func (d *db) compare(keys *bolt.Bucket, r changelog.Record) error {
 	if r.Revision <= d.state.scheduled || bytes.Equal(keys.Get(r.Key), r.Value) {
 		return nil
 	}
-	return fail.WithHint(fail.Verificationf("the change log and backup %s have different changes at revision %d: the cluster must have "+
-		"been reset to an earlier state", d.state.Backup, r.Revision),
+	return fail.WithHint(fail.Verificationf("the change log and backup %s disagree about what was written at revision %d: "+
+		"the cluster probably went back to an earlier state and then reused that revision number", d.state.Backup, r.Revision),
 		"to use the backup without the change log, specify its id")
 }
 
@@ -204,7 +204,7 @@ func (s *State) check() error {
 	}
 	return fail.WithHint(fail.Verificationf("%s", s.Mismatch),
 		"if you trust the change log and suspect that the etcd member was corrupt, use restore --skip-hash-check\n"+
-			"otherwise, restore from the store, where "+provenHint, s.Proven)
+			"otherwise, restore an earlier moment from the store: "+provenHint, s.Proven)
 }
 
 const provenHint = "the newest verifiable moment is --rev %d"

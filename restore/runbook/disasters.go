@@ -34,7 +34,7 @@ func (c *Cluster) stopped() Disaster {
 		"If etcdha member status reports an expired certificate, first follow its instructions to renew the certificate. " +
 		"If a member does not start, its log says why"
 	if len(c.Members) > 2 {
-		when += ": fix that cause. Replace it as a lost member only if its data is damaged"
+		when += ". Fix that cause. Treat the member as lost, and replace it, only if its data is damaged"
 	}
 	return Disaster{
 		Title: "No member answers, but the data directories still exist",
@@ -105,8 +105,8 @@ func (c *Cluster) quorumLost() Disaster {
 
 // stopAll returns the steps that stop everything.
 func (c *Cluster) stopAll() []Step {
-	stopped := Step{Note: "An etcd that started with an empty data directory may have bootstrapped a separate cluster.", On: RunningMembers,
-		Commands: c.Etcd.Stop}
+	stopped := Step{Note: "Also stop any etcd that started with an empty data directory: it may have bootstrapped a separate cluster.",
+		On: RunningMembers, Commands: c.Etcd.Stop}
 	if len(c.Members) == 1 {
 		stopped.Note, stopped.On = "", OneMember
 	}
@@ -205,7 +205,8 @@ const (
 		"first export ETCDHA_ENCRYPTION_CONFIG with the path of its --encryption-provider-config file."
 
 	fromStore = `replace now.db --before "$REVISION" with a time before the change, such as --at 2026-11-20T02:40:00Z. ` +
-		"If changes were not captured, use @2026-11-20T02:40:00Z in place of --at and its time, to select the last backup before then."
+		"If changes were not captured, write the time as @2026-11-20T02:40:00Z, without --at. " +
+		"This selects the last backup before that time."
 )
 
 // withKubectl returns commands that use kubectl. Root has to name the kubeconfig of the installer.

@@ -61,9 +61,10 @@ func (c *Cluster) addService(named string, s *etcdflags.Setup) {
 		c.Etcd = unit
 		c.Etcd.File = filepath.Join(filepath.Dir(unit.File), s.Name+".service")
 	case c.Stacked, strings.HasPrefix(c.Certificate, kubeadm.PKI+"/"):
-		c.Etcd, c.Assumed = pod, append(c.Assumed, "that kubelet runs etcd as a static pod (if not: --service=systemd)")
+		c.Etcd, c.Assumed = pod, append(c.Assumed,
+			"that kubelet runs etcd as a static pod (if not, regenerate this runbook with --service=systemd)")
 	default:
-		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not: --service=static-pod)")
+		c.Etcd, c.Assumed = unit, append(c.Assumed, "that systemd runs etcd (if not, regenerate this runbook with --service=static-pod)")
 	}
 	if s.Name == etcdflags.Events {
 		c.Etcd.Stop, c.Etcd.Start = []string{"etcdha host stop events"}, []string{"etcdha host start events"}

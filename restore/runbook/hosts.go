@@ -44,13 +44,13 @@ func (c *Cluster) hostsLost() Disaster {
 			{On: FirstNew, Commands: append(first, c.restore(newest))},
 			{
 				Note: "When the restore has succeeded, kubeadm writes certificates and manifests, including etcd's manifest. " +
-					"It keeps the data, and changes no restored object. " +
+					"kubeadm keeps etcd's data, and does not change any restored object. " +
 					"Its settings come from the restored data, so the old controlPlaneEndpoint must point at this host.", On: FirstNew,
 				Commands: []string{kubeadmConfig(text.Quote(c.DataDir)), "kubeadm init --config=kubeadm.yaml", "etcdha host annotate-node"},
 			},
 			{Note: "This prints the join command for the other hosts.", On: FirstNew, Commands: []string{printJoin}},
 			{
-				Note: "Each host adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
+				Note: "Each join adds an etcd member. Add --apiserver-bind-port if the bindPort in kubeadm.yaml is not 6443. " +
 					"Add --patches if that file has patches.", On: OtherNew,
 				Commands: []string{"kubeadm join --control-plane ..."},
 			},
@@ -87,7 +87,8 @@ func (c *Cluster) withService(d Disaster) Disaster {
 	if len(c.Backup.Recipients) > 0 {
 		line += " --recovery-key=FILE"
 	}
-	d.When += " If the etcdha service was lost too, finish by running this on the first new host: " + line + " --hosts=OTHERS"
+	d.When += " If the etcdha service was lost too, finish by running this on the first new host " +
+		"(replace OTHERS with the other hosts, comma separated): " + line + " --hosts=OTHERS"
 	return d
 }
 

@@ -70,7 +70,7 @@ func (c *Cluster) installerFiles(flags string) Step {
 	}
 	return Step{
 		Note: "Skip this step if the host still has all its old files. If " + c.Installer.Name + " has started on a new host, " +
-			"it has generated new keys: these lines replace them.",
+			"it has generated new keys. These commands replace the new keys with the old keys from the backup.",
 		On: OneMember, Commands: append(commands, restore+" --apply"+flags),
 	}
 }

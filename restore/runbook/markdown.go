@@ -87,7 +87,8 @@ func (c *Cluster) writeSettings(w io.Writer) {
 		fmt.Fprint(w, "The files and directories in these settings have to be on each host: copy or mount any that are missing.\n\n")
 	}
 	if len(c.valuesOf("IDENTITY")) > 0 {
-		fmt.Fprint(w, "If a host, such as a new one, lacks the file in `ETCDHA_IDENTITY`, set the variable to the recovery key file.\n\n")
+		fmt.Fprint(w, "If the file named by `ETCDHA_IDENTITY` is missing on a host (for example, on a new host), "+
+			"set the variable to the path of the recovery key file.\n\n")
 	}
 	fmt.Fprint(w, "On each host, as root:\n\n")
 	for _, setting := range slices.Concat(c.Connection, c.Store) {

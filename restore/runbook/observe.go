@@ -29,7 +29,7 @@ func Observe(ctx context.Context, o *membership.Observation, registry apiserver.
 	slices.SortFunc(c.Members, func(a, b membership.Listed) int { return strings.Compare(a.Name, b.Name) })
 	var err error
 	if c.Kubernetes, err = registry.Kubernetes(ctx); err != nil {
-		return nil, fmt.Errorf("look for objects of Kubernetes: %w", err)
+		return nil, fmt.Errorf("look for Kubernetes objects: %w", err)
 	}
 	endpoints, err := registry.Endpoints(ctx)
 	if err != nil {

@@ -78,18 +78,18 @@ type Hosts string
 
 // Hosts of a step. The step is done on all of them before the next one begins.
 const (
-	EveryMember       Hosts = "every host of etcd"
-	RunningMembers    Hosts = "every host of etcd that runs, with or without data"
-	LeftMembers       Hosts = "each host of etcd with data"
-	OneMember         Hosts = "one host of etcd"
+	EveryMember       Hosts = "every etcd host"
+	RunningMembers    Hosts = "every host where etcd is running, with or without data"
+	LeftMembers       Hosts = "each etcd host that has data"
+	OneMember         Hosts = "one etcd host"
 	LostMember        Hosts = "the host of the lost member"
-	NewestMember      Hosts = "the host with the newest data only"
-	OtherMembers      Hosts = "each other host of etcd, one after the other"
+	NewestMember      Hosts = "the host with the newest data, and on no other host"
+	OtherMembers      Hosts = "each of the other etcd hosts, one at a time"
 	EveryAPIServer    Hosts = "every host with a kube-apiserver"
-	ServingAPIServers Hosts = "every host with a kube-apiserver whose own etcd serves"
+	ServingAPIServers Hosts = "every kube-apiserver host where the local etcd is serving requests"
 	OneAPIServer      Hosts = "one host with a kube-apiserver"
 	FirstNew          Hosts = "the first new host"
-	OtherNew          Hosts = "each other new host, one after the other"
+	OtherNew          Hosts = "each of the other new hosts, one at a time"
 )
 
 // Service is how the hosts run etcd.

@@ -86,7 +86,7 @@ func (c *checker) add(r mergedRecord) {
 		c.donors[r.from]++
 	}
 	if r.disputed {
-		c.contradiction(r.Main, r.Main, "the copies of revision %d differ", r.Main)
+		c.contradiction(r.Main, r.Main, "revision %d differs between the copies of the data", r.Main)
 	}
 	if len(r.Key) > 0 { // not the marker of a restore that has raised the revision
 		before, _ := c.newest.get(r.Key)

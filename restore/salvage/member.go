@@ -143,7 +143,7 @@ func (m *Member) describeDB() {
 	if len(db.trees) > 0 {
 		t := db.trees[0]
 		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
-			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that the WAL lacks")})
+			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that are missing from the WAL")})
 		}
 		m.Applied, m.Revision, d.Err = t.applied(), t.alone.revision, cmp.Or(d.Err, t.err())
 	}
@@ -161,7 +161,8 @@ func (m *Member) describeDB() {
 		d.Etcd = saysBadPages
 	case isBehind:
 		d.Etcd = saysNoSnapshot
-		d.Err = cmp.Or(d.Err, fmt.Errorf("the db ends at entry %d, before the raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
+		d.Err = cmp.Or(d.Err, fmt.Errorf("the db is out of date: it has applied the raft log only up to entry %d, "+
+			"but the member has a raft snapshot at entry %d", m.Applied.Index, m.log.snapshot))
 	}
 	if d.Err != nil {
 		m.Damage = slices.Insert(m.Damage, 0, d)

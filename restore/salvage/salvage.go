@@ -158,7 +158,7 @@ func (p *Plan) checkOwner(m *Member) error {
 			return fail.Usagef("%s belongs to cluster %x, and %s to cluster %x", other.Dir, other.Cluster, m.Dir, m.Cluster)
 		case m.Member == other.Member:
 			return fail.WithHint(fail.Usagef("%s and %s belong to the same member, %x", other.Dir, m.Dir, m.Member),
-				"keep the newer directory as an argument, and replace the older one with the path of its member/snap/db file")
+				"pass only the newer of the two directories. To use the older one too, pass only the file member/snap/db from it")
 		}
 	}
 	return nil

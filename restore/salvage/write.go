@@ -74,7 +74,7 @@ func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 		err = p.torn(err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("check the new snapshot: %w", err)
+		return nil, fmt.Errorf("the check of the salvaged snapshot failed: %w", err)
 	}
 	return result, out.Commit()
 }
@@ -182,7 +182,8 @@ func (p *Plan) applyLog(ctx context.Context, m *machine) (*Result, error) {
 		}
 	})
 	if c := p.base.check; err == nil && c != nil && p.base.reaches(c.RaftIndex) && m.kv.Rev() < c.newestPut {
-		err = p.torn(fmt.Errorf("the db contains revision %d, but replaying the raft log reaches only %d", c.newestPut, m.kv.Rev()))
+		err = p.torn(fmt.Errorf("the db is ahead of the raft log: the db contains revision %d, but a replay of the log ends at revision %d",
+			c.newestPut, m.kv.Rev()))
 	}
 	r.Refused, r.OverQuota = m.refused, m.overQuota
 	return r, err

@@ -109,10 +109,11 @@ func (a *answer) chooseLineage(ctx context.Context, q Query) error {
 		a.Catalog.Lineage = trusted[0].Lineage()
 		return nil
 	case len(having) == 1:
-		return fail.WithHint(fail.Usagef("the only lineage that covers that moment is suspicious: it may have lost data"),
+		return fail.WithHint(fail.Usagef("only one lineage (history of the cluster) includes that moment, and it is marked suspicious "+
+			"because its backups may be missing data"),
 			"to use it anyway, add %s", a.LineageFlags())
 	}
-	err = fail.As(errUndecided, fail.Usagef("several lineages cover that moment"))
+	err = fail.As(errUndecided, fail.Usagef("that moment exists in several lineages (separate histories of the cluster)"))
 	return fail.WithHint(err, "choose one (listed newest first): %s", a.LineageFlags())
 }
 

@@ -30,7 +30,7 @@ func (s *Source) cut(ctx context.Context, in *Opened, dir string) (*Opened, erro
 	r := out.Report
 	out.Checks = append(in.Checks, snapshot.Check{
 		Name: checkMoment, Verdict: snapshot.Match, Seconds: s.now().Sub(start).Seconds(),
-		Detail: fmt.Sprintf("cut at revision %d: %s, HashKV %08x", r.CurrentRevision(), text.Count(r.TotalKeys, "key"), r.HashKV),
+		Detail: fmt.Sprintf("rolled back to revision %d: %s, HashKV %08x", r.CurrentRevision(), text.Count(r.TotalKeys, "key"), r.HashKV),
 	})
 	return out, nil
 }

@@ -120,17 +120,19 @@ func (c *capture) checkNewest(ctx context.Context, base *snapshot.Backup, own *s
 		return nil
 	}
 	if notBefore.Sub(c.Now()) > maxClockWait || c.overtakes == maxOvertakes {
-		c.Log.Warn("another lineage (cluster history) has a backup with a later date, so a restore will offer that lineage first",
+		c.Log.Warn("a backup of another lineage (cluster history) is dated later than the running cluster's backup, "+
+			"so a restore will offer that lineage first",
 			"date", notBefore,
 			"hint", "check the clocks; until this lineage has a later backup, restore with --cluster "+c.Catalog.Cluster+"/"+base.Cluster.Lineage)
 		return nil
 	}
 	c.overtakes++
-	return &backupNeeded{reason: "another lineage has a newer backup", notBefore: notBefore}
+	return &backupNeeded{reason: "another lineage (cluster history) has a newer backup", notBefore: notBefore}
 }
 
 // errOtherLineage ends a session whose log no longer belongs to the newest backups.
-var errOtherLineage = errors.New("the cluster's newer backups are in another lineage")
+var errOtherLineage = errors.New("this change log cannot be continued: the cluster's newer backups belong to another lineage " +
+	"(a separate history of the cluster, such as the one that begins after a restore)")
 
 // maintain merges the log, and ends the session if the backups no longer lead to its end. Failures of the store are only
 // logged: the next segment may still get through.
@@ -140,7 +142,7 @@ func (s *session) maintain(ctx context.Context) error {
 		written := s.written.Load()
 		index := s.merge(ctx)
 		if index != nil && index.End.Number < written {
-			return fmt.Errorf("segment %d is missing from the store", written)
+			return fmt.Errorf("segment %d of the change log was written, but is now missing from the store", written)
 		}
 		names, err := s.backupNames(ctx)
 		if err == nil && !slices.Equal(names, seen) {
@@ -156,7 +158,7 @@ func (s *session) maintain(ctx context.Context) error {
 			return err
 		}
 		if err != nil && ctx.Err() == nil {
-			s.Log.Warn("cannot check that the capture's base backup is still in the store", "error", err)
+			s.Log.Warn("cannot check whether the store still has the backup that the change log builds on", "error", err)
 		}
 		if err := timer.Sleep(ctx, changelog.ListingPeriod(s.Interval)); err != nil {
 			return err

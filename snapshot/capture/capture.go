@@ -128,7 +128,8 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 	}
 	if errors.Is(err, storage.ErrExist) {
 		c.log = nil // with its cache
-		return fail.WithHint(errors.New("another capture is writing to the same change log"), "stop one of the two captures")
+		return fail.WithHint(errors.New("another capture is writing to the same change log"),
+			"two etcdha processes are saving changes to this change log: stop one of them")
 	}
 	if need, ok := errors.AsType[*backupNeeded](err); ok && ctx.Err() == nil {
 		c.findHidden(ctx)

@@ -34,7 +34,7 @@ func (c *capture) checkProtection(ctx context.Context) error {
 	case errors.Is(err, storage.ErrUnavailable):
 		return err
 	case err == nil && b.Encryption != nil && c.Seal.Recipients == nil:
-		return fail.WithHint(fail.Usagef("backup %s is encrypted, but the captured changes would be stored unencrypted", b.ID),
+		return fail.WithHint(fail.Usagef("backup %s is encrypted, but the change log would be stored unencrypted", b.ID),
 			"set the same recipients as for the backups, with --encrypt-to or the encryption setting in the configuration. "+
 				"To stop encrypting, take an unencrypted backup first")
 	case newest.Signed && c.SignKey == nil && c.status.Err == nil:

@@ -93,7 +93,8 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 	end := s.Now()
 	s.hashAfter = end.Add(max(hashEvery, hashShare*end.Sub(begin)))
 	if err != nil {
-		s.Log.Warn("the capture cannot get a HashKV to verify the changes", "member", s.member.name, "error", err)
+		s.Log.Warn("the member did not return a hash of its data (HashKV). Changes are still being saved, "+
+			"but a restore cannot be checked against a hash at this revision", "member", s.member.name, "error", err)
 		return
 	}
 	s.hashed, o.hash, o.compacted = o.revision, hash, max(o.compacted, hash.CompactRevision)

@@ -155,8 +155,8 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 	if changed || s.pending == nil {
 		s.received = s.Now()
 	} else if s.Now().Sub(s.received) > s.Interval+stallTimeout {
-		return fmt.Errorf("member %s is at revision %d, but the capture's watch is stuck at revision %d", s.member.name,
-			s.pending.revision, segment.Last)
+		return fmt.Errorf("member %s is at revision %d, but etcdha has received no changes from it after revision %d: the watch is stuck",
+			s.member.name, s.pending.revision, segment.Last)
 	}
 	if !changed && o == nil {
 		return nil
@@ -186,7 +186,7 @@ func (s *session) append(ctx context.Context, segment *changelog.Segment) error 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), putTimeout)
 	defer cancel()
 	if err := s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey); err != nil {
-		return fmt.Errorf("store revisions %d to %d: %w", segment.First, segment.Last, err)
+		return fmt.Errorf("cannot store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}
 	s.end = segment.Header
 	s.written.Store(s.end.Number)

@@ -126,7 +126,7 @@ func (s *session) watch(ctx context.Context) error {
 		}
 	}
 	if status.Code(err) == codes.ResourceExhausted {
-		return fmt.Errorf("%w, from revision %d on", errTooLarge, r.revision)
+		return fmt.Errorf("%w, starting at revision %d", errTooLarge, r.revision)
 	}
 	return etcdclient.Explain(s.member.endpoint, err)
 }
@@ -145,9 +145,10 @@ type receiver struct {
 func (r *receiver) receive(ctx context.Context, response *pb.WatchResponse) error {
 	switch {
 	case response.CompactRevision > 0:
-		return fmt.Errorf("member %s compacted revision %d before it was captured", r.member.name, r.revision)
+		return fmt.Errorf("member %s compacted revision %d before etcdha could save that revision to the change log",
+			r.member.name, r.revision)
 	case response.Canceled:
-		return fmt.Errorf("%s has ended the watch: %s", r.member.name, response.CancelReason)
+		return fmt.Errorf("%s has canceled the watch: %s", r.member.name, response.CancelReason)
 	}
 	if err := r.member.checkCluster(response.Header); err != nil {
 		return err

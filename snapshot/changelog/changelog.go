@@ -136,11 +136,11 @@ func (l *Log) CheckDeletion(ctx context.Context) error {
 	}
 	switch err := storage.DeleteAll(ctx, l.Store, []string{key}); {
 	case errors.Is(err, storage.ErrLocked):
-		return fail.WithHint(fail.Usagef("store %s locks its objects without keeping versions, so change log segments cannot be "+
-			"merged", l.Store),
+		return fail.WithHint(fail.Usagef("store %s locks its objects without keeping versions, so they cannot be deleted. "+
+			"etcdha must be able to delete the small files of the change log after it has merged them", l.Store),
 			"use the store's lock-mode setting instead of a lock policy on the whole container, or capture the changes to a second store")
 	case err != nil:
-		return fmt.Errorf("a capture needs permission to delete objects under %s: %w", l.prefix(), err)
+		return fmt.Errorf("to maintain the change log, etcdha needs permission to delete objects under %s: %w", l.prefix(), err)
 	}
 	return nil
 }

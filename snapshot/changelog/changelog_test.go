@@ -198,7 +198,7 @@ func TestSegmentsOfAnotherLogAreRefused(t *testing.T) {
 	}{
 		"another chain": {func(other *written) { other.sealing.Compression = seal.Zstd },
 			"contains the wrong hash for the previous segment"},
-		"another lineage": {func(other *written) { other.Lineage = "1-3" }, `is of lineage "1-3"`},
+		"another lineage": {func(other *written) { other.Lineage = "1-3" }, `belongs to another lineage, "1-3"`},
 		"no signature":    {func(other *written) { other.signKey = nil }, "not signed by any"},
 	} {
 		w, other := newWritten(t), newWritten(t)

@@ -146,7 +146,7 @@ func (c *Content) addCluster(key, value []byte) error {
 			Enabled bool   `json:"enabled"`
 		}
 		if err := json.Unmarshal(value, &d); err != nil {
-			return corruptRecord("downgrade %q is not readable: %v", abbreviate(value), err)
+			return corruptRecord("downgrade record %q is not readable: %v", abbreviate(value), err)
 		}
 		if d.Enabled {
 			c.DowngradeTo = d.Target
@@ -224,7 +224,7 @@ func parseLease(key, value []byte) (Lease, error) {
 		return l, err
 	}
 	if len(key) != 8 || int64(binary.BigEndian.Uint64(key)) != l.ID {
-		return l, corruptRecord("lease %x lies under key %x", l.ID, abbreviate(key))
+		return l, corruptRecord("lease %x is stored under the wrong key %x", l.ID, abbreviate(key))
 	}
 	return l, nil
 }

@@ -45,13 +45,13 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 			m.root.key(i)[2] = 'z'
 			return m.root.id
 		}, `its bbolt bucket "key" is missing`},
-		{"page number", func(m places) int { put64(m.leaf.b, 999); return m.leaf.id }, "header says that it is page 999"},
+		{"page number", func(m places) int { put64(m.leaf.b, 999); return m.leaf.id }, "the page header has the wrong page number, 999"},
 		{"page type", func(m places) int { put16(m.leaf.b[8:], 3); return m.leaf.id }, "expected a branch or leaf page, found type 0x3"},
 		{"leaf as branch", func(m places) int { put16(m.leaf.b[8:], branchPage); return m.leaf.id }, "element 0 starts at byte"},
 		{"meta page in the tree", func(m places) int { put16(m.leaf.b[8:], 4); return m.leaf.id },
 			"expected a branch or leaf page, found type 0x4"},
 		{"one element less", func(m places) int { put16(m.leaf.b[10:], m.leaf.count()-1); return m.leaf.id }, "element 0 starts at byte"},
-		{"too many elements", func(m places) int { put16(m.leaf.b[10:], 256); return m.leaf.id }, "256 elements do not fit"},
+		{"too many elements", func(m places) int { put16(m.leaf.b[10:], 256); return m.leaf.id }, "256 elements do not fit in the page"},
 		{"no children", func(m places) int { put16(m.branch.b[10:], 0); return m.branch.id }, "branch page without children"},
 		{"no elements", func(m places) int { put16(m.leaf.b[10:], 0); return m.leaf.id }, "empty leaf page below a branch page"},
 		{"overflow behind the end", func(m places) int { put32(m.leaf.b[12:], 1000); return m.leaf.id },
@@ -74,10 +74,12 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 		{"branch keys out of order", func(m places) int { copy(m.branch.key(1), m.branch.key(2)); return m.branch.id },
 			"key 2 is out of order"},
 		{"key below its parent's", func(m places) int { clear(m.leaf.key(0)[:8]); return m.leaf.id },
-			"first key sorts before its parent's key"},
-		{"key of a later page", func(m places) int { m.leaf.key(m.leaf.count() - 1)[0] = 1; return m.leaf.id }, "belongs on a later page"},
+			"the first key is smaller than the key in the parent page"},
+		{"key of a later page", func(m places) int { m.leaf.key(m.leaf.count() - 1)[0] = 1; return m.leaf.id },
+			"too large for this page's key range"},
 
-		{"child twice", func(m places) int { copy(m.branch.child(0), m.branch.child(1)[:8]); return m.leaf.id }, "belongs on a later page"},
+		{"child twice", func(m places) int { copy(m.branch.child(0), m.branch.child(1)[:8]); return m.leaf.id },
+			"too large for this page's key range"},
 		{"child that is an ancestor", func(m places) int { put64(m.branch.child(1), m.branch.id); return m.branch.id }, "referenced more than once"},
 		{"child that is the root", func(m places) int { put64(m.branch.child(1), m.root.id); return m.root.id }, "referenced more than once"},
 		{"child behind the end", func(m places) int { put64(m.branch.child(1), m.pages()); return m.branch.id }, "valid pages: 2 to"},
@@ -108,7 +110,7 @@ func TestDamageIsNamedAndLocated(t *testing.T) {
 			_, i := m.bucket("meta")
 			put16(m.root.value(i)[16+10:], 200)
 			return m.root.id
-		}, "200 elements do not fit"},
+		}, "200 elements do not fit in the page"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			db := dbtest.Unseal(smallSnapshot(t))
@@ -137,7 +139,7 @@ func TestDamagedRecordsAreNamedAndLocated(t *testing.T) {
 		{"last revision key", func(m places) int { m.last.key(m.last.count() - 1)[8] = '-'; return m.last.id }, "is not a revision key"},
 		{"protobuf tag", func(m places) int { m.leaf.value(0)[0] = 0x7a; return m.leaf.id }, "is not a valid key-value pair: "},
 		{"wire type", func(m places) int { m.leaf.value(0)[0] = 0x0d; return m.leaf.id },
-			"is not a valid key-value pair: protobuf field 1 of type 5"},
+			"is not a valid key-value pair: protobuf field 1 has unexpected wire type 5"},
 		{"length in a record", func(m places) int { m.leaf.value(0)[1] = 0x7f; return m.leaf.id }, "is not a valid key-value pair: "},
 		{"another record's value", func(m places) int {
 			a, b := m.leaf.key(0), m.leaf.key(1)

@@ -235,7 +235,7 @@ func TestZeroedPages(t *testing.T) {
 		v := judge(t, damaged)
 		refused(t, v, "page %d zeroed", id)
 		if inUse[id] {
-			isAt(t, v.inspect, id, "header says that it is page 0")
+			isAt(t, v.inspect, id, "the page header has the wrong page number, 0")
 		}
 	}
 }

@@ -92,7 +92,7 @@ func (f *File) ReadableRecords(ctx context.Context) iter.Seq2[RawRecord, error] 
 		switch {
 		case err != nil:
 		case len(header) < bucketSize:
-			err = corrupt(where, "bucket header of %d bytes", len(header))
+			err = corrupt(where, "bucket header is too short: %d bytes", len(header))
 		case binary.LittleEndian.Uint64(header) != 0:
 			err = w.tree(alone(pageID(binary.LittleEndian.Uint64(header))), bounds{}, 0)
 		default:

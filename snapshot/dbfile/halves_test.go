@@ -56,8 +56,8 @@ func TestDamageInALargeFile(t *testing.T) {
 		page   int
 		want   string
 	}{
-		{"in the first half", func(m image) { put64(m.page(first).b, 1) }, first, "header says that it is page 1"},
-		{"in the second half", func(m image) { put64(m.page(end).b, 1) }, end, "header says that it is page 1"},
+		{"in the first half", func(m image) { put64(m.page(first).b, 1) }, first, "the page header has the wrong page number, 1"},
+		{"in the second half", func(m image) { put64(m.page(end).b, 1) }, end, "the page header has the wrong page number, 1"},
 	} {
 		m := image{dbtest.Unseal(snap)}
 		c.damage(m)

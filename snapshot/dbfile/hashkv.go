@@ -30,7 +30,7 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 	last = max(last, 1, c.CompactRevision)    // a cluster begins at 1; the newest record can be compacted away
 	compactRevision = max(compactRevision, 0) // a member returns -1 before its first compaction
 	if compactRevision < c.CompactRevision || revision < compactRevision || last < revision {
-		return 0, fmt.Errorf("%w: the snapshot holds revisions %d to %d, but the hash covers %d to %d",
+		return 0, fmt.Errorf("%w: the snapshot contains revisions %d to %d, but the hash to compare it with covers revisions %d to %d",
 			ErrNotComparable, c.CompactRevision, last, compactRevision, revision)
 	}
 	h, err := f.newKVHash(ctx, c, revision, compactRevision)
@@ -46,7 +46,8 @@ func (f *File) HashKV(ctx context.Context, revision, compactRevision int64) (uin
 		return nil
 	})
 	if err == nil && h.ambiguous() {
-		err = fmt.Errorf("%w: no keys exist at revision %d, so the hash depends on the progress of compaction", ErrNotComparable, revision)
+		err = fmt.Errorf("%w: etcd has no keys at revision %d. In that case, a member's hash depends on "+
+			"how far its compaction has progressed", ErrNotComparable, revision)
 	}
 	if err != nil {
 		return 0, err

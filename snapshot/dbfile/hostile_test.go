@@ -128,12 +128,13 @@ func TestHostileLengthsCostNothing(t *testing.T) {
 	}{
 		{"overflow", changed(craft(leafOf(1, "a", bucketAt(2))), func(db []byte) { put32(db[2*4096+12:], -1) }), 2,
 			"4294967295 overflow pages extend past"},
-		{"elements", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put16(db[2*4096+10:], -1) }), 2, "65535 elements do not fit"},
+		{"elements", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put16(db[2*4096+10:], -1) }), 2,
+			"65535 elements do not fit in the page"},
 		{"value of one byte too many", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], 4096-33+1) }), 2,
 			"element 0 ends at byte 4097, but the page has only 4096 bytes"},
 		{"value", changed(craft(leafOf(0, "a", nil)), func(db []byte) { put32(db[2*4096+28:], -1) }), 2, "ends at byte"},
-		{"bucket in no bytes", craft(leafOf(1, "key", nil)), 2, "bucket header of 0 bytes"},
-		{"bucket in few bytes", craft(leafOf(1, "key", make([]byte, 15))), 2, "bucket header of 15 bytes"},
+		{"bucket in no bytes", craft(leafOf(1, "key", nil)), 2, "bucket header is too short: 0 bytes"},
+		{"bucket in few bytes", craft(leafOf(1, "key", make([]byte, 15))), 2, "bucket header is too short: 15 bytes"},
 		{"inline page in no bytes", craft(leafOf(1, "key", make([]byte, 16))), 2, "page of 0 bytes is too small for a header"},
 		{"pair outside of buckets", craft(leafOf(0, "key", nil)), 2, `key "key" is not in any bucket`},
 		{"bucket that is the root", craft(leafOf(1, "key", bucketAt(2))), 2, "referenced more than once"},
@@ -178,8 +179,8 @@ func TestPageRunIsBounded(t *testing.T) {
 		overflow int
 		want     string
 	}{
-		{1000, "revision key of 1 bytes"}, // read, and then refused
-		{65536, "268439552 bytes, more than etcd can write"},
+		{1000, "revision key has an invalid length: 1 bytes"}, // read, and then refused
+		{65536, "larger than etcd can write: 268439552 bytes"},
 		{1 << 18, "262144 overflow pages extend past the end of the file"},
 	} {
 		put32(head[3*4096+12:], c.overflow)

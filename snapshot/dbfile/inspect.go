@@ -204,7 +204,7 @@ func (i *inspection) finish() (*Report, error) {
 		r.TotalKeys, r.Events = i.history.live(), -1
 	}
 	if r.TotalKeys < 0 {
-		return nil, corruptRecord("more keys were deleted than created")
+		return nil, corruptRecord("the db has more key deletions than key creations")
 	}
 	if i.hasBump {
 		r.TotalKeys++ // etcdutl counts the marker as the key ""

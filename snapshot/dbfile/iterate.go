@@ -55,7 +55,7 @@ func (f *File) lastKey(ctx context.Context, bucket string) (pageID, []byte, erro
 
 func (w *walk) rightmost(where pageID, header []byte) (pageID, []byte, error) {
 	if len(header) < bucketSize {
-		return where, nil, corrupt(where, "bucket header of %d bytes", len(header))
+		return where, nil, corrupt(where, "bucket header is too short: %d bytes", len(header))
 	}
 	var p page
 	var err error

@@ -20,7 +20,7 @@ func (f *File) LocateRecords(ctx context.Context, from int64, fn func(offset int
 		return err
 	}
 	if len(header) < bucketSize {
-		return corrupt(where, "bucket header of %d bytes", len(header))
+		return corrupt(where, "bucket header is too short: %d bytes", len(header))
 	}
 	root := pageID(binary.LittleEndian.Uint64(header))
 	if root == 0 {

@@ -72,7 +72,7 @@ func parsePage(where pageID, data []byte) (page, error) {
 	// this finds a changed position that is still in bounds.
 	next := pageHeaderSize + elementSize*int(p.count)
 	if next > len(data) {
-		return page{}, corrupt(where, "%d elements do not fit", p.count)
+		return page{}, corrupt(where, "%d elements do not fit in the page", p.count)
 	}
 	le := binary.LittleEndian
 	for i := range int(p.count) {

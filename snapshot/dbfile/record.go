@@ -51,7 +51,7 @@ func ParseRecord(key, value []byte) (Record, error) {
 func parseRevision(key []byte) (Record, error) {
 	var r Record
 	if len(key) != revisionLen && len(key) != tombstoneLen {
-		return r, corruptRecord("revision key of %d bytes", len(key))
+		return r, corruptRecord("revision key has an invalid length: %d bytes", len(key))
 	}
 	r.Main = int64(binary.BigEndian.Uint64(key))
 	r.Sub = int64(binary.BigEndian.Uint64(key[9:]))
@@ -127,7 +127,7 @@ func parseFields(b []byte, field func(num protowire.Number, bytes []byte, varint
 				bytes = []byte{}
 			}
 		default:
-			return corruptRecord("protobuf field %d of type %d", num, typ)
+			return corruptRecord("protobuf field %d has unexpected wire type %d", num, typ)
 		}
 		if n < 0 {
 			return corruptRecord("protobuf field %d is cut off or malformed", num)

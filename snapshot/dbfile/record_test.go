@@ -76,9 +76,9 @@ func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 		key, value []byte
 		want       string
 	}{
-		{"no key", nil, value, "revision key of 0 bytes"},
-		{"short key", key[:16], value, "revision key of 16 bytes"},
-		{"long key", append(bytes.Clone(tombstone), 't'), value, "revision key of 19 bytes"},
+		{"no key", nil, value, "revision key has an invalid length: 0 bytes"},
+		{"short key", key[:16], value, "revision key has an invalid length: 16 bytes"},
+		{"long key", append(bytes.Clone(tombstone), 't'), value, "revision key has an invalid length: 19 bytes"},
 		{"other separator", replaced(key, 8, '.'), value, "is not a revision key"},
 		{"negative revision", replaced(key, 0, 0x80), value, "is not a revision key"},
 		{"negative sub revision", replaced(key, 9, 0x80), value, "is not a revision key"},
@@ -103,8 +103,10 @@ func TestParseRecordRefusesWhatEtcdDoesNotWrite(t *testing.T) {
 		{"unknown field", key, protowire.AppendVarint(protowire.AppendTag(bytes.Clone(value), 7, protowire.VarintType), 1), "unexpected protobuf field 7"},
 		{"number as bytes", key, protowire.AppendBytes(protowire.AppendTag(bytes.Clone(value), 4, protowire.BytesType), nil), "unexpected protobuf field 4"},
 		{"bytes as number", key, protowire.AppendVarint(protowire.AppendTag(bytes.Clone(value), 1, protowire.VarintType), 1), "unexpected protobuf field 1"},
-		{"fixed number", key, protowire.AppendFixed64(protowire.AppendTag(bytes.Clone(value), 4, protowire.Fixed64Type), 1), "protobuf field 4 of type 1"},
-		{"group", key, protowire.AppendTag(bytes.Clone(value), 4, protowire.StartGroupType), "protobuf field 4 of type 3"},
+		{"fixed number", key, protowire.AppendFixed64(protowire.AppendTag(bytes.Clone(value), 4, protowire.Fixed64Type), 1),
+			"protobuf field 4 has unexpected wire type 1"},
+		{"group", key, protowire.AppendTag(bytes.Clone(value), 4, protowire.StartGroupType),
+			"protobuf field 4 has unexpected wire type 3"},
 		{"endless number", key, append(protowire.AppendTag(bytes.Clone(value), 4, protowire.VarintType), bytes.Repeat([]byte{0xff}, 11)...), "protobuf field 4 is cut off or malformed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -138,7 +140,7 @@ func TestMoreDeletesThanPuts(t *testing.T) {
 		string(must1(proto.Marshal(&mvccpb.KeyValue{Key: []byte("/registry/pods/default/a")}))),
 	})
 	_, err := open(t, snap).Inspect(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "more keys were deleted than created") {
+	if err == nil || !strings.Contains(err.Error(), "the db has more key deletions than key creations") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -57,7 +57,7 @@ func (w *walk) buckets(visit func(name []byte, read readFunc) error) error {
 // pairs of its second half.
 func (w *walk) bucket(where pageID, value, from []byte, depth int, pair pairFunc, behind ...pairFunc) error {
 	if len(value) < bucketSize {
-		return corrupt(where, "bucket header of %d bytes", len(value))
+		return corrupt(where, "bucket header is too short: %d bytes", len(value))
 	}
 	root := pageID(binary.LittleEndian.Uint64(value))
 	switch {
@@ -175,10 +175,10 @@ func checkOrder(where pageID, i int, key, previous []byte, b bounds) error {
 		return corrupt(where, "key %d is out of order", i)
 	}
 	if i == 0 && b.min != nil && bytes.Compare(key, b.min) < 0 {
-		return corrupt(where, "first key sorts before its parent's key")
+		return corrupt(where, "the first key is smaller than the key in the parent page")
 	}
 	if b.max != nil && bytes.Compare(key, b.max) >= 0 {
-		return corrupt(where, "key %d belongs on a later page", i)
+		return corrupt(where, "key %d is too large for this page's key range", i)
 	}
 	return nil
 }

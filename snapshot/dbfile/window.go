@@ -84,14 +84,14 @@ func (f *File) readRun(s span, w *window) ([]byte, error) {
 	}
 	h := parseHeader(w.from(id, size))
 	if h.id != id {
-		return nil, corrupt(id, "header says that it is page %d", h.id)
+		return nil, corrupt(id, "the page header has the wrong page number, %d", h.id)
 	}
 	if pageID(h.overflow) >= f.meta.pages-id {
 		return nil, corrupt(id, "%d overflow pages extend past the end of the file", h.overflow)
 	}
 	run := (int64(h.overflow) + 1) * int64(size)
 	if run > maxRun {
-		return nil, corrupt(id, "a page with its overflow pages has %d bytes, more than etcd can write", run)
+		return nil, corrupt(id, "a page is larger than etcd can write: %d bytes, including overflow pages", run)
 	}
 	if int64(len(w.from(id, size))) < run {
 		if err := w.load(f, id, int(run)); err != nil {

@@ -73,7 +73,9 @@ func (v *View) findChanges(ctx context.Context, store storage.Store, prefix stri
 	}
 	c.hidden, c.lockedUntil = slices.Clone(times), until
 	if c.searched = true; len(found) > 0 {
-		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+": using their oldest versions", "store", store.String(), "objects", len(found))
+		v.Log.Warn("captured changes were deleted or overwritten"+when(times)+
+			": the store keeps earlier versions of these objects, so etcdha uses the oldest version of each",
+			"store", store.String(), "objects", len(found))
 	}
 	return nil
 }

@@ -117,7 +117,7 @@ func (s *shown) Open(ctx context.Context, key string) (io.ReadCloser, error) {
 func (s *shown) ReadRange(ctx context.Context, key string, p []byte, offset int64) error {
 	ranger, can := s.Store.(storage.Ranger)
 	if _, isHidden := s.hidden(key); isHidden || !can {
-		return fmt.Errorf("read a part of %s: %w", key, errors.ErrUnsupported)
+		return fmt.Errorf("cannot read a byte range of %s: %w", key, errors.ErrUnsupported)
 	}
 	return ranger.ReadRange(ctx, key, p, offset)
 }

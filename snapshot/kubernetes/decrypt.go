@@ -135,7 +135,7 @@ func aesGCM(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error)
 
 func secretBox(secret []byte) (func(sealed, etcdKey []byte) ([]byte, error), error) {
 	if len(secret) != 32 {
-		return nil, fmt.Errorf("%d bytes instead of 32", len(secret))
+		return nil, fmt.Errorf("the key is %d bytes long, but must be 32 bytes", len(secret))
 	}
 	key := [32]byte(secret)
 	return func(sealed, _ []byte) ([]byte, error) {

@@ -63,7 +63,7 @@ func (s *store) checkPage(listed *string, marker string, next *string) error {
 	case value(listed) != s.container:
 		return protocol.Foreign("it is not a listing of container " + s.container)
 	case marker != "" && value(next) == marker:
-		return protocol.Foreign("it is a truncated listing that cannot be continued")
+		return protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")
 	}
 	return nil
 }

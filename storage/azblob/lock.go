@@ -20,7 +20,7 @@ func (s *store) Lock(ctx context.Context, key string) (string, error) {
 	}
 	p, err := s.head(ctx, key)
 	if err != nil {
-		return "", fmt.Errorf("get the lock of %s: %w", key, err)
+		return "", fmt.Errorf("cannot read the lock status of %s: %w", key, err)
 	}
 	now := s.now()
 	if p.Date != nil {

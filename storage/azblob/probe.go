@@ -38,7 +38,7 @@ func (s *store) Probe(ctx context.Context, prefix string) []storage.Finding {
 // probeChecksum sends bytes with a wrong checksum. The server must refuse them.
 func (s *store) probeChecksum(ctx context.Context, key string) (string, error) {
 	if !s.summed() {
-		return "", errors.New("not requested: this store has checksum=none")
+		return "", errors.New("checksums are turned off: this store has checksum=none")
 	}
 	once := policy.WithRetryOptions(ctx, policy.RetryOptions{MaxRetryDelay: s.retryWait}) // the SDK's own rules do not repeat it for the sum
 	_, err := s.blob(key).Upload(once, newBody(ctx, []byte("changed on the way")), &blockblob.UploadOptions{
@@ -83,7 +83,7 @@ func (s *store) tryToReplace(ctx context.Context, key string, send func(*upload,
 	}
 	switch err := send(u, ctx, content); {
 	case err == nil:
-		return errors.New("the server ignores the condition of a conditional write: backups could overwrite each other")
+		return errors.New("the server ignores If-None-Match (conditional writes): backups could overwrite each other")
 	case !exists(err) && code(err) != codeImmutable && code(err) != codeLegalHold:
 		return failed(ctx, err)
 	}
@@ -124,7 +124,8 @@ func (s *store) probeLock(ctx context.Context, key string) (string, error) {
 	case err != nil:
 		return "", err
 	case lock == "":
-		return "", errors.New("lock-mode is not set for this store, and new blobs have no immutability policy of their own")
+		return "", errors.New("lock-mode is not set for this store, and Azure sets no immutability policy on each new blob. " +
+			"Backups are therefore not locked, unless the container has a container-wide policy, which etcdha cannot see")
 	case s.lockMode == "":
 		return lock + ", by the container's default", nil
 	default:

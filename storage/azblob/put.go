@@ -90,7 +90,7 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 	p, err := u.head(ctx, u.key)
 	switch {
 	case sent == nil && err != nil:
-		return fmt.Errorf("check the stored object: %w", err)
+		return fmt.Errorf("cannot check the object after uploading it: %w", err)
 	case err == nil && u.owns(p.Metadata):
 		return u.confirm(ctx, p)
 	case err == nil, exists(sent):
@@ -130,10 +130,10 @@ func (u *upload) confirm(ctx context.Context, p properties) error {
 func (u *upload) confirmLock(ctx context.Context, p properties) (err error) {
 	if u.lockMode == blob.ImmutabilityPolicySettingLocked && hasMode(p, blob.ImmutabilityPolicySettingUnlocked) {
 		if _, err := u.blob(u.key).SetImmutabilityPolicy(ctx, u.lockUntil, &blob.SetImmutabilityPolicyOptions{Mode: &u.lockMode}); err != nil {
-			return fmt.Errorf("lock its immutability policy: %w", failed(ctx, err))
+			return fmt.Errorf("lock the blob's immutability policy: %w", failed(ctx, err))
 		}
 		if p, err = u.head(ctx, u.key); err != nil {
-			return fmt.Errorf("check the stored object: %w", err)
+			return fmt.Errorf("cannot check the object after uploading it: %w", err)
 		}
 	}
 	until := value(p.ImmutabilityPolicyExpiresOn)

@@ -129,7 +129,7 @@ func (s *settings) checkTogether() error {
 		return fail.Usagef("Azure setting lock-for needs lock-mode")
 	case s.tier == blob.AccessTierArchive:
 		return fail.WithHint(fail.Usagef("Azure setting tier: archived blobs cannot be read immediately"),
-			"backups must be readable at once, for verification and for restores: use Cold")
+			"verification and restores need immediate access to backups: use Cold as the tier instead of Archive")
 	case s.account != "" && of != "" && of != s.account:
 		return fail.Usagef("the Azure account and endpoint settings refer to different accounts")
 	}

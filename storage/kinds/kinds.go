@@ -57,7 +57,7 @@ func CheckPlace(rawURL, dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, first)); err == nil {
 		return nil
 	}
-	return fail.WithHint(fail.Usagef("%s:... is neither a store URL nor an existing directory", place),
+	return fail.WithHint(fail.Usagef(`the value that begins with "%s:" is neither a store URL nor an existing directory`, place),
 		"for a bucket, use s3://bucket/prefix, and add ?endpoint=URL if the server is not Amazon's. For a new directory with a colon "+
 			"in its name, use ./DIRECTORY")
 }

@@ -177,7 +177,7 @@ func (p *prober) race(ctx context.Context) (string, error) {
 		}
 	}
 	if winner < 0 {
-		return "", errors.New("all of the simultaneous requests to create one test object failed")
+		return "", errors.New("several writers tried to create one test object, and all of them failed")
 	}
 	return fmt.Sprintf("exactly one of %d concurrent writers succeeded, as expected", writers), p.holds(ctx, key, content(winner))
 }
@@ -237,7 +237,8 @@ func (p *prober) unlocked(ctx context.Context) error {
 	case err != nil:
 		return err
 	case lock != "":
-		return optional{fmt.Errorf("skipped, because %d MiB of test data would remain: objects are locked (%s)", bulk>>20, lock)}
+		return optional{fmt.Errorf("skipped, because objects are locked (%s), so %d MiB of test data would stay in the store",
+			lock, bulk>>20)}
 	}
 	return nil
 }
@@ -270,8 +271,9 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 	if r, err := p.store.Open(ctx, key); !errors.Is(err, storage.ErrNotExist) {
 		if err == nil {
 			r.Close()
+			return "", fmt.Errorf("%s was deleted but can still be opened", key)
 		}
-		return "", fmt.Errorf("%s was deleted but can still be opened: %w", key, err)
+		return "", fmt.Errorf("cannot confirm that %s is gone after deleting it: %w", key, err)
 	}
 	return "a deleted object can no longer be read", nil
 }

@@ -78,7 +78,7 @@ func TestStoresThatReportFalseSuccess(t *testing.T) {
 		{"other bytes come back", storagetest.Open, 1, storagetest.Flip(3), "round trip", "different content"},
 		{"nothing is kept", storagetest.Put, 1, storagetest.Lie(), "round trip", "no such object"},
 		{"each writer wins", storagetest.Put, 0, storagetest.Overwrite(), "create race", "two writers created the same object"},
-		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "all of the simultaneous requests"},
+		{"no writer wins", storagetest.Put, 0, storagetest.Fail(storage.ErrExist), "create race", "and all of them failed"},
 		{"writers are refused", storagetest.Put, 0, storagetest.Fail(errDown), "create race", "store is down"},
 		{"a listing lags behind", storagetest.List, 2, storagetest.Truncate(0), "listing", "is not listed"},
 		{"a large object is cut", storagetest.Open, 8, storagetest.Truncate(1 << 20), "throughput", "different content"},
@@ -153,7 +153,7 @@ func TestStoreThatLocksObjects(t *testing.T) {
 	if err != nil || found["removal"] != "ok" || found["object lock"] != "ok" {
 		t.Errorf("%v, error %v", found, err)
 	}
-	want := "not asked for: skipped, because 32 MiB of test data would remain: objects are locked (until 2030)"
+	want := "not asked for: skipped, because objects are locked (until 2030), so 32 MiB of test data would stay in the store"
 	if found["throughput"] != want {
 		t.Errorf("throughput: %q; want %q", found["throughput"], want)
 	}

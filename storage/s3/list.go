@@ -135,7 +135,7 @@ func nextPage(in *s3.ListObjectsV2Input, page *s3.ListObjectsV2Output) (more boo
 	}
 	next := aws.ToString(page.NextContinuationToken)
 	if next == "" || next == aws.ToString(in.ContinuationToken) {
-		return false, protocol.Foreign("it is a truncated listing that cannot be continued")
+		return false, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")
 	}
 	in.ContinuationToken, in.StartAfter = &next, nil
 	return true, nil

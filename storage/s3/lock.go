@@ -22,7 +22,7 @@ func (s *Store) Lock(ctx context.Context, key string) (string, error) {
 	}
 	lock, err := s.lock(ctx, key)
 	if err != nil {
-		return "", fmt.Errorf("get the lock of %s: %w", key, err)
+		return "", fmt.Errorf("cannot read the lock status of %s: %w", key, err)
 	}
 	return lock, nil
 }

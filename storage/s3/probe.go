@@ -71,7 +71,7 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 	case code(err) == codeExists:
 		return "an object is created only if it does not exist yet", nil
 	case err == nil:
-		return "", errors.New("the server ignores the condition of a conditional write: " + withoutCondition)
+		return "", errors.New("the server ignores If-None-Match (conditional writes): " + withoutCondition)
 	case isRefused(err):
 		return "", errors.New("the server does not support conditional writes: " + withoutCondition)
 	}
@@ -119,7 +119,7 @@ func (s *Store) probeEncryption(ctx context.Context, key string) (string, error)
 		return "", err
 	}
 	if object.ServerSideEncryption == "" {
-		return "", errors.New("sse is not set for this store, and the server reports no encryption")
+		return "", errors.New("the server reports no encryption for a test object; sse is not set for this store, so none was requested")
 	}
 	text := string(object.ServerSideEncryption)
 	if id := aws.ToString(object.SSEKMSKeyId); id != "" {

@@ -37,7 +37,8 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	err := s.unprotected().completeInParts(ctx, key, other, other)
 	switch {
 	case err == nil:
-		return bucket.Optional{Err: errors.New("a multipart upload works, but replaces an existing object: " + withoutCondition)}
+		return bucket.Optional{Err: errors.New("the server does not enforce conditional writes for multipart uploads, " +
+			"so such an upload replaces an existing object: " + withoutCondition)}
 	case code(err) != codeExists:
 		return failed(ctx, err)
 	}
@@ -48,7 +49,7 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 	defer r.Close()
 	is, err := io.ReadAll(io.LimitReader(r, int64(len(first))+1))
 	if err == nil && string(is) != first {
-		err = errors.New("the server refused a multipart upload, but the existing object changed anyway")
+		err = errors.New("the server correctly refused to overwrite a test object with a multipart upload, but the object changed anyway")
 	}
 	return err
 }
@@ -60,7 +61,8 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 		return "each part has a checksum", s.Delete(ctx, key)
 	}
 	if err == nil {
-		err = errors.New("a multipart upload works, but the server accepts an upload that does not match its checksum")
+		err = errors.New("in the multipart test, the server accepts an upload that does not match its checksum, " +
+			"so it may store a corrupted upload without an error")
 		if !s.named {
 			err = bucket.Optional{Err: err}
 		}

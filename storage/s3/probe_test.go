@@ -200,7 +200,7 @@ func TestProbeOfAServerThatRefusesTooLate(t *testing.T) {
 		return r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/multipart")
 	}})
 	found := probed(t, open(t, proxy.URL(bucket, newPrefix(), "checksum=none")))
-	finds(t, found["multipart"], true, "refused a multipart upload, but the existing object changed anyway")
+	finds(t, found["multipart"], true, "refused to overwrite a test object with a multipart upload, but the object changed anyway")
 }
 
 // Now returns the server's time, whatever the local clock says.

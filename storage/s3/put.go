@@ -80,7 +80,7 @@ func (u *upload) outcome(ctx context.Context, sent error) error {
 	object, err := u.head(ctx, u.key)
 	switch {
 	case sent == nil && err != nil:
-		return fmt.Errorf("check the stored object: %w", err)
+		return fmt.Errorf("cannot check the object after uploading it: %w", err)
 	case err == nil && u.owns(object.Metadata):
 		return u.confirm(ctx, object)
 	case err == nil, code(sent) == codeExists:

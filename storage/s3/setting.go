@@ -66,7 +66,7 @@ func (s *Settings) checkTogether() error {
 		return fail.Usagef("S3 settings lock-mode and checksum=none cannot be used together: S3 locks only objects with a checksum")
 	case s.StorageClass == types.StorageClassGlacier, s.StorageClass == types.StorageClassDeepArchive:
 		return fail.WithHint(fail.Usagef("S3 setting storage-class: archived objects cannot be read immediately"),
-			"backups must be readable at once, for verification and for restores: use GLACIER_IR")
+			"verification and restores need immediate access to backups: use GLACIER_IR")
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (s *Store) versionPages(ctx context.Context, in *s3.ListObjectVersionsInput
 			}
 			key, id := aws.ToString(page.NextKeyMarker), aws.ToString(page.NextVersionIdMarker)
 			if key == "" || key == aws.ToString(in.KeyMarker) && id == aws.ToString(in.VersionIdMarker) {
-				yield(nil, failed(ctx, protocol.Foreign("it is a truncated listing that cannot be continued")))
+				yield(nil, failed(ctx, protocol.Foreign("the listing cannot be continued: its next-page marker is missing or repeated")))
 				return
 			}
 			in.KeyMarker, in.VersionIdMarker, in.MaxKeys = &key, given(id), nil

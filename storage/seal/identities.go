@@ -165,7 +165,7 @@ func parseSSHIdentity(name string, content []byte, ask func() ([]byte, error)) (
 func readPublicKey(name string) (ssh.PublicKey, error) {
 	content, err := readKeyFile(name)
 	if err != nil {
-		return nil, fmt.Errorf("read its public key: %w", err)
+		return nil, fmt.Errorf("read the public key file of the ssh key: %w", err)
 	}
 	key, _, _, _, err := ssh.ParseAuthorizedKey(content)
 	if err != nil {

@@ -58,7 +58,7 @@ func (r *ReaderAt) readTable(packed *io.SectionReader, plain int64) error {
 		return err
 	}
 	if frames := int64(binary.LittleEndian.Uint32(footer[:])); frames != ceil(plain, frameSize) {
-		return fmt.Errorf("%d frames for %d bytes", frames, plain)
+		return fmt.Errorf("the seek table lists %d frames, which is the wrong number for %d bytes", frames, plain)
 	}
 	var err error
 	if r.frames, err = seekable.NewReader(packed, r.dec); err != nil {

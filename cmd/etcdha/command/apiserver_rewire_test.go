@@ -145,7 +145,8 @@ func TestRefusesListThatAgentWouldRevert(t *testing.T) {
 	w.reported(time.Now().Add(-time.Hour))
 	for _, more := range []string{"--yes", "--dry-run"} {
 		_, _, err := w.run("rewire", "--etcd-servers", two, more)
-		w.wantError(err, fail.ErrUnsafe, "the agent on this host would change the server list back to "+strings.Join(w.servers, ","),
+		w.wantError(err, fail.ErrUnsafe,
+			"the agent on this host (etcdha apiserver follow) would change the server list back to "+strings.Join(w.servers, ","),
 			"stop the agent first")
 	}
 	w.reported(time.Now().Add(-3 * time.Hour)) // older than the reports of a running agent
@@ -168,6 +169,7 @@ func TestReportFails(t *testing.T) {
 	}
 	_, _, err = w.run("rewire", "--etcd-servers", all)
 	w.wantError(err, controlplane.ErrAwaited,
-		"waiting for this apiserver's server list report, but the report could not be saved: kube-apiserver is not running with the expected "+
+		"waiting for this apiserver to report its etcd servers, but the report could not be saved: "+
+			"kube-apiserver is not running with the expected "+
 			"server list yet")
 }

@@ -61,14 +61,14 @@ func TestHashKVOneMemberAtATime(t *testing.T) {
 	app := newApp("test")
 	app.Writer, app.ErrWriter = &stdout, &stderr
 	err := runApp(t.Context(), app, []string{"etcdha", "endpoint", "hashkv", "--command-timeout=3s", "--endpoints=" + strings.Join(endpoints, ",")})
-	if err == nil || err.Error() != "no hash from 2 of 4 endpoints" {
+	if err == nil || err.Error() != "failed to get the hash from 2 of 4 endpoints" {
 		t.Errorf("error %v", err)
 	}
 	if want := endpoints[0] + ", 0, 0\n" + endpoints[1] + ", 0, 0\n"; stdout.String() != want {
 		t.Errorf("printed\n%s, expected\n%s", &stdout, want)
 	}
 	if members[3].asked.Load() != 0 || !strings.Contains(stderr.String(),
-		endpoints[3]+" (skipped: endpoint "+endpoints[2]+" may still be computing its hash)\n") {
+		endpoints[3]+" (skipped, because another endpoint, "+endpoints[2]+", may still be computing its hash)\n") {
 		t.Errorf("the last one was asked %d times:\n%s", members[3].asked.Load(), &stderr)
 	}
 }

@@ -109,7 +109,7 @@ func commandSections(c *cli.Command) (sections []helpSection) {
 // helpSections returns the subcommands of a command and its own flags. The others have the name of a topic as their
 // category, and the topic explains them.
 func helpSections(c *cli.Command) []helpSection {
-	own, shared := helpSection{Title: "Flags"}, helpSection{Title: "Flags of many commands"}
+	own, shared := helpSection{Title: "Flags"}, helpSection{Title: "Flags shared by many commands"}
 	var topics []string
 	for _, f := range c.VisibleFlags() {
 		topic := f.(cli.CategorizableFlag).GetCategory()

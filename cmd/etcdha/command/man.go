@@ -54,7 +54,7 @@ func manPage(app *cli.App) string {
 	manLines(w, app.UsageText)
 	fmt.Fprintln(w, ".SH COMMANDS")
 	manCommands(w, app.Name, app.VisibleCommands())
-	fmt.Fprintln(w, ".SH FLAGS OF MANY COMMANDS")
+	fmt.Fprintln(w, ".SH FLAGS SHARED BY MANY COMMANDS")
 	for _, topic := range helpTopics() {
 		manHelp(w, topic)
 	}

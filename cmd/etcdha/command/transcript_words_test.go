@@ -55,7 +55,7 @@ var told = map[string]string{
 	"histories-differ":       untold("the members in memory have the same data"),
 	"leader-unreachable":     "is the leader, but is unreachable from this host",
 	"learner-ready":          "has caught up, but is still a learner",
-	"lists-differ":           "has another member list",
+	"lists-differ":           "has a different member list",
 	"member-behind":          "m3 is behind by 4711 raft log entries",
 	"member-cut-off":         "is responding, but cannot reach the leader",
 	"member-down":            "m2 does not answer: https://",

@@ -219,10 +219,10 @@ var Situations = []Situation{
 		captured(c)
 		standby(c)
 	}},
-	{"capture behind", status.Warning, "the change log in store s3 is 9 minutes behind: store revisions", func(c *status.Cluster) {
+	{"capture behind", status.Warning, "the change log in store s3 is 9 minutes behind: cannot store revisions", func(c *status.Cluster) {
 		captured(c)
 		capturedUntil(c, Now.Add(-9*time.Minute))
-		c.Captures[0].Err = "store revisions 48212007 to 48212031: 503 Slow Down"
+		c.Captures[0].Err = "cannot store revisions 48212007 to 48212031: 503 Slow Down"
 	}},
 	{"capture of another behind", status.Warning, "the change log in store s3 is 5 minutes behind", func(c *status.Cluster) {
 		captured(c)
@@ -238,7 +238,7 @@ var Situations = []Situation{
 				Err:  "s3://backups/etcd locks its objects without keeping versions, so that segments could not be merged"}
 		}},
 	{"capture with a hole", status.Safe, "can restore to 1 second ago", captureWithAHole},
-	{"changes damaged", status.Warning, "changes in the store s3 are damaged", func(c *status.Cluster) {
+	{"changes damaged", status.Warning, "the change log in the store s3 is damaged", func(c *status.Cluster) {
 		captureWithAHole(c)
 		c.Stores[0].Log.Damage = "production/cdf818194e3a8c32-0a1b2c3d/log/000000104211 is missing in s3://backups/etcd"
 	}},

@@ -61,7 +61,7 @@ func onlyList(before, after string, from, to []string) error {
 	for at := 0; ; at++ {
 		i := strings.Index(after[at:], list)
 		if i < 0 {
-			return errors.New("the edit would change more than the server list")
+			return errors.New("the edit would also change other parts of the file")
 		}
 		at += i
 		head, tail := after[:at], after[at+len(list):]

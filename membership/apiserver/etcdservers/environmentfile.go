@@ -35,7 +35,7 @@ func readEnvironmentFile(_ systemdunit.Host, src *source) (*File, error) {
 	f, err := inVariable(src, all[found[0]])
 	if err == nil && len(found) > 1 {
 		err = src.refuse(0, "several variables contain the server list",
-			"pass the unit that reads this file: the unit shows which variable is used")
+			"pass the systemd unit that reads this file instead, so that etcdha can see which variable is used")
 	}
 	if err == nil {
 		err = refuseOther(src)

@@ -142,7 +142,7 @@ func (f *File) check(after string, servers []string) error {
 		return fmt.Errorf("after the edit, the file would list %q instead of the requested servers", changed.Servers)
 	}
 	if !slices.Equal(withoutServers(changed.Args), withoutServers(f.Args)) {
-		return errors.New("another part of the command line would change")
+		return errors.New("the edit would also change another part of the command line")
 	}
 	was, err := f.canonical(f.data)
 	if err != nil {

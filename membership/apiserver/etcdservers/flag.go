@@ -28,7 +28,7 @@ func flagValue(words []string) (value string, ok bool, err error) {
 			return "", false, errors.New("the server URLs are separated by a space, but kube-apiserver requires commas")
 		}
 		if ok {
-			return "", false, fmt.Errorf("%s is given twice, and kube-apiserver uses both lists", FlagName)
+			return "", false, fmt.Errorf("%s is given twice. kube-apiserver combines both lists, but etcdha supports only one", FlagName)
 		}
 		value, ok = found, true
 	}

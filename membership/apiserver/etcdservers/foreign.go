@@ -56,7 +56,7 @@ func uncommented(data string) string {
 	return kept.String()
 }
 
-const generatedInstead = "change the source of this unit, or override ExecStart= in a drop-in in /etc"
+const generatedInstead = "change the file that this unit is generated from, or override ExecStart= in a drop-in in /etc"
 
 var (
 	generated    = regexp.MustCompile(`(?i)\bdo not (edit|modify|change)\b|\b(auto)?generated (by|from|with|using)\b|\bautomatically generated\b`)
@@ -176,7 +176,7 @@ var owners = []owner{
 	}, {
 		path:    regexp.MustCompile(`/(group_vars|host_vars)/`),
 		content: topKey(`etcd_access_addresses|etcd_deployment_type|etcd_hosts|kube_apiserver_[a-z_]+`),
-		reason:  "contains Ansible variables of Kubespray",
+		reason:  "contains Kubespray's Ansible variables",
 		instead: "change the inventory and run the playbook that adds or removes the node; afterwards `etcdha apiserver show --file` shows the result",
 	}, {
 		content: topKey(`services`),

@@ -70,7 +70,7 @@ func readClusterConfiguration(src *source, docs []any) (*File, error) {
 	docs = slices.DeleteFunc(slices.Clone(docs), func(doc any) bool { return !isKubeadm(doc) })
 	switch {
 	case len(docs) == 0:
-		return nil, fmt.Errorf("%s: no %s of kubeadm: %w", src.path, configKey, ErrNotFound)
+		return nil, fmt.Errorf("%s has no kubeadm %s: %w", src.path, configKey, ErrNotFound)
 	case len(docs) > 1:
 		return nil, src.refuse(0, "has several "+configKey+"s", "remove all but one")
 	}

@@ -66,7 +66,7 @@ func TestManifestsThatAreRefused(t *testing.T) {
 		{"variables in other quotes", shell(`kube-apiserver --etcd-servers=$"https://a:2379"`), "are not supported"},
 		{"lines of another system", pod(`command: [sh, -c, "kube-apiserver \r\n --etcd-servers=https://a:2379"]`), "Windows line endings"},
 		{"a variable of several words", pod("env:\n- {name: S, value: 'https://a:2379 --v=2'}\ncommand: [sh, -c, 'kube-apiserver --etcd-servers=$S']"), "several words"},
-		{"nothing but exec", shell("exec # --etcd-servers="), "does not run a program"},
+		{"nothing but exec", shell("exec # --etcd-servers="), "found no program name"},
 		{"a command that is a mapping", pod("command: [kube-apiserver, --etcd-servers=https://a:2379, {a: b}]"), "cannot unmarshal object into Go struct field"},
 		{"a variable that is a mapping", pod("env:\n- {name: S, value: {a: b}}\ncommand: [kube-apiserver, --etcd-servers=https://a:2379]"), "cannot unmarshal object into Go struct field"},
 		{"only a comment", pod("command: [kube-apiserver] # --etcd-servers=https://a:2379"), "not in any container's command"},
@@ -103,11 +103,11 @@ func refused(t *testing.T, err error, reason string) {
 func TestChangesThatAreRefused(t *testing.T) {
 	for _, test := range []struct{ name, data, reason string }{
 		{"an alias", "x: &x [kube-apiserver, --etcd-servers=https://a:2379]\n" + pod("command: *x"),
-			"the edit would change more than the server list"},
+			"the edit would also change other parts of the file"},
 		{"a shared word", pod("env:\n- name: A\n  value: &flag --etcd-servers=https://a:2379\ncommand: [kube-apiserver, *flag]"),
-			"the edit would change more than the server list"},
+			"the edit would also change other parts of the file"},
 		{"merged", "apiVersion: v1\nkind: Pod\nx: &x\n  command: [kube-apiserver, --etcd-servers=https://a:2379]\nspec:\n  " +
-			"containers:\n  - <<: *x\n    name: a\n", "the edit would change more than the server list"},
+			"containers:\n  - <<: *x\n    name: a\n", "the edit would also change other parts of the file"},
 		{"a URL of two parts", pod("env:\n- {name: HOST, value: a}\ncommand: [kube-apiserver, --etcd-servers=https://$(HOST):2379]"),
 			"several values"},
 		{"a variable that is used twice", pod("env:\n- {name: S, value: 'https://a:2379'}\ncommand: [kube-apiserver, --etcd-servers=$(S), --external-hostname=$(S)]"), "another part of the command line"},

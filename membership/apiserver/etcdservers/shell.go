@@ -65,7 +65,7 @@ func readCommandLine(script string, env environment) ([]string, error) {
 		words = words[1:]
 	}
 	if len(words) == 0 {
-		return nil, errors.New("the shell command does not run a program")
+		return nil, errors.New("found no program name in the shell command")
 	}
 	return words, nil
 }
@@ -154,7 +154,7 @@ func (w *shellWord) variable(raw string, quoted bool) error {
 	}
 	flag, _, ok := strings.Cut(w.text.String(), "=")
 	if !ok || isFlag(flag) || !strings.HasPrefix(flag, "-") {
-		return errors.New("only a shell can evaluate this expression")
+		return errors.New("etcdha cannot read the command line, because it contains an expression that only a shell can evaluate")
 	}
 	w.text.WriteString(raw)
 	return nil

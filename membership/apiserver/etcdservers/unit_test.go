@@ -40,7 +40,7 @@ func TestRefusedUnits(t *testing.T) {
 	}{
 		"specifier in the list": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://%H:2379")},
-			reason: "kube-apiserver.service:5: the server list is not known until the service runs: systemd replaces %H",
+			reason: "kube-apiserver.service:5: the server list cannot be determined before the service starts: systemd replaces %H",
 		},
 		"list with a byte that is no character": {
 			files:  map[string]string{unitPath: serviceWith("ExecStart=/usr/bin/kube-apiserver --etcd-servers=https://10.0.0.1:2379\x9f")},

@@ -64,7 +64,7 @@ func (s service) file(src *source, all []systemdunit.Command) (*File, error) {
 			return nil, err
 		}
 		if f != nil && found != nil {
-			return nil, src.refuse(0, "several commands of "+s.Name+" have "+FlagName, "edit the file by hand")
+			return nil, src.refuse(0, s.Name+" has more than one command with "+FlagName, "edit the file by hand")
 		}
 		if f != nil {
 			found = f
@@ -135,7 +135,7 @@ func (s service) holders() []holder {
 func (s service) check(c systemdunit.Command, holders []holder, value string) error {
 	src, line := sourceOf(c.File), c.Line
 	if why := s.WhyUnknown(value); why != "" {
-		return src.refuse(line, "the server list is not known until the service runs: "+why, "edit the file by hand")
+		return src.refuse(line, "the server list cannot be determined before the service starts: "+why, "edit the file by hand")
 	}
 	for _, h := range holders {
 		if at := h.lineOf(value); at > 0 {

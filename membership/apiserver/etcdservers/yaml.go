@@ -28,7 +28,7 @@ func readYAML(_ systemdunit.Host, src *source) (*File, error) {
 	// kubelet reads the first document of a file and no other one.
 	if dig(docs[0], "kind") == "Pod" {
 		if strings.HasPrefix(strings.TrimSpace(src.data), "{") && !isJSON(src.data) {
-			return nil, src.refuse(0, "begins with {, so kubelet reads it as JSON, but it is not valid JSON", "repair the file first")
+			return nil, src.refuse(0, "is not valid JSON (kubelet reads it as JSON because it begins with {)", "repair the file first")
 		}
 		return readPod(src, docs[0])
 	}

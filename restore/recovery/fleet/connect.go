@@ -25,8 +25,8 @@ type login struct {
 	holder    remote.Holder
 }
 
-var errDeclaredGone = fail.WithHint(errors.New("--gone lists the host as permanently lost"),
-	"stop that etcd permanently, or remove its host from --gone")
+var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --gone lists it as permanently lost"),
+	"stop etcd on that host permanently, or remove the host from --gone")
 
 // Connect logs in to the hosts that the user has named, and to those of the target. Without any, it begins with this host.
 func (f *Fleet) Connect(ctx context.Context, named []string) error {

@@ -36,7 +36,8 @@ func (f *Fleet) inspect(ctx context.Context, v *recovery.View) error {
 			f.Log.Warn("skipping a damaged backup", "store", store.Place, "error", err)
 			f.damaged = append(f.damaged, recovery.Copy{Store: store.Index, ID: b.ID})
 		} else if len(on.Backup.Copies) > 0 {
-			f.Log.Warn("a copy of the backup cannot be restored", "store", store.Place, "error", b.ContentErr)
+			f.Log.Warn("cannot restore the backup from this store, which is one of several that have it", "store", store.Place,
+				"error", b.ContentErr)
 		}
 		f.backup = cmp.Or(f.backup, &b)
 	}

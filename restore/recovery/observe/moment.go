@@ -44,6 +44,6 @@ func endAt(b *recovery.Backup, choice *source.Choice, at string) {
 	case choice.Moment.Uncaptured.IsZero():
 		b.Log.Until = when
 	default:
-		b.Passed = append(b.Passed, "the last writes before "+at+": their times are unknown because change capture was not running")
+		b.Passed = append(b.Passed, "the last writes before "+at+", because change capture was not running and their times are unknown")
 	}
 }

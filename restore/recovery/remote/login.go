@@ -168,7 +168,7 @@ func (d Destination) explain(status, said string) error {
 			"install this version of etcdha on that host")
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
-		"if the host is off, start it\nthis command must work without a prompt: ssh %s true\n"+
+		"if the host is off, start it\ncheck that you can log in without a prompt: ssh %s true\n"+
 			"for another user or port: --hosts USER@%s:PORT",
 		strings.Join(d.arguments(), " "), d.Host)
 }

@@ -70,6 +70,6 @@ func Entries(prefix string, names []string) (entries []string) {
 
 // Ignored returns the error for a setting that a server has accepted, but not applied.
 func Ignored(asked, is string) error {
-	return fail.WithHint(fmt.Errorf("requested %s, but the server %s", asked, is),
-		"change the configuration of the server or bucket, or remove the setting")
+	return fail.WithHint(fmt.Errorf("etcdha requested %s, but the server %s", asked, is),
+		"change the configuration of the server or bucket, or remove the setting from etcdha's options for this store")
 }

@@ -49,6 +49,6 @@ func ClockTest(server storage.Clock, now func() time.Time) Test {
 		if skew.Abs() > maxSkew {
 			return "", fmt.Errorf("this host's clock and the server's clock are %v apart", skew.Abs())
 		}
-		return fmt.Sprintf("within %v of the server's", max(skew.Abs(), time.Second)), nil
+		return fmt.Sprintf("within %v of the server's clock", max(skew.Abs(), time.Second)), nil
 	}}
 }

@@ -53,7 +53,8 @@ func findFile(c *cmdline.Call, file string) (string, error) {
 	case len(names) == 0:
 		return "", fail.WithHint(fail.Usagef("no kube-apiserver was found on this host"), "%s --file FILE", c.Name)
 	case len(names) > 1:
-		return "", fail.WithHint(fail.Usagef("several files were found: %s", strings.Join(names, ", ")), "%s --file FILE", c.Name)
+		return "", fail.WithHint(fail.Usagef("found more than one file that configures kube-apiserver: %s", strings.Join(names, ", ")),
+			"%s --file FILE", c.Name)
 	}
 	return filepath.Abs(names[0])
 }
@@ -103,7 +104,7 @@ func (o *siteOptions) restartFlags() []cli.Flag {
 			Destination: &o.timeout,
 			Value:       apiserver.DefaultTimeout,
 			Action:      cmdline.Positive("wait"),
-			Usage:       "`TIME` to wait for the apiserver to become ready before the old file is restored",
+			Usage:       "`TIME` to wait for the apiserver to become ready; after that, the old file is restored",
 		},
 		&cli.StringFlag{Name: "restart-command", Destination: &o.restartCommand, Action: cmdline.NotEmpty("restart-command"),
 			Usage: "shell `COMMAND` that restarts the apiserver (default: systemctl for a unit; kubelet restarts a static pod by itself)"},
@@ -140,7 +141,7 @@ func (o *siteOptions) restart(c *cmdline.Call, f *etcdservers.File) (func(contex
 	switch {
 	case len(f.Args) == 0 && f.Form != etcdservers.KubeadmConfig:
 		return nil, fail.WithHint(fail.Usagef("%s does not contain the kube-apiserver command line", f.Path), "%s",
-			o.orOffline("use --file to name the systemd unit that reads this file"))
+			o.orOffline("use --file to name the systemd unit that reads "+f.Path))
 	case o.restartCommand != "":
 		command = o.restartCommand
 	case f.Form == etcdservers.StaticPod, f.Form == etcdservers.KubeadmConfig:

@@ -69,7 +69,8 @@ func rollbackCommand() *cli.Command {
 		UsageText: "etcdha apiserver rollback",
 		Description: `The previous list comes from the saved copies of the apiserver's file. The checks are the
 same as for rewire: the etcd servers must respond, and one apiserver restarts at a time. If
-the apiserver does not become ready, the rollback is undone.`,
+the apiserver does not become ready, the list from before the rollback is
+restored.`,
 		Flags: o.site.flags(
 			fileFlag(&o.site.file),
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "show the change and test the servers, but change nothing"},

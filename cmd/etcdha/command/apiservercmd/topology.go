@@ -52,7 +52,7 @@ type configChange func(string) (string, error)
 
 func changeTopology(ctx context.Context, c *cmdline.Call, o *topologyOptions) error {
 	if o.topology == "" {
-		return fail.WithHint(fail.Usagef("the topology is missing"), "--topology external, or --topology stacked")
+		return fail.WithHint(fail.Usagef("the topology is missing"), "pass --topology external or --topology stacked")
 	}
 	_, f, err := findStarted(c, o.file)
 	if err != nil {

@@ -42,7 +42,7 @@ const (
 // costText says what happens to each part. Parts to which the same happens are named together.
 func costText(costs []audit.Cost) string {
 	if !slices.ContainsFunc(costs, func(c audit.Cost) bool { return c.Effect != audit.EffectUnknown }) {
-		return `not known: the lines with "?" say what is missing`
+		return `unknown: see the lines marked "?" for the missing information`
 	}
 	var fates []string
 	parts := make(map[string][]string) // by fate

@@ -35,7 +35,7 @@ func (o *auditSources) flags() []cli.Flag {
 			Destination: &o.timeout,
 			Value:       30 * time.Second,
 			Action:      cmdline.Positive("wait"),
-			Usage:       "`TIME` limit for all observations",
+			Usage:       "total `TIME` limit for collecting information",
 		},
 	}, o.store.Flags(), o.etcd.Flags())
 }

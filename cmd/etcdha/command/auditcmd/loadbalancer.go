@@ -70,7 +70,8 @@ func kubeconfigFlag(file *string) cli.Flag {
 
 func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOptions) error {
 	if o.render == "" {
-		return fail.WithHint(fail.Usagef("--render is missing: haproxy or nginx"), "haproxy checks whether an apiserver is ready, and nginx does not")
+		return fail.WithHint(fail.Usagef("--render is missing: choose haproxy or nginx"),
+			"prefer --render haproxy: nginx cannot check whether an apiserver is ready")
 	}
 	listen, err := loadbalancer.ParseListen(o.listen)
 	if err != nil {
@@ -91,7 +92,8 @@ func renderLoadbalancer(ctx context.Context, c *cmdline.Call, o *loadbalancerOpt
 		return err
 	}
 	if o.render == loadbalancer.HAProxy && front.Anonymous == loadbalancer.Unknown {
-		c.Log.Warn("no apiserver answered: if the apiservers reject anonymous requests, haproxy will mark them all as down",
+		c.Log.Warn("no apiserver answered, so etcdha cannot tell whether the apiservers accept anonymous health checks. "+
+			"If they do not, haproxy will mark them all as down",
 			"hint", `follow the "TO DO" comment in the file, or run this command on a host that can reach the apiservers`)
 	}
 	warnOfCollision(c, front)

@@ -28,7 +28,7 @@ func loadbalancerCheckCommand() *cli.Command {
 		Usage:     "show which apiservers answer at an address, and whether they are ready",
 		UsageText: "etcdha loadbalancer check 10.0.0.100:6443",
 		ArgsUsage: "ADDRESS",
-		Description: `ADDRESS is HOST[:PORT], or the server in a kubeconfig. The command makes several connections
+		Description: `ADDRESS is HOST[:PORT], or a URL as in a kubeconfig. The command makes several connections
 without credentials. It tells apiservers apart by their certificates.`,
 		Flags:  []cli.Flag{form.FlagOf("`FORM` of the output: simple, json, yaml", option.Simple, option.Table, option.JSON, option.YAML)},
 		Action: cmdline.Action(checkLoadbalancer, form),
@@ -137,7 +137,7 @@ func printFront(c *cmdline.Call, f checkedFront) {
 		row(audit.Failed, "nobody", f.Unanswered, f.Error)
 	}
 	if len(f.Servers) == 1 {
-		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate. "+
-			"Apiservers cannot be told apart if they share a certificate,\nor if the load balancer terminates TLS.")
+		fmt.Fprintln(c.Stdout, "\nAll connections showed the same certificate, so they count as one apiserver. There may be more:\n"+
+			"apiservers cannot be told apart if they share a certificate, or if the load balancer terminates TLS.")
 	}
 }

@@ -25,7 +25,7 @@ func LogFlags() []cli.Flag {
 			EnvVars: []string{"ETCDHA_LOG_FORMAT"}, Usage: "`FORM` of the log on stderr: text or json"},
 		&cli.StringFlag{Name: "log-level", Category: categoryLog, Action: OneOf("log-level", "debug", "info", "warn", "error"),
 			EnvVars: []string{"ETCDHA_LOG_LEVEL"}, Usage: "lowest `LEVEL` that is logged: debug, info, warn or error (default: info)"},
-		&cli.BoolFlag{Name: "quiet", Category: categoryLog, Usage: "hide the normal output unless the command fails; for cron"},
+		&cli.BoolFlag{Name: "quiet", Category: categoryLog, Usage: "show the normal output only if the command fails (useful for cron)"},
 	}
 }
 

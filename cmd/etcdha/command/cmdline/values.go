@@ -42,7 +42,7 @@ func OneOf(flag string, values ...string) func(*cli.Context, string) error {
 			return nil
 		}
 		last := len(values) - 1
-		return fail.Usagef("--%s %q: %s or %s", flag, value, strings.Join(values[:last], ", "), values[last])
+		return fail.Usagef("--%s %q: must be %s or %s", flag, value, strings.Join(values[:last], ", "), values[last])
 	}
 }
 
@@ -69,7 +69,8 @@ func ParseTime(flag, value string) (time.Time, error) {
 	t, ok := duration.ParseTime(value, Now())
 	if !ok {
 		return t, fail.WithHint(fail.Usagef("--%s %q is not a time", flag, value),
-			"for example --%s 2026-11-20T23:52:11Z, or with the offset of your time zone, 2026-11-21T00:52:11+01:00, or 15m for 15 minutes ago", flag)
+			"for example --%s 2026-11-20T23:52:11Z (UTC), 2026-11-21T00:52:11+01:00 (with a time zone offset), "+
+				"or 15m (15 minutes ago)", flag)
 	}
 	return t, nil
 }

@@ -71,8 +71,8 @@ SIGHUP; an invalid configuration is ignored. See docs/daemon.md.`,
 			&cli.StringFlag{
 				Name:        "accept",
 				Destination: &o.accept,
-				Usage: "with --once verify-foreign: `NAME` of a snapshot to accept although it is marked suspicious because data is missing; " +
-					"use it if you deleted that data on purpose",
+				Usage: "with --once verify-foreign: `NAME` of a snapshot to accept. A snapshot with missing data is marked suspicious; " +
+					"accept it if you deleted that data on purpose",
 			},
 			&cli.DurationFlag{
 				Name:        "grace",
@@ -98,7 +98,8 @@ func configFlag(config *string) cli.Flag {
 func findConfig(given string) (string, error) {
 	if given == "" && !option.HasDefaultConfig() {
 		return "", fail.WithHint(fail.Usagef("no configuration given"),
-			"pass --config FILE or set ETCDHA_CONFIG; etcdha init writes %s, which only root can read", option.DefaultConfig)
+			"pass --config FILE or set ETCDHA_CONFIG; etcdha init writes %s, which is used by default. "+
+				"Only root can read that file, so if it exists, run this command as root", option.DefaultConfig)
 	}
 	return cmp.Or(given, option.DefaultConfig), nil
 }

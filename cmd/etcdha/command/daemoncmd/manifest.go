@@ -47,7 +47,7 @@ explains where files have to be, and the reasons for the settings.`,
 				Name:        "kind",
 				Destination: &o.kind,
 				Usage: "`DaemonSet` (on the control-plane nodes) or Deployment " +
-					"(default: DaemonSet if the configuration depends on the node)",
+					"(default: DaemonSet if the configuration uses the node's files or its local etcd member)",
 			},
 			&cli.BoolFlag{
 				Name:        "service-monitor",
@@ -137,7 +137,8 @@ func printCronJobs(_ context.Context, c *cmdline.Call, o *manifestOptions) error
 	case typed < 0 && hasFile:
 		return printObjects(c, o, o.readFile, manifest.CronJobs)
 	case typed < 0:
-		return fail.WithHint(fail.Usagef("no configuration given"), "give --store URL --schedule '0 * * * *' for kubeadm, or --config FILE")
+		return fail.WithHint(fail.Usagef("no configuration given"),
+			"pass --config FILE; on a kubeadm cluster, you can instead pass --store URL --schedule '0 * * * *'")
 	case c.IsTyped("config"):
 		return fail.WithHint(fail.Usagef("--%s cannot be used with --config", o.kubeadm.names[typed]),
 			"move the setting to the configuration file, or remove --config")
@@ -210,7 +211,7 @@ func printObjects(c *cmdline.Call, o *manifestOptions, read func(*cmdline.Call) 
 	}
 	hasCommands := slices.ContainsFunc(m.Prepare(), func(line string) bool { return !strings.HasPrefix(line, "#") })
 	if dir := filepath.Dir(in.file.Path); hasCommands && dir != "." {
-		fmt.Fprintf(c.Stderr, "# Create the Secrets from the directory %s:\n", dir)
+		fmt.Fprintf(c.Stderr, "# To create the Secrets, run these commands in the directory %s:\n", dir)
 	}
 	for _, line := range append(m.Prepare(), in.warnings...) {
 		fmt.Fprintln(c.Stderr, line)

@@ -39,12 +39,13 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 		} else if *l.Changes > 0 {
 			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for its change log"
 		}
-		console.Printf(w, "  note     in %s, the earlier lineage %s uses %s for %s taken up to %s%s\n", l.Store, l.Lineage,
+		console.Printf(w, "  note     in %s, the earlier lineage %s uses %s for %s (newest: %s)%s\n", l.Store, l.Lineage,
 			humanize.IBytes(uint64(l.Bytes)), text.Count(l.Backups, "backup"), l.Newest.UTC().Format(time.DateOnly), changes)
 	}
 	if len(earlier) > 0 {
 		console.Printf(w,
-			"           each restore starts a new lineage of backups\n"+
-				"           set keep.lineages to remove old lineages; if it is already set, etcdha snapshot prune shows why a lineage is kept\n")
+			"           a lineage is a series of backups from one unbroken history of the cluster; each restore starts a new one\n"+
+				"           to let earlier lineages expire, set keep.lineages to how long they should be kept\n"+
+				"           if keep.lineages is already set, etcdha snapshot prune shows why a lineage is kept\n")
 	}
 }

@@ -86,7 +86,7 @@ func (d *demo) disaster(ctx context.Context, restored *throwaway.Cluster) error 
 		return err
 	}
 	if count.Count != d.backup.TotalKeys {
-		return fmt.Errorf("%d keys are left of %d", count.Count, d.backup.TotalKeys)
+		return fmt.Errorf("the restored cluster has %d keys, but the backup has %d", count.Count, d.backup.TotalKeys)
 	}
 	pod, err := c.Get(ctx, samplePod)
 	if err != nil || len(pod.Kvs) != 1 {

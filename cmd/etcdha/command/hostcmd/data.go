@@ -58,7 +58,7 @@ func setAside(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 		return err
 	}
 	old := slices.DeleteFunc([]string{filepath.Join(dir, "member."+suffix), filepath.Clean(walDir) + "." + suffix}, func(name string) bool { return !option.IsDir(name) })
-	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, "+dir+" has no member"))
+	console.Printf(c.Stdout, "set aside: %s\n", cmp.Or(strings.Join(old, ", "), "nothing, because "+dir+" has no member directory"))
 	console.PrintThen(c.Stderr, "Restore a snapshot here, or join a running cluster:", "etcdha member join")
 	return nil
 }
@@ -105,7 +105,7 @@ func clearEvents(ctx context.Context, c *cmdline.Call, o *restore.Options) (err 
 	o.Name, o.PeerURLs = setup.Value("name"), etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")
 	o.InitialCluster = cmp.Or(o.InitialCluster, setup.Value("initial-cluster"))
 	o.Token, o.RestoreID, o.SetAside = "etcdha-events-"+o.RestoreID, "", option.AsideSuffix()
-	if c.Would("stop %s, and start it without the data in %s", program.Name, o.DataDir) {
+	if c.Would("stop %s, move its data in %s aside, and start it with an empty db", program.Name, o.DataDir) {
 		return nil
 	}
 	if err := control.Stop(ctx, program); err != nil {

@@ -160,11 +160,11 @@ func started(c *cmdline.Call, err error) error {
 func programs(ctx context.Context, c *cmdline.Call, others ...string) (all []*host.Program, err error) {
 	for _, arg := range c.Args {
 		if !slices.Contains(append(others, etcd, apiServer, events), arg) {
-			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
+			return nil, fail.WithHint(fail.Usagef("unknown program %q", arg), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
 		}
 	}
 	if len(c.Args) == 0 {
-		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "%s %s, or %[1]s %[3]s", c.Name, etcd, apiServer)
+		return nil, fail.WithHint(fail.Usagef("%s needs a program", c.Name), "run %s %s, or run %[1]s %[3]s", c.Name, etcd, apiServer)
 	}
 	setup := etcdflags.OfHost("/")
 	if setup.IsManaged() || setup.Err != nil && slices.Contains(c.Args, etcd) {

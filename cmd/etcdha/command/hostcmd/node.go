@@ -39,7 +39,7 @@ func annotateNode(ctx context.Context, c *cmdline.Call, o *option.Kubeconfig) er
 		return err
 	}
 	if !kubeadmversion.NeedsSocketAnnotation(host.Root) {
-		console.Printf(c.Stdout, "Node %s needs no annotation\n", name)
+		console.Printf(c.Stdout, "Node %s needs no annotation: kubeadm finds the container runtime on this host without it\n", name)
 		return nil
 	}
 	client, err := o.Client()

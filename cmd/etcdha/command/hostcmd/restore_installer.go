@@ -41,8 +41,8 @@ type installerRestore struct {
 func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *installerRestore, err error) {
 	i := etcdflags.OfHost("/").Installer
 	if i == nil || i.Recovery == nil {
-		return nil, fail.WithHint(fail.Usagef("k0s, k3s or RKE2 was not found on this host"),
-			"install your distribution first, or see docs/restore.md")
+		return nil, fail.WithHint(fail.Usagef("found no installation of k0s, k3s or RKE2 on this host"),
+			"install k0s, k3s or RKE2 first; for other clusters, see docs/restore.md")
 	}
 	if datadir.InUse(datadir.In(i.DataDir).DB) {
 		stop := strings.Join(i.Recovery.Stop, " && ")
@@ -52,8 +52,8 @@ func prepareRestore(ctx context.Context, log *slog.Logger, file string) (_ *inst
 		return nil, err
 	}
 	if !slices.Contains(i.Server.Args, "server") && !slices.Contains(i.Server.Args, "controller") {
-		log.Warn("cannot read the flags of "+i.Name+" from a systemd unit: restoring without them", "hint",
-			"put them into "+i.Server.Config)
+		log.Warn("cannot read the flags of "+i.Name+" from a systemd unit, so the restore will not use them", "hint",
+			"if the restore needs those flags, set them in "+i.Server.Config)
 	}
 	r := &installerRestore{by: i}
 	if r.program, err = exec.LookPath(i.Word()); err != nil {
@@ -70,7 +70,7 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 	}
 	const foreign = "%s in the %s settings is %s, which is not an address of this host"
 	hint := "the settings may come from another host: correct all addresses and names in " +
-		strings.Join(slices.Concat(i.Server.Configs, []string{"the unit"}), " and ")
+		strings.Join(slices.Concat(i.Server.Configs, []string{"the systemd unit"}), " and ")
 	names := i.Recovery.PeerAddress
 	address, _, _ := strings.Cut(strings.Join(i.Server.Values(names...), ","), ",") // etcd gets the first one
 	if isForeign(ctx, address) {
@@ -79,7 +79,8 @@ func checkSettings(ctx context.Context, log *slog.Logger, i *installer.Installer
 	for _, name := range i.Recovery.Own {
 		if address := i.Server.Value(name); isForeign(ctx, address) {
 			return fail.WithHint(fail.Unsafef(foreign, name, i.Name, address),
-				"%s\nif the address is right (for example, behind a NAT), remove the setting until this command has finished", hint)
+				"%s\nif the address is right (for example, behind a NAT), remove %s from the settings, "+
+					"repeat this command, and then add that setting again", hint, name)
 		}
 	}
 	for _, name := range i.Recovery.Advertised {
@@ -97,7 +98,8 @@ func isForeign(ctx context.Context, address string) bool {
 // snapshotOutside returns the absolute path of a snapshot, which must not be in the directory that is set aside.
 func snapshotOutside(file, dir string) (string, error) {
 	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() {
-		return "", fail.WithHint(fail.Usagef("%s is not a file", file), "etcdha snapshot get now %s --kubernetes", installer.SnapshotFile)
+		return "", fail.WithHint(fail.Usagef("%s is not a file", file),
+			"to get a snapshot file from the store, run: etcdha snapshot get now %s --kubernetes", installer.SnapshotFile)
 	}
 	path, err := filepath.Abs(file)
 	if strings.HasPrefix(path, dir+"/") {
@@ -119,7 +121,7 @@ func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer
 		defer func() { _ = os.RemoveAll(work) }()
 		archive, err := r.pack(ctx, work, out)
 		if err != nil {
-			return fmt.Errorf("pack the archive for %s: %w", r.by.Name, err)
+			return fmt.Errorf("cannot create the archive that %s restores from: %w", r.by.Name, err)
 		}
 		cmd.Dir = work // k0s leaves a copy of its configuration there
 		cmd.Args = append(cmd.Args, "restore", "--data-dir="+r.by.Recovery.Root, archive)
@@ -134,7 +136,7 @@ func (r *installerRestore) run(ctx context.Context, suffix string, out io.Writer
 		return err
 	}
 	if err := cmd.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return r.putBack(data+"."+suffix, fmt.Errorf("the restore of %s failed: %w", r.by.Name, errors.Join(err, ctx.Err())))
+		return r.putBack(data+"."+suffix, fmt.Errorf("%s failed to restore the snapshot: %w", r.by.Name, errors.Join(err, ctx.Err())))
 	}
 	return nil
 }

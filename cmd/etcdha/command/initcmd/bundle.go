@@ -122,7 +122,7 @@ func (in *bundle) continues(old config.Cluster, id uint64) bool {
 	})
 }
 
-const otherWay = "if the remote host has the correct files, copy them to this host by running there: " + joinNode
+const otherWay = "if the remote host has the correct files, copy them to this host: on the remote host, run " + joinNode
 
 // checkRecipients refuses to drop a recipient whose key is kept elsewhere, and to bring back a retired recipient.
 func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
@@ -133,8 +133,8 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	}
 	for _, recipient := range textfile.Entries(retired) {
 		if slices.Contains(sent, recipient) {
-			return fail.WithHint(fail.Unsafef("this host still encrypts backups to %s, but %s/%s on the remote host lists that key as "+
-				"no longer in use",
+			return fail.WithHint(fail.Unsafef("this host's configuration would bring back a retired key on the remote host. "+
+				"This host still encrypts backups to %s, but %s/%s on the remote host lists that key as no longer in use",
 				recipient, dir, retiredName), otherWay)
 		}
 	}
@@ -144,8 +144,10 @@ func (in *bundle) checkRecipients(old config.Cluster, dir string) error {
 	accounted := slices.Concat(sent, textfile.Entries(in.Files[retiredName]), nodeKeys)
 	for _, recipient := range recipientsOf(old) {
 		if !slices.Contains(accounted, recipient) {
-			return fail.WithHint(fail.Unsafef("new backups on the remote host would no longer be encrypted to %s", recipient),
-				otherWay+"\nif you have removed that key on purpose, run here: echo '%s' >>%s/%s", recipient, dir, retiredName)
+			return fail.WithHint(fail.Unsafef("new backups on the remote host would no longer be encrypted to %s, "+
+				"so the private key for that public key could not decrypt them", recipient),
+				otherWay+"\nif you removed that key on purpose, mark it as no longer in use. On this host, run: echo '%s' >>%s/%s",
+				recipient, dir, retiredName)
 		}
 	}
 	return nil

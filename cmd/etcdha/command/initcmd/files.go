@@ -31,7 +31,7 @@ func (f file) create(mode fs.FileMode) error {
 	case err == nil && string(had) == f.content:
 		return nil
 	case err == nil:
-		return fail.WithHint(fail.Unsafef("%s exists with other content", f.name),
+		return fail.WithHint(fail.Unsafef("%s already exists, and its content is different", f.name),
 			"init never overwrites files: remove that file if it is outdated")
 	}
 	if err := os.MkdirAll(filepath.Dir(f.name), mode|mode&0o444>>2); err != nil { // who may read it may enter

@@ -91,14 +91,15 @@ them and on this host. After you change the configuration, run init with --hosts
 				Destination: &o.recoveryKey,
 				Value:       "etcdha-recovery-key.txt",
 				Action:      cmdline.NotEmpty("recovery-key"),
-				Usage:       "`FILE` to write the new recovery key to; pass an existing key file to restore a lost installation",
+				Usage: "`FILE` to write the new recovery key to; " +
+					"to set up etcdha again after losing all nodes, pass your saved key file",
 			},
 			&cli.StringFlag{Name: "config", Destination: &o.config, Value: option.DefaultConfig, Action: cmdline.NotEmpty("config"), Usage: "`FILE` to write", EnvVars: []string{"ETCDHA_CONFIG"}},
 			&cli.StringFlag{
 				Name:        "print",
 				Destination: &o.print,
 				Action:      cmdline.OneOf("print", printValues, printPolicy),
-				Usage:       "`values` prints Helm values instead of installing the service; policy prints only the IAM policy",
+				Usage:       "what to print instead of installing the service: `values` (Helm values) or policy (only the IAM policy)",
 			},
 			o.store.VerifyKeyFlag(),
 			&cli.StringSliceFlag{
@@ -138,8 +139,9 @@ func initialize(ctx context.Context, c *cmdline.Call, o *initOptions) (err error
 	case o.step == stepProof:
 		return s.printOutcome(ctx)
 	case len(s.namedHosts()) > 0 && !s.wantsService():
-		return fail.WithHint(fail.Usagef("--hosts sets up the service, which needs systemd and %s", option.DefaultConfig),
-			"run this command on a node, without --config and --print")
+		return fail.WithHint(fail.Usagef("cannot use --hosts, because this command would not set up the etcdha service. "+
+			"It does so only if systemd is running and the configuration is written to %s", option.DefaultConfig),
+			"run this command on a node that uses systemd, and omit --config and --print")
 	}
 	return s.run(ctx)
 }
@@ -193,7 +195,7 @@ func (s *setup) keepConfig() error {
 				"edit that file, or the secrets file that it refers to, then run etcdha init%s again", s.Repeat("config"))
 		}
 	}
-	s.ok("configuration", "%s exists, and is kept", s.config)
+	s.ok("configuration", "%s already exists and was not changed", s.config)
 	return nil
 }
 
@@ -243,7 +245,8 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		return nil, err
 	}
 	if host.NeedsGuard(etcdflags.OfHost("/")) {
-		s.doubt("guard", "this host's etcd would start even on an empty disk, which is unsafe; to prevent that, run: etcdha member guard")
+		s.doubt("guard", "if this host's etcd loses its data, it could start a new, empty cluster; "+
+			"to prevent that, run: etcdha member guard")
 	}
 	return f, s.prove(ctx)
 }

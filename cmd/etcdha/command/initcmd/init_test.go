@@ -113,7 +113,7 @@ func TestASecondRunRefusesFlagsThatItWouldIgnore(t *testing.T) {
 	} {
 		out, err := runInit(t, "--dry-run", flag+"="+values.same)
 		expect.NoError(t, err)
-		expect.Contains(t, out, "exists, and is kept")
+		expect.Contains(t, out, "already exists and was not changed")
 		_, err = runInit(t, "--dry-run", flag+"="+values.other)
 		expect.Contains(t, err, "does not match "+flag)
 	}
@@ -133,7 +133,7 @@ func TestAnInterruptedRunKeepsItsSecrets(t *testing.T) {
 	expect.NoError(t, os.Remove(configFile))
 
 	_, err := runInit(t, "--endpoints="+endpoint, "--store=backups", "--webhook="+endpoint+"/other")
-	expect.Contains(t, err, "webhook exists with other content")
+	expect.Contains(t, err, "webhook already exists, and its content is different")
 	configure(t, endpoint, endpoint+"/hook")
 	equal(t, "files", filesHere(t), before)
 }

@@ -130,7 +130,7 @@ func (s *setup) checkNotOlder(changes []change, identities []string) error {
 
 // checkReplaced judges the configuration that this host has, and returns its identity files.
 func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []string, _ error) {
-	const hint = "if that installation is no longer needed, run on that host: mv %s %[1]s.old"
+	const hint = "if that host's etcdha configuration is no longer needed, run on that host: mv %s %[1]s.old"
 	dir := filepath.Dir(s.config)
 	if exists, err := option.HasOwnConfig(s.config); err != nil || !exists {
 		return nil, err
@@ -141,7 +141,8 @@ func (s *setup) checkReplaced(ctx context.Context, in *bundle) (identities []str
 	}
 	for _, c := range old.Clusters {
 		if !in.continues(c, clusterID(ctx, c)) {
-			return nil, fail.WithHint(fail.Unsafef("%s on that host is for another cluster, named %s", s.config, c.Name), hint, dir)
+			return nil, fail.WithHint(fail.Unsafef("that host already has a configuration, %s, which is for another cluster (%s)",
+				s.config, c.Name), hint, dir)
 		}
 		if err := in.checkRecipients(c, dir); err != nil {
 			return nil, err
@@ -167,7 +168,8 @@ func (s *setup) checkReached(ctx context.Context, in *bundle, dir string) error 
 	}
 	for _, c := range f.Clusters { // the proof explains why a cluster does not answer
 		if got, want := clusterID(ctx, c), in.Clusters[c.Name].ID; got != 0 && want != 0 && got != want {
-			return fail.WithHint(fail.Unsafef("that host belongs to another cluster: its etcd cluster id is %x, not %x", got, want),
+			return fail.WithHint(fail.Unsafef("on the host being set up, the etcd endpoints lead to another cluster: "+
+				"the cluster id there is %x, not %x", got, want),
 				"list only this cluster's nodes in --hosts")
 		}
 	}
@@ -185,14 +187,14 @@ func checkAddresses(ctx context.Context, name string) error {
 		return !fitsAll && !host.IsNamed(ctx, address)
 	}
 	if address, port, _ := f.Server.HostPort(); port != 0 && isElsewhere(address) {
-		return fail.WithHint(fail.Usagef("server.listen is %s, which is not an address of that host", f.Server.Listen),
+		return fail.WithHint(fail.Usagef("server.listen is %s, which is not an address of the host being set up", f.Server.Listen),
 			`all nodes share one configuration, so use ":%d" or "127.0.0.1:%[1]d"`, port)
 	}
 	for _, c := range f.Clusters {
 		if strings.HasPrefix(c.Local, "http") && slices.ContainsFunc(etcdclient.Hosts(c.Local), isElsewhere) {
-			return fail.WithHint(fail.Usagef(`the "local" setting is %s, which is not an address of that host`, c.Local),
-				`all nodes share one configuration: set "local" to a loopback URL, or remove the setting so that each daemon finds its `+
-					"own member")
+			return fail.WithHint(fail.Usagef(`the "local" setting is %s, which is not an address of the host being set up`, c.Local),
+				`all nodes share one configuration, so "local" must be valid on every node. Set it to a loopback URL, or remove it `+
+					"so that each daemon finds its own member")
 		}
 	}
 	return nil

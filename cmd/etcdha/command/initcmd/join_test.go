@@ -125,7 +125,9 @@ func TestAnAddressOfAnotherHostIsRefused(t *testing.T) {
 	name := installed{"http://127.0.0.1:2379", k, other, ""}.create(t).config
 	plain := read(t, name)
 	for _, line := range []string{"  local: http://HOST:2379", `server: {listen: "HOST:2391", tokenFile: token}`} {
-		for address, want := range map[string]string{"127.0.0.1": "<nil>", "${NODE}": "<nil>", "203.0.113.9": "not an address of that host"} {
+		for address, want := range map[string]string{
+			"127.0.0.1": "<nil>", "${NODE}": "<nil>", "203.0.113.9": "not an address of the host being set up",
+		} {
 			write(t, name, plain+strings.Replace(line, "HOST", address, 1))
 			expect.Contains(t, fmt.Sprint(checkAddresses(t.Context(), name)), want)
 		}

@@ -24,7 +24,8 @@ type kept struct {
 	backups []*snapshot.Backup // all encrypted backups of the cluster, oldest first
 }
 
-const unusableHint = "if a newer etcdha took that backup, use that version; otherwise write the configuration yourself: docs/daemon.md"
+const unusableHint = "if a newer version of etcdha took the backup, run init with that version; " +
+	"otherwise write the configuration yourself: docs/daemon.md"
 
 // findKept returns nil without an installation, and if keys were replaced after it.
 func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kept, error) {
@@ -33,7 +34,8 @@ func (s *setup) findKept(backups []*snapshot.Backup, key *seal.Identities) (*kep
 	case found.From == nil || !isRecipient(key.Recipients()[0], found.From):
 		return nil, nil
 	case errors.Is(err, seal.ErrNoIdentity):
-		return nil, hasKeys(fmt.Errorf("%s decrypts backup %s, but is not its recovery key", s.recoveryKey, found.From.ID))
+		return nil, hasKeys(fmt.Errorf("%s is not the recovery key: it can decrypt the data in backup %s, "+
+			"but not the etcdha configuration saved in that backup", s.recoveryKey, found.From.ID))
 	case errors.Is(err, installation.ErrOutdated):
 		s.doubt("left out", "%v", err)
 		return nil, nil
@@ -57,10 +59,11 @@ func (s *setup) restoreConfig(set *settings, forHost string) error {
 	}
 	content, f, err := k.Config()
 	if err == nil && !slices.Contains(k.Recipients(), set.RecoveryRecipient) {
-		err = errors.New("its configuration does not encrypt backups with the recovery key")
+		err = errors.New("the recovery key is not among the encryption recipients in that configuration")
 	}
 	if err != nil {
-		return fail.WithHint(fail.Verificationf("the installation in backup %s cannot be used: %v", k.From.ID, err), unusableHint)
+		return fail.WithHint(fail.Verificationf("the etcdha configuration saved in backup %s cannot be used: %v", k.From.ID, err),
+			unusableHint)
 	}
 	s.printKept(set, f, omitted)
 	if s.DryRun { // the text can have secrets
@@ -91,7 +94,8 @@ func (s *setup) printKept(set *settings, f *config.File, omitted []string) {
 	for _, recipient := range k.Recipients() {
 		isProved := s.isSigned() || recipient == set.RecoveryRecipient
 		if i := slices.IndexFunc(k.backups, func(b *snapshot.Backup) bool { return !isRecipient(recipient, b) }); i >= 0 && !isProved {
-			s.doubt("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to it: make sure that this key is yours",
+			s.doubt("recipient", "%s is not a recipient of backup %s, but new backups will be encrypted to this key: "+
+				"make sure that this key is yours",
 				recipient, k.backups[i].ID)
 		} else {
 			s.ok("recipient", "%s", recipient)

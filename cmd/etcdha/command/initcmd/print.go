@@ -69,7 +69,8 @@ func (s *setup) printPolicy(hasConfig bool) error {
 			}
 			statements = append(statements, rightsIn(settings)...)
 			if settings.LockMode != "" && !isAmazon(settings) {
-				console.Printf(s.out, "If %s is on MinIO, this policy does not limit the Object Lock retention period.\n", settings.Bucket)
+				console.Printf(s.out, "If %s is on MinIO, this policy does not limit the Object Lock retention period.\n"+
+					"Anyone who has this policy could then lock the objects that they upload for years.\n", settings.Bucket)
 			}
 		}
 	}

@@ -27,8 +27,9 @@ func (s *setup) checkRecoveryKey(ctx context.Context, set *settings, catalog *sn
 		return err
 	}
 	if len(backups) == 0 {
-		s.Log.Warn("the prune job will apply its retention policy to the existing backups with this cluster name", "cluster",
-			catalog.Cluster)
+		s.Log.Warn("the store already has backups with this cluster name. The prune job may delete them, "+
+			"because the retention policy also applies to existing backups",
+			"cluster", catalog.Cluster)
 		return nil
 	}
 	if backups, err = s.signed(ctx, *catalog, m, backups); err != nil {
@@ -77,7 +78,7 @@ func (s *setup) readRecoveryKey(b *snapshot.Backup, set *settings) (*seal.Identi
 	case public[0] == node.recipient:
 		return nil, fmt.Errorf("%s contains the node key, not the recovery key", s.recoveryKey)
 	case !isRecipient(public[0], b):
-		return nil, fmt.Errorf("%s cannot decrypt backup %s; a newer key may have replaced it", s.recoveryKey, b.ID)
+		return nil, fmt.Errorf("the key in %s cannot decrypt backup %s; the cluster may have a newer recovery key", s.recoveryKey, b.ID)
 	}
 	return identities, nil
 }

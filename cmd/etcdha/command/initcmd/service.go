@@ -168,8 +168,8 @@ func (s *setup) writeDropIn(dirs []string) (changed bool, err error) {
 	}
 	switch still := readOnly(dirs, content); {
 	case len(still) > 0:
-		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s: another drop-in overrides %s", still[0],
-			dropInFile),
+		return false, fail.WithHint(fail.Usagef("the service is not allowed to write to %s. etcdha grants that access in the drop-in %s, "+
+			"but another drop-in overrides that setting", still[0], dropInFile),
 			"add ReadWritePaths=%s to the last file that systemctl cat etcdha shows", inUnit("-"+still[0]))
 	case isNew:
 		if err := (file{dropInFile, content}).create(public); err != nil {

@@ -139,7 +139,8 @@ func (set *settings) addCredentials(c storage.Credentials) {
 
 func (s *setup) warnOfStore(set *settings) {
 	if !set.Remote {
-		s.Log.Warn("the store is a directory: all nodes must share it, and the backups are lost if its disk fails; prefer a bucket")
+		s.Log.Warn("the store is a directory. Make sure that it is on storage that all nodes share. " +
+			"If that storage fails, the backups are lost. A bucket is safer")
 	}
 	if set.Secrets["sessionTokenFile"] != "" {
 		s.Log.Warn("backups will stop when these credentials expire: use long-lived credentials for the service")

@@ -143,12 +143,13 @@ func (o *alarmOptions) checkDisarm(seen *membership.Observation, a membership.Al
 		return nil
 	}
 	f := seen.AlarmFinding(a)
-	return fail.WithHint(fail.Unsafef("the CORRUPT alarm stays: %s", f.Text), "%s", f.Remedy)
+	return fail.WithHint(fail.Unsafef("the CORRUPT alarm was not disarmed: %s", f.Text), "%s", f.Remedy)
 }
 
 func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation, a membership.Alarm) {
 	if a.Type == membership.Corrupt && !seen.Outlived(a) {
-		console.Printf(console.Unheld(c.Stderr), "%s  ending a CORRUPT alarm (%s): %s\n", console.Paint(c.Stderr, console.Red, "UNSAFE"), o.forceUnsafe, seen.AlarmFinding(a).Text)
+		console.Printf(console.Unheld(c.Stderr), "%s  disarming a CORRUPT alarm (your reason: %s): %s\n",
+			console.Paint(c.Stderr, console.Red, "UNSAFE"), o.forceUnsafe, seen.AlarmFinding(a).Text)
 	}
 }
 

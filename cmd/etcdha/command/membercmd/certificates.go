@@ -26,8 +26,8 @@ func (ch *memberChange) checkCertificates(ctx context.Context, o *membership.Obs
 			setup = ch.service.Setup
 		} else {
 			setup.Flags = membership.NewMemberFlags(o, p.Step.Name, p.Step.PeerURLs)
-			otherPaths = "\nif the certificates are elsewhere, write an etcd unit or manifest like those on the other hosts; etcdha " +
-				"member join will use it"
+			otherPaths = "\nif the certificates are elsewhere, create a systemd unit or manifest for etcd with their paths, " +
+				"as on the other hosts; etcdha member join will use that file"
 		}
 		if err := host.CheckNewMember(ctx, setup, leader.PeerURLs[0]); err != nil {
 			return fail.ReplaceHint(fmt.Errorf("%s was not added: %w", p.Step.Name, err), "%s%s", fail.Hint(err), otherPaths)

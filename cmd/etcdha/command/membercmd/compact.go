@@ -126,7 +126,7 @@ func revisionOrNewest(c *cmdline.Call) (int64, error) {
 	}
 	revision, err := strconv.ParseInt(arg, 10, 64)
 	if err != nil || revision <= 0 {
-		return 0, fail.WithHint(fail.Usagef("%q is not a revision", arg), "omit the revision to remove all history")
+		return 0, fail.WithHint(fail.Usagef("%q is not a revision", arg), "to remove all history, run the command without a revision")
 	}
 	return revision, nil
 }

@@ -67,7 +67,8 @@ func printDefrag(c *cmdline.Call, p membership.DefragProgress) {
 	case p.Warning != "":
 		fmt.Fprintf(console.Unheld(c.Stderr), "  %s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), p.Warning)
 	case p.Done:
-		fmt.Fprintf(c.Stdout, "Finished defragmenting %s: %s, was %s\n", p.Member, console.Size(p.After), console.Size(p.Before))
+		fmt.Fprintf(c.Stdout, "Finished defragmenting %s: the db size is now %s (was %s)\n",
+			p.Member, console.Size(p.After), console.Size(p.Before))
 	case p.Leader:
 		fmt.Fprintf(c.Stderr, "defragmenting %s, the former leader (%s)\n", p.Member, console.Size(p.Before))
 	default:

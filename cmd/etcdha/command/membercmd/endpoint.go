@@ -154,7 +154,7 @@ func unanswered[T any](stderr io.Writer, what string, all []reply[T]) error {
 	if missing == 0 {
 		return nil
 	}
-	err := fmt.Errorf("no %s from %d of %d endpoints", what, missing, len(all))
+	err := fmt.Errorf("failed to get the %s from %d of %d endpoints", what, missing, len(all))
 	if hint == "" {
 		return err
 	}
@@ -203,7 +203,7 @@ func endpointHashKV(ctx context.Context, c *cmdline.Call, o *endpointOptions) er
 	busy := ""
 	all, err := askEndpoints(ctx, c, o, 1, func(ctx context.Context, client *clientv3.Client) (*pb.HashKVResponse, error) {
 		if busy != "" {
-			return nil, fmt.Errorf("skipped: endpoint %s may still be computing its hash", busy)
+			return nil, fmt.Errorf("skipped, because another endpoint, %s, may still be computing its hash", busy)
 		}
 		if _, err := o.askStatus(ctx, client); err != nil {
 			return nil, err // it does not hash, either

@@ -84,7 +84,8 @@ func guardMember(ctx context.Context, c *cmdline.Call, o *guardOptions) error {
 				return err
 			}
 		}
-		console.Printf(c.Stdout, "nothing to do: etcd on %s already refuses to start without its data\n", g.member.Label())
+		console.Printf(c.Stdout, "nothing to do: etcd on %s is already configured to refuse to start if its data is missing\n",
+			g.member.Label())
 		return nil
 	}
 	if o.dryRun {
@@ -124,8 +125,8 @@ func (g *guard) plan(ctx context.Context) error {
 		return err
 	}
 	if g.member = host.Here(g.setup, o); g.member == nil {
-		return fail.WithHint(fail.Unsafef("the etcd defined in %s is not running as a member of this cluster, or its files cannot be "+
-			"read", g.setup.Path), "run as root: etcdha member status")
+		return fail.WithHint(fail.Unsafef("cannot identify the etcd defined in %s. Either it is not running as a member of this "+
+			"cluster, or its files cannot be read", g.setup.Path), "to see which members are running, run as root: etcdha member status")
 	}
 	if health := o.Health(g.member); health != membership.Healthy {
 		return fail.WithHint(fail.Unsafef("%s is not healthy (%s)", g.member.Label(), health), "etcdha member status")
@@ -174,7 +175,7 @@ func (g *guard) planKubeadm(ctx context.Context) error {
 	if client == nil {
 		if g.path != "" {
 			console.Printf(g.Stderr, "no kubeconfig was found: if kubeadm manages this cluster, kubeadm upgrade will undo this change. "+
-				"To prevent that, pass --kubeconfig FILE\n")
+				"To prevent that, pass --kubeconfig FILE, so that etcdha can also update kubeadm's configuration\n")
 		}
 		return nil
 	}

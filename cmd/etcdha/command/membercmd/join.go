@@ -40,8 +40,8 @@ etcdha member join --endpoints=https://10.0.0.1:2379,https://10.0.0.2:2379`,
 		ArgsUsage: "[NAME]",
 		Description: `If the member has its data, the command only starts etcd. If the disk is empty, the command
 adds or replaces the member. The member then receives the data from the cluster, and becomes
-a voter when it has caught up. Without a quorum, nothing is started on an empty disk: the
-command waits. It may be repeated at any time.`,
+a voter when it has caught up. If the disk is empty and the cluster has no quorum, the
+command waits and does not start etcd. You can repeat the command at any time.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "peer `URL`s of the member, comma separated (default: from its manifest or unit, or else the "+
 				"address that this host uses to reach the other members)"),
@@ -155,7 +155,7 @@ func (j *joiner) next(ctx context.Context) (again bool, err error) {
 				"--endpoints; otherwise run: etcdha restore salvage "+text.Quote(j.service.DataDir))
 		}
 		if j.step.dryRun {
-			console.Printf(j.Stderr, "this command would start etcd unless it is already running: %s\n", d.Why)
+			console.Printf(j.Stderr, "this command would start etcd, if etcd is not running yet. Reason: %s\n", d.Why)
 			return false, nil
 		}
 		return j.startWithData(ctx, seen, d)
@@ -236,7 +236,8 @@ func (j *joiner) startWithData(ctx context.Context, seen host.Seen, d host.Decis
 func (j *joiner) setUp(ctx context.Context, seen host.Seen, d host.Decision) error {
 	if !d.Serves {
 		return notYet{fail.WithHint(fmt.Errorf("this host has no manifest or systemd unit to start etcd: %s", d.Why),
-			"create %s based on another host's copy, or repeat this command when the other members have quorum: it then creates the file",
+			"copy %s from another host, and adapt it to this host\n"+
+				"or repeat this command when the other members have quorum, and etcdha will create the file",
 			j.start.out)}
 	}
 	m := seen.Cluster.Member(quorum.ID(seen.Owner.Member))

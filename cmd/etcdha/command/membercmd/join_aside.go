@@ -24,8 +24,8 @@ func (j *joiner) failedStart(ctx context.Context, owner datadir.Owner, err error
 		return j.putAside(ctx, owner, "prevent etcd from starting")
 	}
 	return fail.WithHint(fail.As(fail.ErrUnsafe, err),
-		`no damage was found in the member's data, so the member was not replaced
-fix the cause, and repeat the command; to see more of etcd's log, run on the member's host: etcdha host log etcd
+		`the member was not replaced, because no damage was found in its data
+fix what keeps etcd from starting, and repeat the command; to see more of etcd's log, run on the member's host: etcdha host log etcd
 if the log reports damaged data, replace the data on that host: %s`, j.withSetAside())
 }
 

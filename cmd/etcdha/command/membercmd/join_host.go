@@ -33,7 +33,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	}
 	if own := setup.Value("name"); own != "" && j.name != "" && own != j.name {
 		return nil, fail.WithHint(fail.Usagef("%s runs etcd with the name %s, not %s", setup.Path, own, j.name),
-			"omit the name, or change it in that file")
+			"omit the NAME argument, or change etcd's name in that file")
 	}
 	j.name = cmp.Or(j.name, setup.Value("name"))
 	if len(j.urls) == 0 {
@@ -72,13 +72,13 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 	case j.walDir == "" && !walKnown:
 		return fail.WithHint(fail.Usagef("%s does not specify where etcd's WAL is on this host", setup.Path), "give --wal-dir")
 	case j.dataDir != "" && datadir.InUse(db) && !option.SameFile(db, datadir.In(j.dataDir).DB):
-		return fail.WithHint(fail.Usagef("the etcd defined in %s does not use %s: it is running with data directory %s", setup.Path,
-			j.dataDir, own), "omit --data-dir")
+		return fail.WithHint(fail.Usagef("--data-dir is %s, but the etcd defined in %s is running with a different data directory, %s",
+			j.dataDir, setup.Path, own), "omit --data-dir")
 	}
 	for _, other := range etcdflags.All("/") {
 		if setup.Path != "" && other.Name != setup.Name && !option.SameFile(j.dataDir, own) && option.SameFile(j.dataDir, other.DataDir()) {
-			return fail.WithHint(fail.Usagef("data directory %s belongs to the etcd defined in %s, but the endpoints point to "+
-				"the etcd defined in %s",
+			return fail.WithHint(fail.Usagef("this host has more than one etcd. Data directory %s belongs to the one defined in %s, "+
+				"but the endpoints select the one defined in %s",
 				j.dataDir, other.Path, setup.Path),
 				"omit --data-dir")
 		}

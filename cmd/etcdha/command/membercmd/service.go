@@ -39,8 +39,8 @@ func (r *stepReporter) printService(ctx context.Context, o *membership.Observati
 // printServiceLines takes the hosts that have a member after the steps.
 func printServiceLines(w io.Writer, taken []membership.Step, members []string) {
 	if added := hostsOfSteps(taken, quorum.AddLearner, quorum.Promote); len(added) > 0 {
-		console.Printf(w, "\nOnce the new member is a voter, install the etcdha service on its host. "+
-			"To do so, run on this host:\n  etcdha init --hosts %s\n",
+		console.Printf(w, "\nOnce the new member is a voter, install the etcdha service on that member's host. "+
+			"To do so, run this command here, on the current host:\n  etcdha init --hosts %s\n",
 			text.Quote(strings.Join(added, ",")))
 	}
 	for _, name := range hostsOfSteps(taken, quorum.Remove) {

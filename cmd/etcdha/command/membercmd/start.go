@@ -186,7 +186,8 @@ func (ch *memberChange) findWAL(o *membership.Observation) error {
 		}
 		if dir, _ := etcdflags.Value(m.Status.Flags, "wal-dir"); dir != "" {
 			return fail.WithHint(fail.Usagef("the old member's WAL is not in %s", ch.dataDir),
-				"member %s keeps its WAL in %s; specify the old member's WAL directory with --wal-dir=DIR", m.Label(), dir)
+				"member %s keeps its WAL in %s, so the old member may also have had a separate WAL directory; "+
+					"specify the old member's WAL directory with --wal-dir=DIR", m.Label(), dir)
 		}
 	}
 	return nil

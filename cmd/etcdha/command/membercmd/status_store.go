@@ -42,7 +42,7 @@ func (o *memberStatusOptions) readStore(ctx context.Context, c *cmdline.Call, of
 		}
 		newest, err := s.Catalog.Find(ctx, search)
 		if newest.Doubt != nil {
-			c.Log.Warn("comparing the members with an older backup instead of the newest", "error", newest.Doubt)
+			c.Log.Warn("comparing the members with an older backup, because the newest backup cannot be read", "error", newest.Doubt)
 		}
 		found := clusterstatus.Store{Name: s.Catalog.Store.String(), Read: cmdline.Now()}
 		if errors.Is(err, fail.ErrUsage) { // it has no trusted backup

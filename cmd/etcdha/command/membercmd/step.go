@@ -73,7 +73,7 @@ func (o *removalOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers",
 			apiserversAuto, apiserversNone),
-			Usage: "with `auto`, a member is removed only after all kube-apiservers stop using it; none skips this check"},
+			Usage: "`auto` (remove a member only after all kube-apiservers stop using it) or none (skip this check)"},
 		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"),
 			Usage: "do not wait for the kube-apiserver on this `HOST` (name or address); may be repeated"},
 	}

@@ -77,9 +77,10 @@ func WarnOfFork(c *cmdline.Call, choice *source.Choice) {
 	if !fork.Trusted() {
 		attributes = append(attributes, "suspicious", fork.Suspicious)
 	}
-	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or re-created, and its newer data is in another lineage",
+	c.Log.Warn("'now' is NOT the newest state: the cluster was restored or re-created. "+
+		"The backups taken after that belong to another lineage (cluster history)",
 		append(attributes, "hint",
-			"to use the newer lineage (unless it belongs to a copy of this cluster), add --cluster "+
+			"if the newer lineage belongs to this cluster and not to a copy of it, add --cluster "+
 				fork.Cluster.Name+"/"+fork.Cluster.Lineage)...)
 }
 
@@ -95,11 +96,13 @@ func (o *Source) FromChoice(c *cmdline.Call, choice *source.Choice) *source.Sour
 
 func warnOfClock(c *cmdline.Call, m *replay.Moment) {
 	if !m.Uncaptured.IsZero() {
-		c.Log.Warn("nothing was captured at the requested time, so some writes may be missing: choose a later revision with --rev",
+		c.Log.Warn("some writes from before the requested time may be missing, because they reached the change log only after that time: "+
+			"to include them, choose a later revision with --rev",
 			"revision", m.Revision, "until", InUTC(m.Uncaptured))
 	}
 	if len(m.Others) > 0 {
-		c.Log.Warn("the requested time is ambiguous, because the capture host's clock was set back: use --rev to choose another revision",
+		c.Log.Warn("the requested time is ambiguous, because the clock was set back on the host that captured the changes: "+
+			"use --rev to choose another revision",
 			"revision", m.Revision, "others", m.Others)
 	}
 }
@@ -113,7 +116,7 @@ func WarnOfLaterChanges(ctx context.Context, c *cmdline.Call, src *source.Source
 	if err != nil || end.Revision <= src.LastRevision() {
 		return // the backup does not depend on the log
 	}
-	c.Log.Warn("the changes captured after this backup will not be restored",
+	c.Log.Warn("the store also has the changes captured after this backup was taken, but they will not be restored",
 		"revisions", end.Revision-src.LastRevision(), "until", end.Until.UTC().Format(time.RFC3339),
 		"hint", fmt.Sprintf("to restore them too, use 'now' instead of the backup id, or add --rev %d", end.Revision))
 }

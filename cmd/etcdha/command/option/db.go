@@ -160,7 +160,7 @@ func (o *DB) OpenHistory(ctx context.Context, c *cmdline.Call, src *source.Sourc
 	if err != nil {
 		return nil, err
 	}
-	c.Log.Info("only the parts of the backup that contain its latest changes were read; the rest was not verified", "read",
+	c.Log.Info("the backup was not fully verified: etcdha read only the parts that contain the latest changes", "read",
 		console.Size(h.Read), "of", console.Size(src.Backup.Stored.Size))
 	return &OpenDB{Verification: &snapshot.Verification{DB: h.DB}, Name: src.Name, Close: h.Close}, nil
 }
@@ -172,7 +172,8 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		return nil, err
 	}
 	if in.Report != nil && !in.DB.HasDigest() { // it was copied from a data directory
-		c.Log.Warn("the db has no digest: if it was copied while etcd was running, keys may be missing")
+		c.Log.Warn("the db has no digest, so it is probably a file copied from a data directory, not a snapshot. " +
+			"If etcd was running during the copy, keys may be missing")
 		if err := CheckBareDB(ctx, c, src); err != nil {
 			return nil, errors.Join(err, in.Close())
 		}

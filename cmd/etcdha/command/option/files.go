@@ -92,7 +92,7 @@ func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Fil
 		return nil, nil
 	}
 	for _, name := range names {
-		c.Log.Info("keeping in the backup", "file", name)
+		c.Log.Info("adding a file to the backup", "file", name)
 	}
 	for _, name := range omitted {
 		c.Log.Warn("the control plane uses a file that the backup does not include", "file", name)

@@ -51,8 +51,8 @@ func (o *Store) FindBackups(ctx context.Context, c *cmdline.Call, catalog *snaps
 
 func warnOfHidden(c *cmdline.Call, view *hidden.View, store storage.Store) {
 	if what := hidden.Describe(view.Backups()); what != "" {
-		c.Log.Warn(what+": using the oldest versions", "store", store.String(),
-			"hint", "copy these backups to another store before they expire: docs/locks.md")
+		c.Log.Warn(what+": reading the original versions, which the store still has", "store", store.String(),
+			"hint", "copy these backups to another store now, because their original object versions can expire. See docs/locks.md")
 	}
 }
 

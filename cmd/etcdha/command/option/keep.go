@@ -32,7 +32,8 @@ func (o *Keep) Flags() []cli.Flag {
 		&cli.StringFlag{
 			Name:        "keep-lineages",
 			Destination: &o.Lineages,
-			Usage:       "remove lineages that ended more than `TIME` (such as 8w) before the newest re-verified or rehearsed backup",
+			Usage: "keep an old lineage for `TIME` (such as 8w) after its last backup or change; " +
+				"it is removed once a backup taken after that period has been re-verified or rehearsed",
 		},
 		&cli.StringFlag{
 			Name:        "time-zone",

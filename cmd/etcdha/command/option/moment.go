@@ -106,7 +106,7 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 	}
 	o.time, err = cmdline.ParseTime("at", o.at)
 	if err == nil && o.time.IsZero() { // it would mean no moment
-		return fail.Usagef("--at %s is before any backup", o.at)
+		return fail.Usagef("--at %s is too far in the past: no backup can be that old", o.at)
 	}
 	return err
 }
@@ -115,20 +115,21 @@ func (o *Moment) Check(c *cmdline.Call) (err error) {
 func (o *Moment) find(ctx context.Context, c *cmdline.Call, from *Source) (*source.Source, error) {
 	src, err := from.choose(ctx, c, o.query(source.Now))
 	if errors.Is(err, source.ErrNoMoment) {
-		return nil, fail.ReplaceHint(err, "the change log does not cover that moment either. Use \"now\" for the newest moment, "+
-			"or list all moments: etcdha snapshot list --history%s", from.Store.Repeat(c))
+		return nil, fail.ReplaceHint(err, "the change log does not cover that moment either. Use \"now\" for the newest state, "+
+			"or list the time ranges that can be restored: etcdha snapshot list --history%s", from.Store.Repeat(c))
 	}
 	if err != nil {
 		return nil, err
 	}
 	if lineage := src.Backup.Cluster.Lineage; len(src.Choice.Lineages) > 1 {
-		c.Log.Warn("several lineages contain the requested moment", "using", lineage, "hint",
+		c.Log.Warn("several lineages (histories of the cluster) contain the requested moment", "using", lineage, "hint",
 			"choose a lineage (newest first): "+src.Choice.LineageFlags())
 	} else if len(src.Choice.Lineages) == 1 {
 		c.Log.Info("using the lineage that contains the requested moment", "lineage", lineage)
 	}
 	if src.Choice.Moment == nil {
-		c.Log.Info("using the first backup after the requested moment", "id", src.Name)
+		c.Log.Info("using the first backup after the requested moment, because its revision history reaches back to that moment",
+			"id", src.Name)
 	}
 	return src, nil
 }
@@ -155,7 +156,8 @@ func (o *Moment) choose(ctx context.Context, db *dbfile.File) (int64, error) {
 	if !ok {
 		_, first := timeline.Time(0)
 		return 0, fail.WithHint(fail.Usagef("the snapshot's history begins at %s, which is later than --at %s", InUTC(first), o.at),
-			"use --at %s for the earliest moment, or omit --at and pass @%s as the backup id to select the previous backup",
+			"use --at %s for the earliest moment, or omit --at and pass @%s as the backup id, "+
+				"which selects the last backup before that time",
 			InUTC(first), InUTC(o.time))
 	}
 	o.chosen = revision
@@ -174,7 +176,8 @@ func InUTC(t time.Time) string {
 // Print prints at which revision the data was cut, and what was not.
 func (o *Moment) Print(w io.Writer) {
 	if o.chosen > 0 {
-		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version are from the time of the snapshot\n", o.chosen)
+		fmt.Fprintf(w, "  moment     revision %d; users, alarms and the cluster version have no history, "+
+			"so they are from the time of the snapshot\n", o.chosen)
 	}
 }
 
@@ -200,9 +203,9 @@ func (o *State) Check(c *cmdline.Call) error {
 			return o.Moment.Check(c)
 		}
 	case o.Moment.IsGiven(c):
-		return fail.Usagef("give one of --at, --rev and --before")
+		return fail.Usagef("give only one of --at, --rev and --before")
 	case o.before < 2:
-		return fail.Usagef("--before %d: revisions begin at 1", o.before)
+		return fail.Usagef("--before %d: there is no earlier revision, because revisions begin at 1", o.before)
 	default:
 		o.Moment.Revision = o.before - 1
 	}

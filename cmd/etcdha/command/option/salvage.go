@@ -130,7 +130,7 @@ func (s *Salvage) snapshots(ctx context.Context, cluster uint64) iter.Seq[salvag
 			opened.Name = "backup " + b.Name
 			if err != nil {
 				s.call.Log.Warn("skipping a backup that cannot be used", "error", err,
-					"hint", cmp.Or(fail.Hint(err), "if it is encrypted: --identity FILE"))
+					"hint", cmp.Or(fail.Hint(err), "if the backup is encrypted, pass its private key with --identity FILE"))
 			} else if !yield(opened) {
 				return
 			}
@@ -194,8 +194,8 @@ func (o *DB) openDir(ctx context.Context, c *cmdline.Call, dir string) (*OpenDB,
 		c.Log.Warn("omitting values that look damaged", "keys", len(s.Doubtful), "first", s.Doubtful[0], "hint", hint)
 	}
 	if s.OtherKeys == salvage.Partial {
-		c.Log.Warn("revisions are missing: objects have no history and may be outdated or missing, and deleted objects may reappear",
-			"hint", hint)
+		c.Log.Warn("some revisions are missing from the data directory, so only the newest version found of each object is used. "+
+			"Objects may be outdated or absent, and deleted objects may reappear", "hint", hint)
 	}
 	if s.OtherKeys == salvage.Prefix {
 		c.Log.Warn("the data directory may be missing the newest writes", "hint", hint)

@@ -36,8 +36,8 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, nil, err
 	}
 	if keys.Lineage != "" {
-		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the lineage, because snapshot save determines it "+
-			"automatically", o.Cluster), "pass only the cluster name")
+		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the slash and what follows it. That part selects a lineage "+
+			"(one history of the cluster), which snapshot save determines automatically", o.Cluster), "pass only the cluster name")
 	}
 	for _, url := range wanted {
 		catalog := *keys
@@ -54,9 +54,10 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		}
 		s.Catalogs, urls = append(s.Catalogs, &catalog), append(urls, url)
 		if s.Seal.Recipients == nil && o.mayLackKeys {
-			c.Log.Warn("this backup is NOT encrypted: the encryption keys in the configuration file do not apply to it",
+			c.Log.Warn("this backup is NOT encrypted: the configuration file was ignored, or has no encryption keys "+
+				"for this cluster and store",
 				"store", catalog.Store.String(),
-				"hint", "give --encrypt-to, or --config FILE with a file that lists this store for the cluster")
+				"hint", "give --encrypt-to; or give --config FILE, where FILE lists this store as one of the cluster's stores")
 		} else if s.Seal.Recipients == nil {
 			WarnUnencrypted(c.Log, url, catalog.Store)
 		}

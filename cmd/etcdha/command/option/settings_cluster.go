@@ -106,7 +106,8 @@ func (r *request) choose(s *Settings, f *config.File) error {
 		return r.undecided(f)
 	}
 	if r.lacksStore() && s.Cluster == nil {
-		err := fail.Usagef("no store given, and etcdha cannot confirm that the endpoints belong to the cluster configured in %s", f.Path)
+		err := fail.Usagef("no store given. The configured store is not used, because etcdha cannot confirm "+
+			"that the endpoints belong to the cluster configured in %s", f.Path)
 		return fail.WithHint(err, "give --store, or omit --endpoints and ETCDCTL_ENDPOINTS")
 	}
 	return nil
@@ -134,9 +135,10 @@ func (r *request) undecided(f *config.File) error {
 	for _, cluster := range f.Clusters {
 		names = append(names, cluster.Name)
 	}
-	err := fail.Usagef("choose a cluster of %s: %s", f.Path, strings.Join(names, ", "))
+	err := fail.Usagef("choose one of the clusters configured in %s: %s", f.Path, strings.Join(names, ", "))
 	if r.name != "" {
-		return fail.WithHint(err, "the configuration has no cluster %q; to use that cluster's backups, pass --store", r.name)
+		return fail.WithHint(err, "the configuration has no cluster %q. If a store has backups under that name, "+
+			"pass --store to use them", r.name)
 	}
 	return fail.WithHint(err, "set ETCDHA_CLUSTER, or pass --cluster NAME if the command supports that flag")
 }

@@ -31,7 +31,9 @@ func (o *Store) useName(ctx context.Context, c *cmdline.Call, given []string, sa
 		o.dropName(c, "using the backups that this store holds under the cluster name "+DefaultName)
 		return
 	}
-	c.Log.Warn("the store also has backups of this cluster under the name "+DefaultName, "hint", "to use those: --cluster "+DefaultName)
+	c.Log.Warn("using the backups stored under the cluster name "+o.Cluster+
+		", and ignoring this cluster's backups under the name "+DefaultName,
+		"hint", "to use the ignored backups, add --cluster "+DefaultName)
 }
 
 // dropName goes back to the default name.

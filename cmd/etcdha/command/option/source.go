@@ -183,8 +183,8 @@ func (o *Source) liveConfig(ctx context.Context, c *cmdline.Call) (snapshot.Etcd
 // second time, after the first restored cluster was raised and went on. Until that one has a backup, only the user knows it.
 func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (uint64, error) {
 	if src.Backup == nil {
-		c.Log.Info("if you have restored this file before, multiply --bump-revision by 2 for the second restore, by 3 for the third, "+
-			"and so on",
+		c.Log.Info("if you have restored this file before, use a larger --bump-revision, so that revisions do not go backwards. "+
+			"Multiply the value shown here by 2 for the second restore, by 3 for the third, and so on",
 			"bump-revision", restore.KubernetesBump)
 		return restore.KubernetesBump, nil
 	}
@@ -193,7 +193,8 @@ func KubernetesBump(ctx context.Context, c *cmdline.Call, src *source.Source) (u
 		return 0, err
 	}
 	bump := restore.KubernetesBumpAbove(max(src.Backup.Revision, src.LogRevision()), highest)
-	c.Log.Info("use a higher revision bump if you have restored this backup before and the restored cluster was never backed up",
+	c.Log.Info("if you have restored this backup before, you may need a higher revision bump: "+
+		"etcdha knows the revisions that the restored cluster used only if you took a backup after that restore",
 		"bump-revision", bump,
 		"hint", fmt.Sprintf("use --bump-revision %d, and raise that value by %d for each further restore",
 			bump+restore.KubernetesBump, restore.KubernetesBump))

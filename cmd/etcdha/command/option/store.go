@@ -82,7 +82,7 @@ func (o *Store) PlaceFlags(usage string) []cli.Flag {
 // DeletedFlag returns --deleted.
 func (o *Store) DeletedFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "deleted", Destination: &o.Deleted,
-		Usage: "in a versioned store, also use the old versions of deleted backups and captured changes, locked or not"}
+		Usage: "in a versioned store, also read deleted backups and captured changes from old object versions, even unlocked ones"}
 }
 
 // KeyFlags returns the flags for the keys that open and verify backups.
@@ -201,7 +201,8 @@ func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it
-			c.Log.Warn("this store is a local directory, not a bucket: for a bucket, use s3://bucket/prefix", "store", store.String())
+			c.Log.Warn("this store is a local directory, not a bucket, because it does not begin with s3://; "+
+				"for a bucket, use s3://bucket/prefix", "store", store.String())
 		}
 	}
 	return store, err

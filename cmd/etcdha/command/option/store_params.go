@@ -158,7 +158,8 @@ func CheckStoreParams(c *cli.Context) error {
 				kind, _, _ := kinds.Find(text)
 				return kind.Scheme == p.Kind.Scheme
 			}) {
-				return fail.WithHint(fail.Usagef("--%s needs a store on %s", name, p.Kind.Name), "such as %s", p.Kind.Example)
+				return fail.WithHint(fail.Usagef("--%s needs a store on %s, but no such store was given", name, p.Kind.Name),
+					"omit the flag, or give a store such as %s", p.Kind.Example)
 			}
 		}
 	}
@@ -194,8 +195,9 @@ func CheckFiles(c *cli.Context) error {
 		if _, err := os.Lstat(file); !isURL || strings.Contains(scheme, "/") || err == nil {
 			continue
 		}
-		return fail.WithHint(fail.Usagef("%s:... is a URL, but %s needs a FILE on this host", scheme, c.Command.HelpName),
-			"for a backup in a store, use --store URL and the backup id or \"latest\"; download other files first")
+		return fail.WithHint(fail.Usagef("the argument that begins with \"%s:\" is a URL, but %s needs a FILE on this host",
+			scheme, c.Command.HelpName),
+			"for a backup in a store, use --store URL and the backup id or \"latest\"; for any other file, download it to this host first")
 	}
 	return nil
 }

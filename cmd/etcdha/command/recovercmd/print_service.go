@@ -24,7 +24,8 @@ func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p
 	}
 	nodes, err := hosts.Nodes(ctx)
 	if err != nil {
-		p.call.Log.Warn("cannot look for dead Nodes", "error", err, "hint", "kubectl get nodes")
+		p.call.Log.Warn("cannot check whether Kubernetes still has Node objects for the lost hosts", "error", err,
+			"hint", "to check by hand: kubectl get nodes")
 	}
 	line := ""
 	for _, name := range v.DeadNodes(nodes, p.began) {

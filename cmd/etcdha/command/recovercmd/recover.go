@@ -78,7 +78,7 @@ If the command is interrupted, run it again. With --at, the whole cluster is rol
 				Name:        "replace",
 				Destination: &o.replace,
 				Action:      cmdline.NoneEmpty("replace"),
-				Usage:       "replace a different `CLUSTER` found on the hosts, and lose its objects; use the name that recover printed",
+				Usage:       "if the hosts have a different `CLUSTER`, replace it and lose its objects; use the name that recover printed",
 			},
 			&cli.StringFlag{ // it has no variable: only a typed line may replace a cluster that serves
 				Name: "at", Destination: &o.at, Action: cmdline.NotEmpty("at"),
@@ -168,7 +168,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
 	if hasStopped && p.hadWork {
-		console.PrintThen(c.Stderr, "The recovery is not finished, and any components that it stopped are still down. To continue:",
+		console.PrintThen(c.Stderr, "The recovery is not finished. Components that etcdha stopped are still down. To continue:",
 			c.Retyped())
 	}
 	return fail.WithHint(err, "fix the cause, then run again: %s", c.Retyped())
@@ -180,7 +180,7 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
 	if v.Backup != nil && v.Backup.Hidden != "" {
-		c.Log.Warn(v.Backup.Hidden + ": using the oldest versions")
+		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
 	}
 	printStores(c, v, len(o.store.URLs.Value()))
 	if err := cmp.Or(checkOneName(v), o.checkReadable(v)); err != nil {
@@ -197,7 +197,7 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		c.Log.Warn("using only the data on the hosts: the stores configured in "+o.store.Settings.File+" have no usable backup",
 			"error", why)
 	case v.StoresAreImplied:
-		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix that, or give --store")
+		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "fix the error, or give --store")
 	default: // an old disk could be taken for the newest data
 		hint := "fix the error; or, to use only the data on the hosts, omit --store and pass --config " + os.DevNull
 		return nil, fail.WithHint(fail.Unsafef("no host can read a backup: %s", why.Error()), "%s", hint)
@@ -261,7 +261,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	}
 	o.result.reportEndpoint(c, hosts.Endpoint(ctx))
 	if !o.hasStore() {
-		err := fail.Usagef("a backup store is needed to check recovery from the loss of all disks")
+		err := fail.Usagef("no store given: cannot check whether the cluster could be recovered after losing all disks")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")
 	}
 	obstacles := v.Obstacles()
@@ -276,7 +276,7 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	console.Printf(c.Stdout, "If all disks were lost now, %s would be restored.\n", v.Stored())
 	printMissingKeys(c, v, new(recovery.Plan))
 	if err := hosts.RecordTried(ctx, v.Readers()[0]); err != nil {
-		c.Log.Warn("cannot record the result in the store, so the audit will not see it", "error", err)
+		c.Log.Warn("cannot record the result in the store, so etcdha audit will not know that this check passed", "error", err)
 	}
 	return nil
 }

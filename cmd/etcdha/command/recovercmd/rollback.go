@@ -38,7 +38,7 @@ func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ e
 	case err != nil:
 		return wanted, err
 	case at.IsZero(): // it would mean no moment
-		return wanted, fail.Usagef("--at %s is before any backup", o.at)
+		return wanted, fail.Usagef("--at %s is too far in the past: no backup can be that old", o.at)
 	case at.After(cmdline.Now()):
 		return wanted, fail.WithHint(fail.Usagef("--at %s is in the future", o.at), "a time without a zone is in UTC")
 	}
@@ -122,7 +122,8 @@ func (o *recoverOptions) printUndo(c *cmdline.Call, r *recovery.Rollback) {
 	console.Printf(c.Stdout,
 		"Backup %s contains the state before the rollback, up to revision %d. It was taken after all kube-apiservers had stopped.\n",
 		r.Saved.ID, r.Saved.Revision)
-	console.Printf(c.Stdout, "If other clients wrote to etcd after that backup, their writes are only in the old data directories.\n")
+	console.Printf(c.Stdout, "If other clients wrote to etcd after that backup, undoing the rollback will not bring their writes back. "+
+		"Those writes are only in the old data directories.\n")
 	line, omitted := c.Name+" --at "+r.Saved.ID, []string{"at", "rev", "lose-after", "replace"}
 	if name, _, hasLineage := strings.Cut(o.store.Cluster, "/"); hasLineage {
 		line += " --cluster " + text.Quote(name+"/"+r.Saved.Cluster.Lineage)

@@ -50,8 +50,8 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 		if c.IsSet("recipients-file") || c.IsSet("sign-key") {
 			return fail.As(fail.ErrUsage, err)
 		}
-		c.Log.Warn("no backup will be taken after a restore: a key listed in "+o.store.Settings.File+" is missing on this host",
-			"error", err)
+		c.Log.Warn("no backup will be taken after a restore: this host cannot read an encryption or signing key that is listed in "+
+			o.store.Settings.File, "error", err)
 		f.LacksKey = true
 	}
 	f.CanEncrypt, f.CanSign = len(b.Recipients) > 0, len(b.SignKey) > 0

@@ -83,8 +83,10 @@ func (o *restoreCheckOptions) refuseOwn(ctx context.Context, c *cmdline.Call, ar
 	}
 	own, err := src.Catalog.SameLife(ctx, src.Backup, is.Status)
 	if err == nil && own {
-		return fail.WithHint(fail.Usagef("%s was taken from this cluster, and the cluster has not been restored since", src.Name),
-			"if you have just restored the cluster, this backup is newer than that restore, so it is the wrong one to check\n"+
+		return fail.WithHint(fail.Usagef("cannot check a restore against %s: that backup was taken from this cluster, and the cluster "+
+			"has not been restored since", src.Name),
+			"this command compares a restored cluster with the backup that it was restored from. "+
+				"If you have just restored the cluster, this backup is the wrong one: it was taken after that restore\n"+
 				"specify the id of the backup that was restored; to list the ids: etcdha snapshot list")
 	}
 	return err

@@ -21,7 +21,8 @@ func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, is
 		"their caches can be newer than the snapshot.\n  etcdha recover restarts them on kubeadm control-plane nodes. "+
 		"On each worker:\n    systemctl restart kubelet\n")
 	if is.NodesErr != nil {
-		console.Printf(w, "- delete nodes that have not come back; etcdha cannot list the nodes: %v\n", is.NodesErr)
+		console.Printf(w, "- delete nodes that have not come back. Look for them with kubectl get nodes, "+
+			"because etcdha could not list the nodes: %v\n", is.NodesErr)
 	} else if lost := check.MissingNodes(is.Nodes, cmdline.Now(), option.Retype(c, src.Name)); lost != "" {
 		fmt.Fprintf(w, "- %s\n", lost) // of several lines; what is not ours in them is quoted
 	}

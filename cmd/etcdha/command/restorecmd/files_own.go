@@ -38,7 +38,9 @@ func (p placer) adaptConfig(ctx context.Context, files []snapshot.HostFile, id s
 		case !p.installer.IsConfig(f.Name) || isOnHost(f):
 		case hasOwn: // even a drop-in would override the addresses of this host
 			f = whole
-			p.log.Warn("this host's configuration was not replaced: copy the cluster's settings into it, such as the kube-apiserver flags",
+			p.log.Warn("this host's "+p.installer.Name+" configuration was not replaced. With --apply, the backed-up file gets "+
+				"another name. Copy the cluster-wide settings, such as the kube-apiserver flags, from that file into this host's "+
+				"configuration",
 				"from", f.Name)
 		default:
 			if data, removed := p.withoutOtherHost(ctx, f.Data); len(removed) > 0 {
@@ -90,7 +92,8 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 		return fileReissued, nil
 	case slices.Contains(filesearch.Replaceable("/", p.installer), f.Name):
 		*f = beside(*f, id)
-		p.log.Warn("an existing file on this host was not replaced: compare it with the version in the backup", "kept", f.Name)
+		p.log.Warn("an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: "+
+			"compare the two files", "kept", f.Name)
 		return p.place(*f)
 	}
 	return fileDiffers, nil

@@ -62,7 +62,8 @@ func (f *followedStores) choose(ctx context.Context, skip func(*snapshot.Catalog
 func doubtOf(choice *source.Choice) error {
 	if n := len(choice.Later); n > 0 {
 		if last := choice.Later[n-1]; last.Cluster.Lineage != choice.Backup.Cluster.Lineage && !last.Trusted() {
-			err := fmt.Errorf("the cluster's newest data is in a suspicious lineage: backup %s %s", last.ID, last.Suspicious)
+			err := fmt.Errorf("the standby does not follow the cluster's newest lineage (cluster history), "+
+				"because that lineage's last backup is suspicious (may lack data): backup %s %s", last.ID, last.Suspicious)
 			return fail.WithHint(err, "if this is expected: etcdha snapshot accept %s", last.ID)
 		}
 	}

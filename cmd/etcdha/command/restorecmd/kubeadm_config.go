@@ -42,7 +42,7 @@ func kubeadmConfigCommand() *cli.Command {
 	o := new(kubeadmConfigOptions)
 	return &cli.Command{
 		Name:  "kubeadm-config",
-		Usage: "print kubeadm's configuration for this host as a node of a restored cluster",
+		Usage: "print a kubeadm configuration for running a restored cluster on this host",
 		UsageText: `etcdha restore kubeadm-config /var/lib/etcd > kubeadm.yaml
 etcdha restore kubeadm-config latest --store /var/backups/etcd > kubeadm.yaml`,
 		ArgsUsage: "[FILE|ID|DIR]",
@@ -113,8 +113,9 @@ func (o *kubeadmConfigOptions) fitToHost(c *cmdline.Call, cluster *host.KubeadmC
 		return err
 	}
 	if dir := settings.CertificatesDir; host.HasContent(host.KubeadmPKI+"/ca.key") && !host.HasContent(dir+"/ca.crt") {
-		return fail.WithHint(fail.Unsafef("the CAs are in %s, but kubeadm would create new CAs in %s", host.KubeadmPKI, dir),
-			"move the CAs to %s, and make %s a link to that directory", dir, host.KubeadmPKI)
+		return fail.WithHint(fail.Unsafef("kubeadm would create new CAs in %s, because that is the cluster's certificatesDir "+
+			"and it has no ca.crt. The existing CAs are in %s", dir, host.KubeadmPKI),
+			"move the existing CAs to %s, then replace %s with a link to %[1]s", dir, host.KubeadmPKI)
 	}
 	servers := cmdline.SplitLists(o.servers)
 	if o.servers != "" {
@@ -170,7 +171,8 @@ func (o *kubeadmConfigOptions) clusterInDir(ctx context.Context, c *cmdline.Call
 	}
 	files := datadir.In(dir)
 	if datadir.InUse(files.DB) {
-		return nil, fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir), "read the running cluster with --now")
+		return nil, fail.WithHint(fail.Unsafef("data directory %s is in use by a running etcd", dir),
+			"to read from the running cluster instead, omit the directory and pass --now")
 	}
 	owner, _ := files.Owner() // zero if the WAL is elsewhere
 	err = dbfile.View(files.DB, func(db *dbfile.File) error {
@@ -237,7 +239,8 @@ func warnOfGaps(c *cmdline.Call, cluster *host.KubeadmCluster, node host.Kubeadm
 	}
 	moved := len(cluster.APIServers) > 0 && !slices.Contains(cluster.APIServers, netip.AddrPortFrom(node.Address, node.Port))
 	if settings, _ := cluster.Settings(); settings.Endpoint == "" && moved {
-		c.Log.Warn("assign the old control-plane address to this host: the cluster has no controlPlaneEndpoint, so kube-proxy and the "+
-			"other nodes still use that address", "address", cluster.APIServers[0].String())
+		c.Log.Warn("kube-proxy and the other nodes still connect to the address of the old control-plane host, because the cluster has "+
+			"no controlPlaneEndpoint. Assign the old address to this host, so that they can reach the apiserver",
+			"address", cluster.APIServers[0].String())
 	}
 }

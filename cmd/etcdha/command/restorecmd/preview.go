@@ -171,7 +171,7 @@ func printPreview(w io.Writer, src *source.Source, r *dbfile.Report, p *preview.
 	console.Printf(w, "%s: revision %d, %s. Nothing was written\n", src.Name, r.CurrentRevision(), english.Plural(int(r.TotalKeys), "key", ""))
 	printCounts(w, "Will exist after the restore", p.Back)
 	if len(leftOut) > 0 {
-		fmt.Fprintln(w, "\nExcluded from the restore, and saved to files instead:")
+		fmt.Fprintln(w, "\nThese objects will not be restored. They will be saved to files instead:")
 	}
 	for _, id := range leftOut {
 		console.Printf(w, "  %s%s\n", id, inNamespace(id))
@@ -205,9 +205,9 @@ func printHazards(w io.Writer, p *preview.Preview, remedy string) {
 	for i, v := range p.Volumes {
 		if i == 0 {
 			fmt.Fprintf(w, "\n%s. Stop the Pods that currently write to them:\n",
-				console.Paint(w, console.Red, "These volumes will have a different claim after the restore"))
+				console.Paint(w, console.Red, "These volumes will be bound to a different claim after the restore"))
 		}
-		console.Printf(w, "  %s: claimed by %s after the restore, and by %s now\n", v.Name, v.Claim, v.Now)
+		console.Printf(w, "  %s: bound to %s now, and will be bound to %s after the restore\n", v.Name, v.Now, v.Claim)
 	}
 }
 

@@ -41,7 +41,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 				"EMERGENCY  the data comes from one surviving member; other members may have had newer writes"))
 	}
 	if src.Backup != nil && src.Backup.Missing != "" {
-		console.Printf(w, "  %s    the backup has lost revisions: %s. Objects may be outdated or missing, and deleted objects may reappear\n",
+		console.Printf(w, "  %s    revisions are missing from the backup: %s. "+
+			"Objects may be outdated or missing, and deleted objects may reappear\n",
 			console.Paint(w, console.Red, "PARTIAL"), src.Backup.Missing)
 	}
 	if src.Backup != nil && !src.Backup.Trusted() {
@@ -62,7 +63,8 @@ func printRestored(w io.Writer, src *source.Source, all *restoreOptions, r *rest
 	printInherited(w, r.Report)
 	printUnknownVersion(w, all.server(), r.Report.StorageVersion)
 	if o.BumpRevision == 0 {
-		fmt.Fprint(w, "\nIf the cluster has newer backups, its next backup will be marked suspicious (possible data loss).\n"+
+		fmt.Fprint(w, "\nIf the cluster has backups newer than this snapshot, its next backup will be marked suspicious\n"+
+			"because the cluster seems to have lost data.\n"+
 			"To clear that mark, run etcdha snapshot save, and then etcdha snapshot accept ID\n")
 	}
 	printIdentity(w, o)
@@ -89,7 +91,8 @@ func printIdentity(w io.Writer, o restore.Options) {
 				text.Line(strings.Join(o.PeerURLs, ",")))))
 	}
 	if o.Token == "" && o.RestoreID == "" {
-		fmt.Fprint(w, "\nIf you have restored this snapshot to the same members before, stop that cluster first: it has the same ids.\n"+
+		fmt.Fprint(w, "\nIf you have restored this snapshot to the same members before, stop the earlier cluster first.\n"+
+			"Both clusters have the same cluster id and member ids.\n"+
 			"To get different ids, choose a new --restore-id TEXT and pass it on every host.\n")
 	}
 }
@@ -101,8 +104,8 @@ func printInherited(w io.Writer, r *dbfile.Report) {
 			"once the cluster is up, run: etcdctl alarm disarm", a.Type)))
 	}
 	if r.DowngradeTo != "" {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  to %s is in progress in the snapshot; to "+
-			"cancel it once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, fmt.Sprintf("downgrade  the snapshot was taken during a "+
+			"downgrade to %s; to cancel the downgrade once the cluster is up, run: etcdctl downgrade cancel", r.DowngradeTo)))
 	}
 }
 

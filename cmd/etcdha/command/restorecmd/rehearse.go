@@ -119,7 +119,7 @@ func rehearse(ctx context.Context, c *cmdline.Call, o *rehearseOptions) error {
 		return errors.Join(err, jsonErr)
 	}
 	if checks.ContentErr() == nil {
-		fmt.Fprintf(c.Stdout, "\n%s in %.1f s. A real recovery also needs time to restart the control plane\n",
+		fmt.Fprintf(c.Stdout, "\n%s with the snapshot in %.1f s. A real recovery also needs time to restart the control plane\n",
 			console.Paint(c.Stdout, console.Green, "Restored and compared"), recovered.Seconds())
 		raise := ""
 		if src.HasKubernetes(ctx) {

@@ -116,7 +116,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 func EtcdctlRestoreCommand() *cli.Command {
 	o := new(restoreOptions)
 	return &cli.Command{
-		Name: "restore", Hidden: true, Usage: "the same as etcdha restore", ArgsUsage: fileIDOrDirs,
+		Name: "restore", Hidden: true, Usage: "an alias of etcdha restore", ArgsUsage: fileIDOrDirs,
 		Flags: o.flags(), Action: cmdline.Action(restoreWithResult, o),
 	}
 }

@@ -76,7 +76,7 @@ func salvageMembers(ctx context.Context, c *cmdline.Call, o *salvageOptions) err
 		}
 	}
 	if plan.Err() != nil && len(plan.Doubtful) > 0 {
-		err = fail.ReplaceHint(err, "another member or a backup may have an intact copy; "+
+		err = fail.ReplaceHint(err, "another member or a backup may still have the undamaged data; "+
 			"to make a snapshot without the values that look damaged:\n%s --accept-missing --out %s",
 			o.repeat(c, plan.Newest), text.Quote(cmp.Or(o.out, "salvaged.db")))
 	}
@@ -168,8 +168,9 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 func (o *salvageOptions) applySeal(save *snapshot.SaveOptions, newest *snapshot.Backup) error {
 	err := o.seal.Apply(save)
 	if err == nil && o.wouldBePlain(newest) {
-		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, but the new backup would not be"),
-			"add --encrypt-to; or, to read the store without saving to it, set ETCDHA_STORE instead of --store")
+		return fail.WithHint(fail.Usagef("the backups in the store are encrypted, but the salvaged data would be saved there unencrypted"),
+			"to encrypt the new backup, add --encrypt-to. To read the store without saving to it, "+
+				"put the store URL in the environment variable ETCDHA_STORE instead of passing --store")
 	}
 	return err
 }

@@ -62,11 +62,13 @@ func (b *comparedBackup) print(w io.Writer) {
 	by := english.Plural(int(b.Behind), "revision", "") + b.apart
 	switch {
 	case b.Newer:
-		console.Printf(w, "\n%s: it is ahead by %s. Restore it instead\n", console.Paint(w, console.Red, "Backup "+b.ID+" is newer"), by)
+		console.Printf(w, "\n%s: it is ahead of the salvaged data by %s. Restore the backup instead\n",
+			console.Paint(w, console.Red, "Backup "+b.ID+" is newer"), by)
 	case b.partial:
 		console.Printf(w, "\nYou can compare the salvaged data with backup %s\n", b.ID)
 	case b.atLeast:
-		console.Printf(w, "\nThe salvaged data is ahead of the newest backup (%s) by %s; the raft log may have more revisions\n", b.ID, by)
+		console.Printf(w, "\nThe salvaged data is ahead of the newest backup (%s) by %s. It may be further ahead: "+
+			"revisions that are only in the raft log were not counted\n", b.ID, by)
 	default:
 		console.Printf(w, "\nThe salvaged data is ahead of the newest backup (%s) by %s\n", b.ID, by)
 	}

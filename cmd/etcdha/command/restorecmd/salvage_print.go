@@ -60,15 +60,17 @@ func (s salvaged) print(w io.Writer) {
 			console.Paint(w, console.Yellow, "Keys of the v2 API are left out"))
 	}
 	for _, m := range s.Strangers {
-		console.Printf(w, "%s does not match the raft log in %s. Omit the directory of any member that was removed, "+
-			"or was started with --force-new-cluster\n", m.Dir, s.Members[0].Dir)
+		console.Printf(w, "The member in %s is not listed in the raft log in %s, or its own log contradicts that log. "+
+			"If a member was removed or was started with --force-new-cluster, run the command again without its directory\n",
+			m.Dir, s.Members[0].Dir)
 	}
 	if s.result != nil {
 		printSalvageResult(w, s.result)
 	}
 	if s.Unverified > 0 {
 		fmt.Fprintf(w,
-			"  corruption in %s may go undetected without a second copy; add another member's directory or a backup to compare with\n",
+			"  %s could not be checked for corruption, because there is no second copy to compare with. "+
+				"To provide one, add another member's directory or a backup\n",
 			english.Plural(s.Unverified, "value", ""))
 	}
 	printList(w, "These values look damaged, and are left out", s.Doubtful)
@@ -102,7 +104,8 @@ func (s salvaged) printVerdict(w io.Writer) {
 			colour = console.Yellow
 		}
 		headline := console.Paint(w, colour, "Every acknowledged write can be recovered"+s.reservation("but"))
-		fmt.Fprintf(w, "\n%s: %s.\nIf a directory was copied while its etcd was running, keys may be missing\n", headline, voters)
+		fmt.Fprintf(w, "\n%s: %s.\nHowever, if a directory was copied while its etcd was running, keys may be missing\n",
+			headline, voters)
 	case salvage.Prefix:
 		if s.Survivors > s.Voters/2 {
 			voters = "the raft logs have a gap, or do not match the db"
@@ -135,7 +138,7 @@ func (s salvaged) printDoubt(w io.Writer) {
 		others = "The other keys may be missing the newest writes"
 	}
 	lost := console.Paint(w, console.Red, english.Plural(len(s.Doubtful), "object", "")+" cannot be recovered")
-	fmt.Fprintf(w, "\n%s: the only copy looks damaged. %s%s\n", lost, others, s.reservation("but"))
+	fmt.Fprintf(w, "\n%s: the stored data looks damaged, and no second copy was found. %s%s\n", lost, others, s.reservation("but"))
 }
 
 // reservation ends a headline if some values have no second copy.
@@ -202,11 +205,12 @@ func printSalvageResult(w io.Writer, result *salvage.Result) {
 	if result.Refused > 0 {
 		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.Refused,
 			"request",
-			"")+" skipped because the etcd user lacked permission; etcd before 3.5.36 and 3.6.11 may have accepted such requests"))
+			"")+" skipped because the etcd user lacked permission. If the cluster ran etcd before 3.5.36 or 3.6.11, "+
+			"it may have accepted such requests, and their writes are then missing from the salvaged data"))
 	}
 	if result.OverQuota > 0 {
-		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, english.Plural(result.OverQuota, "nested transaction",
-			"")+" included although the db was over its quota; "+
+		fmt.Fprintf(w, "  %s\n", console.Paint(w, console.Yellow, "includes "+english.Plural(result.OverQuota, "nested transaction",
+			"")+" that arrived while the db was over its quota; "+
 			"etcd before 3.5.33, 3.6.14 and 3.7.1 accepts such transactions, but later versions refuse them"))
 	}
 }

@@ -78,24 +78,26 @@ func withHostSetAside(err error, dataDir string) error {
 		name := text.Quote(cmp.Or(own.Value("name"), "NAME"))
 		hint += "to check whether stopping this member would break quorum: etcdha member what-if --lose " + name + "\n"
 	}
-	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and rename its data: etcdha host set-aside", hint)
+	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and move its data out of the way: etcdha host set-aside", hint)
 }
 
 // checkDirs refuses data directories from which this restore cannot be made.
 func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	for _, dir := range c.Args {
 		if !option.IsDir(dir) {
-			return fail.Usagef("%s is not a directory: %s takes one snapshot, or the data directories of several members", dir, c.Name)
+			return fail.Usagef("%s is not a directory: %s accepts either a single snapshot, or the data directories of several members",
+				dir, c.Name)
 		}
 		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue
 		}
 		return fail.WithHint(fail.Unsafef("data directory %s is both the source and the destination of the restore", dir),
-			"first try to start etcd with this directory, which loses no data; to restore anyway, add --set-aside to rename the old data")
+			"first try to start etcd with this directory: if that works, nothing is lost. "+
+				"To restore anyway, add --set-aside, which keeps the old data under another name")
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
-		return fail.WithHint(fail.Usagef("all members of a new cluster need the same snapshot, but %s would create a different "+
-			"snapshot on each host", c.Name),
+		return fail.WithHint(fail.Usagef("all members of a new cluster must be restored from the same snapshot. If you ran %s on "+
+			"each host, each run would create a different snapshot", c.Name),
 			"create the snapshot once: etcdha restore salvage%s --out FILE; then copy FILE to each host, and restore from it",
 			quoteAll(c.Args))
 	}

@@ -44,7 +44,7 @@ func (o *restoreOptions) openBesideStandby(ctx context.Context, c *cmdline.Call)
 		if isNow && hasNoStore {
 			return nil, err
 		}
-		c.Log.Warn("the standby db that restore follow maintains cannot be used", "error", err)
+		c.Log.Warn("cannot use the standby db (prepared by etcdha restore follow); continuing without it", "error", err)
 	}
 	o.source.Standby, o.source.Lenient = standby, o.member.SkipHashCheck
 	if standby == nil || !isNow {
@@ -65,8 +65,9 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case fits:
 		return alone, nil
 	default:
-		return nil, fail.WithHint(fail.Usagef("without a store, only the standby db can be restored, and it is at %s", at),
-			"pass --store to restore a different moment or cluster")
+		return nil, fail.WithHint(fail.Usagef("no store was given, so only the standby db can be restored. That db contains the data "+
+			"as of %s", at),
+			"to restore another revision, another time or another cluster, pass --store")
 	}
 	if err := store.Ping(ctx, c, standbyPatience); errors.Is(err, storage.ErrUnavailable) && fits {
 		c.Log.Warn("the store is not responding: using the standby, which is at "+at, "error", err)
@@ -90,11 +91,11 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 	case !fits || src.Backup == nil:
 	case src.Backup.Cluster.Lineage != standby.Lineage && src.Backup.Started.Before(standby.Time):
 		other := src.Backup.Cluster.Name + "/" + src.Backup.Cluster.Lineage
-		return nil, fail.WithHint(fail.Usagef("\"now\" selects lineage %s in the store, but its newest backup is older than the "+
-			"standby", other),
+		return nil, fail.WithHint(fail.Usagef("\"now\" is ambiguous: in the store it selects lineage (cluster history) %s, but the "+
+			"standby has a different lineage. The selected lineage's newest backup is older than the standby", other),
 			"to restore from the store, add --cluster %s\n%s", other, withoutStore)
 	case src.Backup.Cluster.Lineage == standby.Lineage && src.LastRevision() < standby.Revision:
-		c.Log.Warn("the store is behind the standby: using the standby, which is at "+at, "store", src.LastRevision())
+		c.Log.Warn("using the standby, because it has newer data than the store. The standby is at "+at, "store", src.LastRevision())
 		o.fallBack = nil
 		return alone, nil
 	}
@@ -116,7 +117,8 @@ func checkContinues(ctx context.Context, src *source.Source, standby *replay.Sta
 		return nil
 	}
 	if src.Backup.Cluster.Lineage != standby.Lineage {
-		return fmt.Errorf("backup %s is not from the standby's lineage; use --store to restore it", src.Name)
+		return fmt.Errorf("backup %s and the standby are from different cluster histories (lineages); "+
+			"to restore the backup instead of the standby, pass --store", src.Name)
 	}
 	if opens, err := src.Catalog.Decrypts(ctx, src.Backup); !opens {
 		return cmp.Or(err, seal.ErrNoIdentity)

@@ -124,7 +124,7 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 		store, files = storeElsewhere(c, &o.source.Store, src.Choice)
 	}
 	if len(files) > 0 {
-		console.Printf(w, "  (copy or mount there: %s)\n", strings.Join(files, ", "))
+		console.Printf(w, "  (that host needs these paths, so copy or mount them first: %s)\n", strings.Join(files, ", "))
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		if name != o.member.Name {
@@ -132,8 +132,8 @@ func (o *restoreOptions) printOthers(w io.Writer, c *cmdline.Call, src *source.S
 				text.Quote(name), text.Quote(strings.Join(members[name].StringSlice(), ",")), text.Quote(o.member.InitialCluster))
 		}
 	}
-	fmt.Fprint(w, "\nIf you do not restore on a host that has lost its disk, keep etcd stopped there. Once the other members are "+
-		"up,\nreplace that host's member: etcdha member replace --help\n")
+	fmt.Fprint(w, "\nIf a host has lost its disk and you skip the restore on that host, keep its etcd stopped.\n"+
+		"Once the other members are up, replace that host's member: etcdha member replace --help\n")
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (o *restoreOptions) storageVersion(ctx context.Context, c *cmdline.Call, sr
 // printUnknownVersion says that the versions were not compared, unless every etcd starts with the data.
 func printUnknownVersion(w io.Writer, server etcdversion.Server, storage string) {
 	if limit := etcdversion.Limit(storage); limit != "" && server.Version == "" {
-		console.Printf(w, "  etcd       etcdha cannot tell which version of etcd will use this directory; %s\n", limit)
+		console.Printf(w, "  etcd       cannot tell which version of etcd will use this directory; %s\n", limit)
 	}
 }
 

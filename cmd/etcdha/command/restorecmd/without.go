@@ -137,11 +137,11 @@ func (o *withoutOptions) print(w io.Writer, dataDir string) {
 		return
 	}
 	if len(o.found) == 0 {
-		fmt.Fprintf(w, "  left out   nothing: there are no %s\n", webhooks)
+		fmt.Fprintf(w, "  left out   nothing, because the snapshot has no %s\n", webhooks)
 		return
 	}
 	dir := restore.LeftOut(dataDir)
-	console.Printf(w, "  left out   %d, kept in %s\n", len(o.found), dir)
+	console.Printf(w, "  left out   %d, saved as files in %s\n", len(o.found), dir)
 	for _, id := range o.found {
 		console.Printf(w, "             %s%s\n", id, inNamespace(id))
 	}

@@ -24,10 +24,11 @@ func acceptCommand() *cli.Command {
 		ArgsUsage: "ID",
 		Description: `A backup is suspicious if its cluster seems to have lost data since earlier backups.
 For example, the cluster was recreated with an older revision, or has lost over half of its
-keys. Later backups of the same cluster are accepted too, unless more data is lost.
+keys. Accepting a backup also accepts later backups of the same cluster, unless
+the cluster loses data again.
 
-If several clusters have used the same name, accept an already trusted backup to make
-"latest" refer to that backup's cluster.`,
+If several clusters have used the same name, this command also chooses which
+cluster "latest" refers to. Accept a trusted backup of the cluster you want.`,
 		Flags:  o.flags("`TEXT` that records why the backup was accepted"),
 		Action: cmdline.Action(accept, o),
 	}
@@ -57,10 +58,11 @@ func accept(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	case 0:
 		return o.retireOthers(ctx, c, copies)
 	case 1:
-		fmt.Fprintf(c.Stdout, "%s is accepted: \"latest\" can now select this backup and later ones\n", accepted[0])
+		fmt.Fprintf(c.Stdout, "%s is accepted, so it no longer counts as suspicious: \"latest\" can now select "+
+			"this backup and later ones\n", accepted[0])
 	default:
-		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" can now select them\n", accepted[0],
-			english.Plural(n-1, "later backup", ""))
+		fmt.Fprintf(c.Stdout, "%s is accepted, together with %s: \"latest\" no longer skips these backups as suspicious\n",
+			accepted[0], english.Plural(n-1, "later backup", ""))
 	}
 	console.PrintNext(c.Stdout, "etcdha restore rehearse %s%s%s", accepted[len(accepted)-1], o.source.Store.Repeat(c), o.source.Store.MissingIdentity(b))
 	return nil
@@ -83,7 +85,7 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		err, isChanged = errors.Join(err, storeErr), isChanged || len(retired) > 0
 		for _, lineage := range retired {
 			console.Printf(c.Stdout, "lineage %s/%s is marked as no longer in use in store %s; its backups are kept.\n\"latest\" now "+
-				"refers to the cluster that backup %s came from\n",
+				"selects backups of the cluster that backup %s came from\n",
 				stored.catalog.Cluster, lineage, stored.catalog.Store.String(), stored.ID)
 		}
 	}

@@ -92,7 +92,7 @@ func copyToStore(ctx context.Context, c *cmdline.Call, o *copyOptions) error {
 		return fmt.Errorf("--to: %w", err)
 	}
 	if seal.Recipients != nil && slices.ContainsFunc(backups, func(b storedBackup) bool { return b.catalog.Store.String() == to.String() }) {
-		return fail.WithHint(fail.Usagef("--to names the source store, but backups cannot be changed in place"),
+		return fail.WithHint(fail.Usagef("--to is the same store as the source, and existing backups cannot be encrypted in place"),
 			"write the encrypted copies to another directory or prefix")
 	}
 	o.warn(ctx, c, backups, to, seal)
@@ -113,8 +113,8 @@ func (o *copyOptions) warn(ctx context.Context, c *cmdline.Call, backups []store
 		return captured
 	}
 	if slices.ContainsFunc(o.source.Stores.Open, hasChanges) {
-		c.Log.Warn("copying backups only: captured changes are not copied",
-			"hint", "to keep the changes in both stores, run a capture for each store. "+
+		c.Log.Warn("copying backups only: the change log (the writes saved by snapshot capture) is not copied",
+			"hint", "to have a change log in both stores, run etcdha snapshot capture for each store. "+
 				"To save the newest state to a file, run: etcdha snapshot get now FILE")
 	}
 }
@@ -202,15 +202,15 @@ func (o *copyOptions) copyTo(ctx context.Context, c *cmdline.Call, all []storedB
 			fmt.Fprintf(w, "  %s  %s\n", console.Paint(w, console.Red, "FAIL"), b.ID)
 			failed = append(failed, err)
 		case copied.Damaged != nil:
-			fmt.Fprintf(w, "  %s  %s  %s, but damaged metadata (such as reports or holds) was skipped\n", console.Paint(w,
-				console.Yellow, "part"), b.ID,
+			fmt.Fprintf(w, "  %s  %s  %s, but damaged metadata was skipped (such as a report, or a hold that prevents pruning)\n",
+				console.Paint(w, console.Yellow, "part"), b.ID,
 				map[bool]string{true: "copied", false: "already exists"}[copied.Data])
 			failed = append(failed, copied.Damaged)
 		case copied.Data:
 			fmt.Fprintf(w, "  %s  %s  %s copied and read back\n", console.Paint(w, console.Green, "ok  "), b.ID, console.Size(b.Stored.Size))
 		case copied.Added > 0:
-			fmt.Fprintf(w, "  %s  %s  already exists, %d reports and holds added\n", console.Paint(w, console.Green, "ok  "), b.ID,
-				copied.Added)
+			fmt.Fprintf(w, "  %s  %s  already exists; copied only its missing metadata (reports or holds: %d)\n",
+				console.Paint(w, console.Green, "ok  "), b.ID, copied.Added)
 		default:
 			fmt.Fprintf(w, "  %s  %s  already exists\n", console.Paint(w, console.Faint, "same"), b.ID)
 		}

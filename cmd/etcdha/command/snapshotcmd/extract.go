@@ -133,19 +133,21 @@ func (o *extractOptions) selection(what string) (e kubernetes.ExtractOptions, er
 // reportExtracted logs what was printed, and returns an error if something is missing.
 func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) error {
 	if r.Cascade > 0 && r.Objects+r.Omitted > 0 {
-		c.Log.Warn("some objects were deleted together with their namespace; "+
-			"if they are missing from the output, repeat the command with --before and the revision shown here",
+		c.Log.Warn("some objects were deleted together with their namespace, so they may be missing from the output; "+
+			"to print them as they were before the deletion, repeat the command with --before REVISION, using the revision shown here",
 			"revision", r.Cascade)
 	}
 	if r.Omitted > 0 {
-		c.Log.Info("left out completed objects and objects that a controller recreates; to print one, specify its TYPE/NAME",
+		c.Log.Info("some objects were left out, because they have finished running (such as Jobs) or because a controller recreates them; "+
+			"to print one, specify its TYPE/NAME",
 			"objects", r.Omitted)
 	}
 	if r.Removed > 0 {
 		c.Log.Warn("left out objects whose types Kubernetes no longer supports, such as PodSecurityPolicy", "objects", r.Removed)
 	}
 	if r.Ending > 0 {
-		c.Log.Warn("left out objects that the running cluster is still deleting: repeat the command when they are gone", "objects",
+		c.Log.Warn("some objects were not printed, because the running cluster is still deleting them. "+
+			"To print them, repeat the command after the deletion has finished", "objects",
 			r.Ending)
 	}
 	if r.Twice {
@@ -160,7 +162,8 @@ func reportExtracted(c *cmdline.Call, r *kubernetes.Extracted, revision int64) e
 	case r.Removed > 0:
 		return errors.New("all selected objects have types that Kubernetes no longer supports") //nolint:staticcheck // a proper name
 	case r.Deletion > 0:
-		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: its deletion began at revision %d", revision, r.Deletion),
+		return fail.WithHint(fmt.Errorf("no such object exists at revision %d: the object existed earlier, but was deleted "+
+			"(its deletion began at revision %d)", revision, r.Deletion),
 			"to print the object as it was before its deletion, add --before %d", r.Deletion)
 	}
 	return fail.WithHint(fmt.Errorf("no such object exists at revision %d", revision), "an earlier backup may have it: etcdha snapshot list")

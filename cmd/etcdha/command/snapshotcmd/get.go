@@ -49,9 +49,9 @@ func getCommand() *cli.Command {
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
-			return fail.WithHint(fail.Usagef("the output file %s already exists: with only one argument, that argument is the output file",
+			return fail.WithHint(fail.Usagef("the output file %s already exists (a single argument is treated as the output file)",
 				c.Args[0]),
-				"to read from this file, run with the same flags: etcdha snapshot get %s NEW-FILE\n"+
+				"to use this file as the source, keep your flags and add an output file: etcdha snapshot get %s NEW-FILE\n"+
 					"to replace the file, remove it first",
 				text.Quote(c.Args[0]))
 		}
@@ -108,7 +108,8 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
 	if src.Backup == nil && !in.HasDigest() {
-		c.Log.Warn("the source has no digest, so it cannot be verified: the new file gets a valid digest, but may still be damaged",
+		c.Log.Warn("the source has no digest, so it cannot be verified. The new file gets a newly computed digest, "+
+			"which will be valid even if the source is damaged",
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)
@@ -130,7 +131,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 	if err != nil {
 		return fmt.Errorf("get %s: %w", src.Name, err)
 	}
-	console.Printf(c.Stdout, "%s written to %s as it was at revision %d\n", src.Name, file, report.CurrentRevision())
+	console.Printf(c.Stdout, "%s written to %s, with the data as of revision %d\n", src.Name, file, report.CurrentRevision())
 	if o.bump > 0 {
 		console.Printf(c.Stdout, "bumped to revision %d; all earlier revisions are marked as compacted\n",
 			report.CurrentRevision()+int64(o.bump))

@@ -39,7 +39,8 @@ func listHistory(ctx context.Context, c *cmdline.Call, o *listOptions, stores *s
 	}
 	if periods[len(periods)-1].Suspicious {
 		console.Printf(c.Stdout,
-			"\nThe newest lineage is suspicious: \"now\" selects the previous lineage until you run etcdha snapshot accept ID.\n")
+			"\nThe newest lineage (history of the cluster) is marked suspicious, because its backups may be missing data.\n"+
+				"A restore to \"now\" therefore selects the previous lineage. If the data is correct, run: etcdha snapshot accept ID\n")
 	}
 	flags := o.store.Repeat(c) + o.store.MissingIdentity(all.sound...)
 	if len(trusted) > 1 {

@@ -64,7 +64,7 @@ func hold(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is held%s: prune will not remove it until it is released\n", copies[0].ID, o.where(copies))
+	fmt.Fprintf(c.Stdout, "%s is on hold%s: prune will not remove it until you release the hold\n", copies[0].ID, o.where(copies))
 	console.PrintNext(c.Stdout, "etcdha snapshot release %s%s", copies[0].ID, o.source.Store.Repeat(c))
 	return nil
 }
@@ -77,7 +77,7 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	id := copies[0].ID
 	copies = slices.DeleteFunc(copies, func(b storedBackup) bool { return !b.Held() })
 	if len(copies) == 0 {
-		return fail.Usagef("backup %s is not held", id)
+		return fail.Usagef("nothing to release: backup %s is not held (protected from prune by etcdha snapshot hold)", id)
 	}
 	if c.Would("release %s", id) {
 		return nil
@@ -88,7 +88,7 @@ func release(ctx context.Context, c *cmdline.Call, o *holdOptions) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(c.Stdout, "%s is released%s: the retention policy applies again\n", id, o.where(copies))
+	fmt.Fprintf(c.Stdout, "the hold on %s was released%s: the retention policy applies again\n", id, o.where(copies))
 	return nil
 }
 
@@ -157,7 +157,8 @@ func (o *holdOptions) backup(ctx context.Context, c *cmdline.Call, url, id strin
 		return nil, nil, err
 	}
 	if h := hidden.Lookup(catalog.Store, b.ID); h != nil {
-		return nil, nil, fail.WithHint(fail.Unsafef("backup %s exists only as an old object version: %s", b.ID, h),
+		return nil, nil, fail.WithHint(fail.Unsafef("%s does not apply to backup %s, which exists only as an old object version "+
+			"in the store (%s)", c.Name, b.ID, h),
 			"to keep the backup, copy it to another store with etcdha snapshot copy")
 	}
 	return catalog, b, nil

@@ -91,7 +91,7 @@ func drawUsage(name string, u *kubernetes.Usage) []byte {
 func typeOf(s kubernetes.Share) string { return cmp.Or(s.Type, "(other keys)") }
 
 func printUsage(c *cmdline.Call, u *kubernetes.Usage) {
-	console.Printf(c.Stdout, "%s: %s of objects, %s of history that compaction would free, %s free\n\n", console.Size(u.Size),
+	console.Printf(c.Stdout, "%s: %s of objects, %s of history that compaction would remove, %s of free space\n\n", console.Size(u.Size),
 		console.Size(u.Live), console.Size(u.History), console.Size(u.Free))
 	rows := console.Grid{console.Heading("type", "namespace", "objects", "size")}
 	const most = 20

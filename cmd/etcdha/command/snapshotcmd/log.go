@@ -32,7 +32,7 @@ func logCommand() *cli.Command {
 	o := new(logOptions)
 	return &cli.Command{
 		Name:  "log",
-		Usage: "print which Kubernetes objects were created, changed and deleted before a snapshot",
+		Usage: "print the history of Kubernetes objects: what was created, changed and deleted",
 		UsageText: `etcdha snapshot log --now -n shop
 etcdha snapshot log --store /var/backups/etcd --since 2h deployments`,
 		ArgsUsage: "[FILE|ID|DIR] [TYPE[/NAME]]",

@@ -129,7 +129,7 @@ func (r *logReader) addBackups(ctx context.Context, catalog *snapshot.Catalog, b
 		r.advance(p)
 		err := r.addSnapshot(ctx, source.FromBackup(&own, b, cmdline.Now), until)
 		if errors.Is(err, fail.ErrUsage) && until < math.MaxInt64 { // the captured changes after it have their own times
-			r.Log.Warn("skipping the changes in one backup", "id", b.ID, "error", err)
+			r.Log.Warn("cannot read the history in a backup, so its changes may be missing from the list", "id", b.ID, "error", err)
 		} else if err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (r *logReader) addDB(ctx context.Context, in *option.OpenDB, until int64) e
 // warnOfMissing warns of changes since a time that a snapshot does not have.
 func warnOfMissing(c *cmdline.Call, changes kubernetes.Extent, since time.Time) {
 	if since.After(changes.Last.Add(option.LeaseGap)) {
-		c.Log.Warn("the snapshot ends before --since", "end", option.InUTC(changes.Last))
+		c.Log.Warn("the snapshot's history ends before the --since time", "end", option.InUTC(changes.Last))
 	}
 	if changes.Compacted && changes.First.After(since.Add(leaseRenewal)) {
 		c.Log.Warn("the snapshot's history begins after --since, so earlier changes are not listed", "from", option.InUTC(since),

@@ -137,8 +137,8 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 		return fail.WithHint(fail.Usagef("--time-zone %q is not known", o.keep.Zone), "use a name such as UTC or Europe/Berlin")
 	}
 	if err := o.keep.Policy.Check(); err != nil {
-		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("what to keep: %w", err)),
-			"for example --keep-last 3 --keep-daily 14 --keep-weekly 8, or use the daemon's rules with --config FILE")
+		return fail.WithHint(fail.As(fail.ErrUsage, fmt.Errorf("the retention policy is not valid: %w", err)),
+			"pass rules such as --keep-last 3 --keep-daily 14 --keep-weekly 8, or use the daemon's rules with --config FILE")
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func printPlan(w io.Writer, catalog *snapshot.Catalog, plan *snapshot.PrunePlan,
 		console.PrintRow(tab, "  REMOVE", l.Name, "until "+toTheMinute(l.Since)+", older than the retention period")
 	}
 	for _, l := range plan.ExpiredChanges {
-		console.PrintRow(tab, "  REMOVE", l.Name, "with its last backup")
+		console.PrintRow(tab, "  REMOVE", l.Name, "together with the last backup of its lineage")
 	}
 	for _, o := range plan.Others {
 		stays := fmt.Sprintf("%s until %s, not touched", text.Count(o.Backups, "backup"), o.Newest.UTC().Format("2006-01-02 15:04Z"))

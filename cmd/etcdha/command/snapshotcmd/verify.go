@@ -113,7 +113,8 @@ func (o *verifyOptions) compareLive(ctx context.Context, c *cmdline.Call, src *s
 		return nil, nil // nothing to compare
 	}
 	if in.Report == nil {
-		return snapshot.Checks{{Name: snapshot.RungLive, Verdict: snapshot.NotAsked, Detail: "needs --identity FILE as well"}}, nil
+		return snapshot.Checks{{Name: snapshot.RungLive, Verdict: snapshot.NotAsked,
+			Detail: "needs --identity FILE to decrypt the snapshot"}}, nil
 	}
 	cluster, err := o.connect(ctx, c, src)
 	if errors.Is(err, fail.ErrUsage) || ctx.Err() != nil {
@@ -158,7 +159,7 @@ func checkSameCluster(ctx context.Context, src *source.Source, cluster *snapshot
 	same, err := src.Catalog.SameLife(ctx, src.Backup, cluster.Newest().Status)
 	if err == nil && !same {
 		return fail.WithHint(fail.Usagef("the live cluster has the same id, but was restored or recreated after the backup"),
-			"compare the cluster with a backup from its current lineage: etcdha snapshot list")
+			"compare the cluster with a backup taken after it was restored or recreated; to list the backups: etcdha snapshot list")
 	}
 	return err
 }
