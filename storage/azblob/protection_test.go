@@ -140,7 +140,8 @@ func probes(t *testing.T, server *azblobtest.Server) {
 	found(server.URL(newPrefix()), "a corrupted upload is refused", "only if it does not exist yet",
 		"never overwrites an existing blob", "Hot, by the account's default",
 		"immutability, asked false: lock-mode is not set", "clock, asked true: within")
-	found(server.URL(newPrefix(), "tier=Cool", "lock-mode=Locked", "lock-for=1d"), "Cool, as requested", "immutability, asked true: put own/immutability: requested lock-mode=Locked")
+	found(server.URL(newPrefix(), "tier=Cool", "lock-mode=Locked", "lock-for=1d"), "Cool, as requested",
+		"immutability, asked true: put own/immutability: etcdha requested lock-mode=Locked")
 
 	proxy, through := server.NewProxy(t)
 	immutable(proxy)
