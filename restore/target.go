@@ -122,7 +122,7 @@ func (t *target) holdsMember(revision int64) error {
 		}
 	}
 	return fail.WithHint(fail.Unsafef("data directory %s already contains a member's data%s", t.dataDir, has),
-		"first try to start etcd with the existing data: if that works, nothing is lost. "+
+		"first try to start etcd with the existing data. Trying does not discard it. "+
 			"To restore here anyway, add --set-aside to move the data aside")
 }
 

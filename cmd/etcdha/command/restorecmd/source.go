@@ -92,7 +92,7 @@ func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 			continue
 		}
 		return fail.WithHint(fail.Unsafef("data directory %s is both the source and the destination of the restore", dir),
-			"first try to start etcd with this directory: if that works, nothing is lost. "+
+			"first try to start etcd with this directory. Trying does not discard its data. "+
 				"To restore anyway, add --set-aside, which keeps the old data under another name")
 	}
 	if strings.Contains(o.member.InitialCluster, ",") { // a log is applied in other steps each time, so that the db files differ
