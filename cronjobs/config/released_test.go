@@ -20,10 +20,14 @@ func TestReleasedConfiguration(t *testing.T) {
 		"released-later.yaml":    "released-later-settings.txt",
 		"released-smallest.yaml": "released-defaults.txt",
 		"released-third.yaml":    "released-third-settings.txt",
+		"released-fourth.yaml":   "released-fourth-settings.txt",
 
 		// The init of commit b5209023 wrote these files.
 		"released-init-bucket.yaml":    "released-init-bucket-settings.txt",
 		"released-init-directory.yaml": "released-init-directory-settings.txt",
+
+		"released-init-970e4329-bucket.yaml":    "released-init-970e4329-bucket-settings.txt",
+		"released-init-970e4329-directory.yaml": "released-init-970e4329-directory-settings.txt",
 	} {
 		file := read(t, "testdata/"+name, world)
 		released.Check(t, "testdata/"+want, settings("", reflect.ValueOf(*file)))

@@ -14,49 +14,78 @@ import (
 	"github.com/etcdha/etcdha/storage/file"
 )
 
-// Commit b5209023 wrote this store beside one member of etcd 3.7: first its init, then its daemon, which ran each job once. The store
-// has encrypted backups of revisions 4 and 13 with runbooks, four reports, a log up to revision 15, and the records of the jobs.
-const initializedBefore = storedBefore + "/initialized"
+// An initializedStore was written by a release beside one member of etcd 3.7: first by its init, then by its daemon, which ran each
+// job once. It has two encrypted backups with runbooks and reports, a log, and the records of the jobs.
+type initializedStore struct {
+	dir             string
+	backups         []storedBackup
+	verified        [3]string // what verify prints for each backup, and for now
+	earlier, newest hashKV    // as the member or that release reported them
+}
 
-// This version lists, verifies, restores and prunes the store that a released init has set up.
+var passedReport = &struct{ Passed bool }{true}
+
+var initializedBefore = map[string]initializedStore{
+	"b5209023": {
+		dir: storedBefore + "/initialized",
+		backups: []storedBackup{
+			{ID: "20261228T044202Z-r4-714a", Kind: "ordinary", Revision: 4, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20261228T044239Z-r13-e1cf", Kind: "ordinary", Revision: 13},
+		},
+		verified: [3]string{"4, all unchanged", "4 keys, revision 13", "2 revisions up to 15"},
+		earlier:  hashKV{4200961339, 9, -1}, newest: hashKV{97035062, 15, -1},
+	},
+	"970e4329": {
+		dir: storedBefore + "/initialized-970e4329",
+		backups: []storedBackup{
+			{ID: "20261231T064601Z-r6-bf86", Kind: "ordinary", Revision: 6, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20261231T064642Z-r21-6150", Kind: "ordinary", Revision: 21, Verification: passedReport, Rehearsal: passedReport},
+		},
+		verified: [3]string{"3 keys, revision 6", "6 keys, revision 21", "10 revisions up to 31"},
+		earlier:  hashKV{1506220256, 9, -1}, newest: hashKV{2861510775, 31, -1},
+	},
+}
+
+// This version lists, verifies, restores and prunes the stores that a released init has set up.
 func TestWhatWasInitializedBefore(t *testing.T) {
+	t.Parallel()
+	for release, s := range initializedBefore {
+		t.Run(release, s.openEverywhere)
+		t.Run(release+" jobs", s.readJobRecords)
+	}
+}
+
+func (s initializedStore) openEverywhere(t *testing.T) {
 	t.Parallel()
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "before")
-	upload(t, server, "before", "etcd", initializedBefore)
+	upload(t, server, "before", "etcd", s.dir)
 	dir := filepath.Join(t.TempDir(), "store")
-	e2etest.MustRun(t, "cp", "-r", initializedBefore, dir)
+	e2etest.MustRun(t, "cp", "-r", s.dir, dir)
 	for name, store := range map[string]string{"directory": dir, "bucket": e2etest.S3Place(server, "before", "etcd").URL} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			openInitializedBefore(t, "--store="+store)
+			s.open(t, "--store="+store)
 		})
 	}
 }
 
-func openInitializedBefore(t *testing.T, store string) {
+func (s initializedStore) open(t *testing.T, store string) {
 	t.Helper()
-	const (
-		first, second = "20261228T044202Z-r4-714a", "20261228T044239Z-r13-e1cf"
-		identity      = "--identity=" + storedBefore + "/identity.txt"
-	)
+	const identity = "--identity=" + storedBefore + "/identity.txt"
+	first, second := s.backups[0].ID, s.backups[1].ID
 	var backups []storedBackup
 	e2etest.Unmarshal(t, e2etest.MustEtcdha(t, "snapshot", "list", "-w=json", store), &backups)
-	passed := &struct{ Passed bool }{true}
-	if diff := cmp.Diff([]storedBackup{
-		{ID: first, Kind: "ordinary", Revision: 4, Verification: passed, Rehearsal: passed},
-		{ID: second, Kind: "ordinary", Revision: 13},
-	}, backups); diff != "" {
+	if diff := cmp.Diff(s.backups, backups); diff != "" {
 		t.Errorf("backups (-want +got):\n%s", diff)
 	}
-	for id, want := range map[string]string{first: "4, all unchanged", second: "4 keys, revision 13", "now": "2 revisions up to 15"} {
+	for i, id := range []string{first, second, "now"} {
 		out := e2etest.MustEtcdha(t, "snapshot", "verify", id, "--endpoints=127.0.0.1:1", store, identity)
-		e2etest.ExpectAll(t, out, "ok    records", want)
+		e2etest.ExpectAll(t, out, "ok    records", s.verified[i])
 	}
 
-	// The member itself reported these hashes. A restore from the first backup reads the whole log.
-	earlier, newest := hashKV{4200961339, 9, -1}, hashKV{97035062, 15, -1}
-	for _, want := range []hashKV{earlier, newest} {
+	// A restore from the first backup reads the whole log.
+	for _, want := range []hashKV{s.earlier, s.newest} {
 		if got := restoredHash(t, first, []string{fmt.Sprint("--rev=", want.HashRevision), store, identity}); got != want {
 			t.Errorf("restored %+v, and the cluster had %+v", got, want)
 		}
@@ -64,14 +93,14 @@ func openInitializedBefore(t *testing.T, store string) {
 
 	e2etest.MustEtcdha(t, "restore", "rehearse", second, "--members=1", store, identity)
 	e2etest.ExpectAll(t, e2etest.MustEtcdha(t, "snapshot", "prune", "--keep-last=1", "--apply", store), "removed  "+first)
-	if got := restoredHash(t, "now", []string{store, identity}); got != newest {
-		t.Errorf("restored %+v after a prune, and the cluster had %+v", got, newest)
+	if got := restoredHash(t, "now", []string{store, identity}); got != s.newest {
+		t.Errorf("restored %+v after a prune, and the cluster had %+v", got, s.newest)
 	}
 }
 
-func TestJobRecordsOfInitializedStore(t *testing.T) {
+func (s initializedStore) readJobRecords(t *testing.T) {
 	t.Parallel()
-	store, err := file.Open(t.Context(), &url.URL{Path: initializedBefore}, false)
+	store, err := file.Open(t.Context(), &url.URL{Path: s.dir}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
