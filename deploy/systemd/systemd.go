@@ -3,7 +3,14 @@
 // It is not offered to other programs: see docs/testing.md.
 package systemd
 
-import _ "embed"
+import (
+	"crypto/sha256"
+	_ "embed"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
 
 // InitDropIn is the drop-in that etcdha init writes on each host.
 const InitDropIn = "/etc/systemd/system/etcdha.service.d/init.conf"
@@ -27,3 +34,33 @@ var (
 	//go:embed preinstall.sh
 	AddUser string
 )
+
+// packagedProgram is the etcdha that [Unit] starts.
+const packagedProgram = "/usr/bin/etcdha"
+
+// UnitFor returns [Unit] for another path of etcdha, which is quoted as systemd needs it.
+func UnitFor(program string) string {
+	return strings.Replace(Unit, "="+packagedProgram+" ", "="+program+" ", 1)
+}
+
+// earlierUnits has the SHA-256 of [Unit] in the releases that have etcdha init.
+var earlierUnits = []string{
+	"d97db9ca8559561a6ad21ea04c3d5fcb3adeb9616f135d25f0e350785c227411", // b5209023
+	"a069f9d4c65856abc9f6276fd2b432ece532255df119bb7ac7ccd57089c29017", // 970e4329
+}
+
+var startLine = regexp.MustCompile(`(?m)^ExecStart=(.+) daemon `)
+
+// Updated returns today's unit in place of the unit of an earlier release, with the same path of etcdha. It returns any other text
+// unchanged, so that no edit is lost.
+func Updated(unit string) string {
+	start := startLine.FindStringSubmatch(unit)
+	if start == nil {
+		return unit
+	}
+	packaged := strings.Replace(unit, "="+start[1]+" ", "="+packagedProgram+" ", 1)
+	if !slices.Contains(earlierUnits, fmt.Sprintf("%x", sha256.Sum256([]byte(packaged)))) {
+		return unit
+	}
+	return UnitFor(start[1])
+}

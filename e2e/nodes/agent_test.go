@@ -4,8 +4,10 @@ package nodes
 
 import (
 	"fmt"
+	"os"
 	"strings"
 
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/e2e/lab"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 )
@@ -23,9 +25,9 @@ func (r *rewiring) byAgents() {
 	cp1.loadImage()
 	cp1.killAt("waiting: process", rewireTo(r.members...)) // the agent completes this change
 	cp1.startAgent(image, strings.NewReplacer())
-	r.cp2.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
 	cp1.serves(r.members...)
 	cp1.eventually("! ls -A /etc/kubernetes/manifests | grep '^[.]'")
+	r.addService()
 
 	wanted := []*node{r.members[1], r.members[2], w4}
 	example := manual.Examples(r.t, "README.md")[0]
@@ -47,6 +49,8 @@ func (r *rewiring) byAgents() {
 	cp1.eventually("kubeadm upgrade diff >diff; ! grep '^[+-].*--etcd-servers' diff")
 	cp1.eventually(agentMetrics + ` | grep -x 'etcdha_apiserver_rewires_total{result="done"} [1-3]'`) // the killed change, with w4, and without w1
 	cp1.prints(agentMetrics+" | grep rewires_total", 0, `{result="failed"} 0`)
+	cp1.prints("etcdha snapshot save --store /var/backups/etcd", 0, "ok    records")
+	cp1.eventually("etcdha status")
 
 	// The pod also finds etcdha in /usr/local/bin; a mount saves the build of such an image. kubelet would wait seven minutes for
 	// an agent that ignores SIGTERM.
@@ -54,6 +58,26 @@ func (r *rewiring) byAgents() {
 		"    volumeMounts:\n", "    volumeMounts:\n    - {name: etcdha, mountPath: /usr/local/bin/etcdha, readOnly: true}\n",
 		"  volumes:\n", "  volumes:\n  - {name: etcdha, hostPath: {path: /usr/bin/etcdha}}\n",
 	))
+}
+
+// addService sets up the service as the tutorial does. On cp1, the agent came first, so systemd gives its files to the service.
+// cp2 has the unit of an earlier release, which keeps a new agent out. Both agents have to work afterwards, without a restart.
+func (r *rewiring) addService() {
+	const readiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
+	unit, err := os.ReadFile("../testdata/released/etcdha.service")
+	check(r.t, err)
+	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
+	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
+	r.cp2.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
+	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied.*etcdha init'")
+
+	r.cp1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'",
+		siteWriter, siteWriterSecret, startSiteStore(r.members[1])))
+	r.cp1.must("rm " + recoveryKey + "; etcdha init --hosts cp2")
+	for _, n := range []*node{r.cp1, r.cp2} {
+		n.eventually("systemctl is-active etcdha && " + readiness)
+		n.must(`test -z "$(find /var/lib/etcdha -perm /066)"`)
+	}
 }
 
 // startAgent puts the printed pod in place, with changes, and waits until it runs that image and its probes pass.

@@ -12,7 +12,7 @@ import (
 )
 
 // Two apiservers of an external etcd get other servers while a client writes: by commands that fail, are killed or run at once, and by agents.
-// They never restart at the same time.
+// The agents run beside the service. The apiservers never restart at the same time.
 func TestRewiring(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)

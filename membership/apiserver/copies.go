@@ -38,6 +38,9 @@ func (c copies) outside(manifests ...string) error {
 		return nil
 	}
 	dir, err := resolved(c.dir)
+	if errors.Is(err, fs.ErrPermission) {
+		return c.denied(err)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot resolve the directory in which etcdha saves the apiserver's files before editing them: %w", err)
 	}
@@ -52,6 +55,16 @@ func (c copies) outside(manifests ...string) error {
 		}
 	}
 	return nil
+}
+
+// denied explains a directory that this process may not enter. The unit of an earlier release keeps the agent out of the default one.
+func (c copies) denied(err error) error {
+	err = fmt.Errorf("cannot use %s for copies of the apiserver's file: %w", c.dir, err)
+	if os.Geteuid() != 0 || c.dir != DefaultCopies {
+		return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
+	}
+	return fail.WithHint(err, "update the unit of the etcdha service: upgrade the package, or run etcdha init if this host has no package. "+
+		"See docs/apiserver.md#the-agent")
 }
 
 // resolved follows the links of a path. Its last parts need not exist yet.

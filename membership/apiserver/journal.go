@@ -62,6 +62,9 @@ func (c copies) record() (r record, ok bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, false, nil
 	}
+	if errors.Is(err, fs.ErrPermission) {
+		return record{}, false, c.denied(err)
+	}
 	if err == nil {
 		err = json.Unmarshal(data, &r)
 	}

@@ -36,6 +36,7 @@ const (
 	unitFile     = "/etc/systemd/system/etcdha.service"
 	dropInFile   = systemd.InitDropIn
 	startService = "systemctl enable --now etcdha"
+	applyUnit    = "systemctl daemon-reload && systemctl try-restart etcdha"
 	runtimeUnits = "/run/systemd/system"
 
 	environmentFile       = systemd.EnvironmentFile
@@ -90,7 +91,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	if shown, err := s.showKeptFiles(f); err != nil || !changed && !shown {
 		return err
 	}
-	return cmdline.RunShell(ctx, "systemctl daemon-reload && systemctl try-restart etcdha", nil, s.Stderr)
+	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)
 }
 
 // storeDirs returns the directories of the stores, as far as this process has their variables.
@@ -225,18 +226,31 @@ func (s *setup) checkReadable(store config.Store) error {
 // installUnit does what a package does, for a binary that was installed without one.
 func (s *setup) installUnit(ctx context.Context) error {
 	if exec.CommandContext(ctx, "systemctl", "cat", "etcdha.service").Run() == nil {
-		return nil
+		return s.updateUnit(ctx)
 	}
 	self := s.program
 	if err := cmdline.RunShell(ctx, systemd.AddUser, nil, s.Stderr); err != nil {
 		return err
 	}
-	unit := strings.Replace(systemd.Unit, "=/usr/bin/etcdha ", "="+inUnit(self)+" ", 1)
 	if isHidden(self) {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", self),
 			"install %s /usr/local/bin && /usr/local/bin/etcdha init", text.Quote(self))
 	}
-	return file{unitFile, unit}.create(public)
+	return file{unitFile, systemd.UnitFor(inUnit(self))}.create(public)
+}
+
+// updateUnit does what the upgrade of a package does.
+func (s *setup) updateUnit(ctx context.Context) error {
+	old, _ := textfile.Read(unitFile) // the unit of a package is elsewhere
+	unit := systemd.Updated(string(old))
+	if unit == string(old) {
+		return nil
+	}
+	if err := host.WriteFile(unitFile, unit); err != nil {
+		return err
+	}
+	s.ok("service", "updated %s to this version of etcdha", unitFile)
+	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)
 }
 
 // isHidden reports whether ProtectHome or PrivateTmp of the unit hide a path.
