@@ -104,6 +104,7 @@ signs:
 
 release:
   github: {owner: etcdha, name: etcdha}
+  prerelease: auto # for a tag such as v1.2.0-rc.1
 
 changelog:
   use: git

@@ -51,7 +51,8 @@ type release struct {
 		Dockerfile       string
 		Platforms, Flags []string
 	} `yaml:"dockers_v2"`
-	SBOMs []struct{ Artifacts string }
+	SBOMs   []struct{ Artifacts string }
+	Release struct{ Prerelease string }
 }
 
 // A release is built for the platforms that make check covers, and has bills of materials. e2e/install tests its files.
@@ -70,6 +71,9 @@ func TestReleasePlatforms(t *testing.T) {
 	}
 	if len(r.SBOMs) != 1 || r.SBOMs[0].Artifacts != "archive" {
 		t.Errorf("bills of materials: %+v", r.SBOMs)
+	}
+	if r.Release.Prerelease != "auto" {
+		t.Error("the tag of a release candidate would become a full release")
 	}
 }
 

@@ -46,6 +46,13 @@ func (c *cluster) staysInside(n *node) {
 	}
 }
 
+// showSwap lets kubeadm and kubelet see swap, as on a laptop. Real swap would be a setting of the whole machine.
+func (n *node) showSwap() {
+	n.t.Helper()
+	n.write("/etc/lab/swaps", "Filename Type Size Used Priority\n/swapfile file 4194300 0 -2\n")
+	n.must("mount --bind /etc/lab/swaps /proc/swaps")
+}
+
 // TestLab checks what the other stories take for granted of a power cut and of a new host.
 func TestLab(t *testing.T) {
 	t.Parallel()

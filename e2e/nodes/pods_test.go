@@ -17,6 +17,7 @@ func TestPods(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	cp1, w1 := c.node("cp1"), c.boot("w1")
+	w1.showSwap()
 	c.worker(w1, cp1)
 	cp1.loadImage()
 	w1.loadImage()
