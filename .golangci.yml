@@ -56,7 +56,7 @@ linters:
         path: ^(cmd/|e2e/bench/|e2e/lab/up/)
         text: results are written by cmd
       - linters: [forbidigo]
-        path: ^(cmd/etcdha|e2e/bench|e2e/ci/testlog|e2e/density|e2e/lab/up)/main\.go$
+        path: ^(cmd/etcdha|e2e/bench|e2e/ci/runner|e2e/density|e2e/lab/up)/main\.go$
         text: main alone knows exit codes
       # A deferred Close is for the ways out that gave up, or for what was only read: what was written is
       # synced or closed before, with its error checked.

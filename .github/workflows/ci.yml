@@ -1,11 +1,10 @@
-# Runs each stage of .ci/run on a machine of its own. actionlint checks this file; it has not run on GitHub yet.
+# Runs the gate, as .ci/run does. actionlint checks this file; it has not run on GitHub yet.
 name: ci
 
 on:
   push:
     branches: [main]
   pull_request:
-  workflow_call:
 
 permissions:
   contents: read
@@ -15,52 +14,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  stage:
-    name: ${{ matrix.stage }}
-    strategy:
-      fail-fast: false
-      matrix:
-        stage: [check, test, test-race, test-long, test-page, test-install, test-kubernetes, test-nodes]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 90
-    # The stages install packages of Debian 12 as root, and test hosts boot its systemd. They need namespaces and cgroups, and
-    # directories that are not on an overlay.
-    container:
-      image: golang:1.26-bookworm
-      options: --privileged --cgroupns=host --init --shm-size=2g
-      volumes:
-        - /tmp
-        - /var/cache/etcdha-lab
-    steps:
-      - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # the linter compares with an earlier commit
-          persist-credentials: false
-      - name: Prepare the container
-        run: |
-          git config --system --add safe.directory "$GITHUB_WORKSPACE"
-          echo GOCACHE=/go/cache >>"$GITHUB_ENV"
-      - uses: actions/cache@v4
-        with:
-          path: |
-            /go/cache
-            /go/pkg/mod
-          key: go-${{ matrix.stage }}-${{ hashFiles('**/go.sum') }}
-          restore-keys: go-${{ matrix.stage }}-
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
-          generate-run-shell: false
-      - uses: actions/setup-node@v5 # for Azurite
-        with:
-          node-version: 22
-      - run: .ci/run ${{ matrix.stage }}
-      - uses: actions/upload-artifact@v4
-        if: ${{ !cancelled() }}
-        with:
-          name: ${{ matrix.stage }}
-          path: |
-            bin/events
-            bin/screenshots
-          if-no-files-found: ignore
+  run:
+    uses: ./.github/workflows/stages.yml
+    with:
+      stages: '["check", "test", "test-gate"]'

@@ -8,13 +8,13 @@ on:
 permissions: {}
 
 jobs:
-  ci:
+  tests:
     permissions:
       contents: read
-    uses: ./.github/workflows/ci.yml
+    uses: ./.github/workflows/nightly.yml
 
   release:
-    needs: ci
+    needs: tests
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     environment: release # has the secrets and the variables

@@ -3,6 +3,7 @@
 package nodes
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -15,12 +16,12 @@ import (
 var (
 	lives      = flag.Int("lives", 1, "how many random lives to play, all at once")
 	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one; 374 begins with a new key, total loss, and new credentials")
-	lifeEvents = flag.Int("life-events", 2, "how many events each life has; the first 12 are one of each kind")
+	lifeEvents = flag.Int("life-events", 2, "how many events each life has; 0 plays one of each kind")
 )
 
 // A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
 // each line into a new shell, and takes it from the manual or from etcdha. After each event, the cluster has to be protected as on the
-// first day. make test-chaos plays further seeds.
+// first day. make test-nodes plays every kind of event, and make test-chaos further seeds.
 func TestRandomLives(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup
@@ -99,6 +100,7 @@ func drawEvents(seed uint64, count int) (drawn []event) {
 		{"lost quorum", (*life).loseQuorum},
 		{"total loss", (*life).loseAll},
 	}
+	count = cmp.Or(count, len(kinds))
 	for random := rand.New(rand.NewPCG(seed, 0)); len(drawn) < count; {
 		if order := random.Perm(len(kinds)); slices.Index(order, add) < slices.Index(order, remove) {
 			for _, i := range order {

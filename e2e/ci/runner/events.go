@@ -2,7 +2,9 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"io"
 	"maps"
 	"math"
@@ -28,8 +30,8 @@ type test struct {
 	subtests []*test
 }
 
-// A suite is one run of the tests of a package.
-type suite struct {
+// A testRun is one run of the tests of a package.
+type testRun struct {
 	name    string
 	result  string
 	tests   []*test // with subtests, in the order of their start
@@ -40,8 +42,8 @@ type suite struct {
 }
 
 // read calls each for every event, and ended for every package, also if the events stop before its result.
-func read(r io.Reader, each func(event), ended func(*suite)) error {
-	running := make(map[string]*suite)
+func read(r io.Reader, each func(event), ended func(*testRun)) error {
+	running := make(map[string]*testRun)
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, math.MaxInt)
 	for lines.Scan() {
@@ -55,7 +57,7 @@ func read(r io.Reader, each func(event), ended func(*suite)) error {
 		}
 		s := running[e.Package]
 		if s == nil {
-			s = &suite{name: e.Package, byName: make(map[string]*test)}
+			s = &testRun{name: e.Package, byName: make(map[string]*test)}
 			running[s.name] = s
 		}
 		s.add(e)
@@ -70,7 +72,7 @@ func read(r io.Reader, each func(event), ended func(*suite)) error {
 	return lines.Err()
 }
 
-func (s *suite) add(e event) {
+func (s *testRun) add(e event) {
 	t := s.byName[e.Test]
 	switch e.Action {
 	case "run":
@@ -93,7 +95,7 @@ func (s *suite) add(e event) {
 	}
 }
 
-func (s *suite) start(name string) {
+func (s *testRun) start(name string) {
 	t := &test{name: name}
 	s.tests, s.byName[name] = append(s.tests, t), t
 	for t.parent == nil && strings.Contains(name, "/") { // the name of a subtest may have slashes of its own
@@ -110,7 +112,7 @@ var frame = regexp.MustCompile(`^(=== [A-Z]+|--- (PASS|FAIL|SKIP):) `)
 
 // addLine sorts a line. go test assigns a panic or a race to the test that printed last, which may pass. So only an indented line
 // counts as the log of t.
-func (s *suite) addLine(t *test, line string) {
+func (s *testRun) addLine(t *test, line string) {
 	if line == "==================\n" {
 		s.inRace = !s.inRace
 	}
@@ -125,7 +127,7 @@ func (s *suite) addLine(t *test, line string) {
 }
 
 // lastLine returns the line of the result, such as "ok PACKAGE (cached)".
-func (s *suite) lastLine() string {
+func (s *testRun) lastLine() string {
 	if len(s.output) == 0 {
 		return ""
 	}
@@ -133,9 +135,9 @@ func (s *suite) lastLine() string {
 }
 
 // String returns one line for a package that has passed. Otherwise it omits only the logs of passed and skipped tests.
-func (s *suite) String() string {
+func (s *testRun) String() string {
 	if s.result == "pass" || s.result == "skip" {
-		return s.lastLine()
+		return cmp.Or(s.storyLine(), s.lastLine())
 	}
 	var b strings.Builder
 	for _, t := range s.tests {
@@ -146,5 +148,18 @@ func (s *suite) String() string {
 			b.WriteString("--- INTERRUPTED: " + t.name + "\n" + t.log.String())
 		}
 	}
-	return b.String() + strings.Join(s.output, "") + s.partial
+	return b.String() + strings.Join(s.output, "") + s.partial + s.storyLine()
+}
+
+// storyLine returns the line of the result for a test binary that ran without go test, which would have printed one. Otherwise it
+// returns "".
+func (s *testRun) storyLine() string {
+	if len(s.tests) == 0 || strings.Contains(s.lastLine(), "\t"+s.name) {
+		return ""
+	}
+	story, result := s.tests[0], "FAIL"
+	if s.result == "pass" {
+		result = strings.Replace(story.result, "pass", "ok", 1)
+	}
+	return fmt.Sprintf("%-4s\t%s\t%s\t%.0fs\n", result, s.name, story.name, story.seconds())
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/etcdha/etcdha/e2e/ci/suite"
 )
 
 func check(t *testing.T, err error) {
@@ -28,8 +30,8 @@ func TestOutputOfGoTest(t *testing.T) {
 		t.Helper()
 		var out strings.Builder
 		command := append([]string{"go", "test", "-C", dir, "-json", "-vet=off"}, strings.Fields(args)...)
-		if got := exitCode(run(&out, events, command)); got != code {
-			t.Errorf("go test %s: exit code %d, want %d", args, got, code)
+		if err := run(&out, events, suite.Job{Command: command}); (err == nil) != (code == 0) {
+			t.Errorf("go test %s: %v, want exit code %d", args, err, code)
 		}
 		for _, want := range wants {
 			if !strings.Contains(out.String(), want) {
@@ -68,14 +70,14 @@ TESTS  LEFT OUT                                              RUN
 
 func TestRaceIsShownWhole(t *testing.T) {
 	const race = "==================\nWARNING: DATA RACE\n  m.f()\n      m/a.go:3 +0x24\n==================\n"
-	s := &suite{byName: make(map[string]*test)}
+	s := &testRun{name: "m", byName: make(map[string]*test)}
 	s.add(event{Action: "run", Test: "TestA"})
 	for line := range strings.Lines(race + "    quiet\n") {
 		s.add(event{Action: "output", Test: "TestA", Output: line})
 	}
 	s.add(event{Action: "pass", Test: "TestA"})
 	s.add(event{Action: "fail"})
-	if s.String() != race {
+	if s.String() != race+"FAIL\tm\tTestA\t0s\n" {
 		t.Errorf("got:\n%s", s)
 	}
 }

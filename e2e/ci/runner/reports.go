@@ -19,15 +19,15 @@ const (
 	slowestCount = 20
 )
 
-// readFiles calls visit for each package in files that are named TARGET.json or TARGET.PART.json.
-func readFiles(names []string, visit func(target string, s *suite)) error {
+// readFiles calls visit for each package in files that are named TARGET.JOB.json.
+func readFiles(names []string, visit func(target string, s *testRun)) error {
 	for _, name := range names {
 		file, err := os.Open(name)
 		if err != nil {
 			return err
 		}
 		target, _, _ := strings.Cut(filepath.Base(name), ".")
-		err = read(file, func(event) {}, func(s *suite) { visit(target, s) })
+		err = read(file, func(event) {}, func(s *testRun) { visit(target, s) })
 		if err := errors.Join(err, file.Close()); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func slowest(w io.Writer, files []string) error {
 		target, name string
 	}
 	var rows []row
-	err := readFiles(files, func(target string, s *suite) {
+	err := readFiles(files, func(target string, s *testRun) {
 		cached := strings.Contains(s.lastLine(), "\t(cached)")
 		for _, t := range s.tests {
 			if t.parent == nil && !cached {
@@ -76,7 +76,7 @@ var message = regexp.MustCompile(`^ +\w+\.go:\d+: `)
 
 // failed repeats why tests have failed, because a service may keep only the end of a long output.
 func failed(w io.Writer, files []string) error {
-	return readFiles(files, func(_ string, s *suite) {
+	return readFiles(files, func(_ string, s *testRun) {
 		for _, t := range s.tests {
 			if t.result != "fail" || t.log.Len() == 0 {
 				continue
@@ -105,7 +105,7 @@ var needs = regexp.MustCompile(`(?m)\b(needs .+): (make .+)$`)
 // omitted lists what make test has left out: the tests that lack something, and those of other targets.
 func omitted(w io.Writer, files []string) error {
 	counts := make(map[string]int) // by the other columns
-	err := readFiles(files, func(_ string, s *suite) {
+	err := readFiles(files, func(_ string, s *testRun) {
 		for _, t := range s.tests {
 			if t.result != "skip" {
 				continue

@@ -1,0 +1,52 @@
+package suite
+
+import (
+	"slices"
+	"strings"
+)
+
+// The gate runs for every change. Besides make test, it has all tests of the page and of the packages, and the tests in this file.
+
+// gateLong has the long tests of the gate.
+var gateLong = []string{
+	"TestEveryVersion_long", // etcd 3.5 and 3.6
+	"TestServers_long",      // MinIO and SeaweedFS
+	"TestReadme_long",
+	"TestScripts_long",
+	"TestHostScripts_long", // every command
+	"TestWhatWasCapturedBefore_long",
+	"TestProgramOfAnotherModule_long",
+	"TestRecoverByHand_long",
+	"TestKilledSave_long",
+	"TestKilledPrune_long",
+	"TestMembership_long",
+	"TestChartRendersWhatTheCommandsPrint_long",
+}
+
+// gateNodes has the stories of the gate on real nodes.
+var gateNodes = []string{
+	"TestRewiring", // a change of members, beside the service
+	"TestOneNode",  // a save and recoveries, with etcd 3.5
+	"TestPods",     // CronJobs and the chart
+}
+
+// InGate reports whether .ci/run runs a test without the argument "all". pkg has the form ./snapshot.
+func InGate(pkg, test string) bool {
+	switch pkg {
+	case controlPlane:
+		return false
+	case nodes:
+		return slices.Contains(gateNodes, test)
+	}
+	return !isLong(pkg, test) || slices.Contains(gateLong, test)
+}
+
+func (s *sources) gate() []Step {
+	packages := s.packages(func(_, test string) bool { return slices.Contains(gateLong, test) })
+	return slices.Concat(
+		[]Step{longTests("the long tests of the gate", packages, "-run ^("+strings.Join(gateLong, "|")+")$")},
+		s.page(),
+		s.install(),
+		[]Step{s.onNodes(gateNodes, ownVersion)},
+	)
+}
