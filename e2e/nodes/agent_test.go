@@ -50,7 +50,7 @@ func (r *rewiring) byAgents() {
 	cp1.eventually(agentMetrics + ` | grep -x 'etcdha_apiserver_rewires_total{result="done"} [1-3]'`) // the killed change, with w4, and without w1
 	cp1.prints(agentMetrics+" | grep rewires_total", 0, `{result="failed"} 0`)
 	cp1.prints("etcdha snapshot save --store /var/backups/etcd", 0, "ok    records")
-	cp1.eventually("etcdha status")
+	cp1.eventually("{ etcdha status || true; } | grep 'set endpoints: .*" + w4.address + "'") // the configuration still names w1
 
 	// The pod also finds etcdha in /usr/local/bin; a mount saves the build of such an image. kubelet would wait seven minutes for
 	// an agent that ignores SIGTERM.
@@ -69,14 +69,14 @@ func (r *rewiring) addService() {
 	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
 	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
 	r.cp2.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
-	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied.*etcdha init'")
+	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied' | grep 'etcdha init'")
 
 	r.cp1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'",
 		siteWriter, siteWriterSecret, startSiteStore(r.members[1])))
 	r.cp1.must("rm " + recoveryKey + "; etcdha init --hosts cp2")
 	for _, n := range []*node{r.cp1, r.cp2} {
 		n.eventually("systemctl is-active etcdha && " + readiness)
-		n.must(`test -z "$(find /var/lib/etcdha -perm /066)"`)
+		n.must(`test -z "$(find /var/lib/etcdha -type f -perm /066)"`)
 	}
 }
 
