@@ -256,8 +256,7 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 	key := p.trip(0)
 	err := p.store.Delete(ctx, key)
 	if errors.Is(err, storage.ErrLocked) {
-		// The lock says nothing about the right to delete. The store's own tests may have left objects without a lock.
-		if denied := p.deleteBelow(ctx, path.Join(p.prefix, "own")); errors.Is(denied, storage.ErrUnavailable) {
+		if denied := p.deleteUnlocked(ctx); errors.Is(denied, storage.ErrUnavailable) {
 			return "", p.refused(ctx, key, denied)
 		}
 		return fmt.Sprintf("refused, as expected: %v", err), nil
@@ -276,6 +275,15 @@ func (p *prober) removal(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("cannot confirm that %s is gone after deleting it: %w", key, err)
 	}
 	return "a deleted object can no longer be read", nil
+}
+
+// deleteUnlocked tries the right to delete, of which a lock says nothing. A batch reaches the server even for a missing key. The own
+// tests of other stores may have left objects without a lock.
+func (p *prober) deleteUnlocked(ctx context.Context) error {
+	if batch, ok := p.store.(storage.BatchDeleter); ok {
+		return batch.DeleteAll(ctx, []string{path.Join(p.prefix, "missing")})
+	}
+	return p.deleteBelow(ctx, path.Join(p.prefix, "own"))
 }
 
 // refused tells missing rights from a store that no longer responds: with missing

@@ -23,9 +23,7 @@ func (u *upload) class() types.StorageClass {
 
 // probeClass puts an object that is large enough for every class.
 func (s *Store) probeClass(ctx context.Context, key string) (string, error) {
-	alone := *s // The lock has its own finding.
-	alone.LockMode, alone.LockFor = "", 0
-	if err := alone.Put(ctx, key, bytes.NewReader(make([]byte, bucket.MinColdSize))); err != nil {
+	if err := s.Put(ctx, key, bytes.NewReader(make([]byte, bucket.MinColdSize))); err != nil {
 		return "", err
 	}
 	return "the server accepts " + string(s.StorageClass), nil

@@ -9,13 +9,15 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/internal/bucket"
 )
 
 // Probe tests everything that the settings request, and reports what the server
-// does by default. It also compares the clocks.
+// does by default. It also compares the clocks. Each test sends what a backup sends, because the rules of a bucket may
+// refuse anything else.
 func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	tests := []bucket.Test{
 		{Name: "checksums", Asked: s.named, Try: s.probeChecksum},
@@ -32,22 +34,44 @@ func (s *Store) Probe(ctx context.Context, prefix string) []storage.Finding {
 	return bucket.Probe(ctx, prefix, s.now, tests)
 }
 
-// probeChecksum sends bytes with a wrong checksum. The server must refuse them.
-func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
-	name := s.prefixed(key)
-	changed := func(ifNoneMatch *string) error {
-		_, err := s.client.PutObject(ctx, &s3.PutObjectInput{
-			Bucket: &s.Bucket, Key: &name, Body: strings.NewReader("changed on the way"), ChecksumCRC32: aws.String(formatSum(0x01020304)), IfNoneMatch: ifNoneMatch,
-		})
+// smallUpload returns an upload that has read all of a short text.
+func (s *Store) smallUpload(ctx context.Context, key, text string) (u *upload, content []byte, err error) {
+	if u, err = s.newUpload(ctx, key, strings.NewReader(text)); err == nil {
+		content, _, err = u.in.First()
+	}
+	return u, content, err
+}
+
+// putChanged sends the request of a small upload once, with a change. The error is that of the SDK.
+func (s *Store) putChanged(ctx context.Context, key string, change func(*s3.PutObjectInput)) error {
+	u, content, err := s.smallUpload(ctx, key, "came later")
+	if err != nil {
 		return err
 	}
-	err := changed(nil)          // some servers refuse a condition
-	if code(err) == codeDenied { // a bucket policy can require one
-		err = changed(aws.String("*"))
+	in := u.wholeInput(ctx, content, s.server.known())
+	change(in)
+	_, err = s.client.PutObject(ctx, in)
+	return err
+}
+
+// removeProbe deletes a test object if it can. Other checks report locks and missing rights.
+func (s *Store) removeProbe(ctx context.Context, key string) { _ = s.Delete(ctx, key) }
+
+// probeChecksum sends bytes with a wrong checksum. The server must refuse them.
+func (s *Store) probeChecksum(ctx context.Context, key string) (string, error) {
+	changed := func(ifNoneMatch *string) error {
+		return s.putChanged(ctx, key, func(in *s3.PutObjectInput) {
+			in.ChecksumCRC32, in.IfNoneMatch = aws.String(formatSum(0x01020304)), ifNoneMatch
+		})
+	}
+	err := changed(s.server.known().ifNoneMatch())
+	if isRefused(err) && !slices.Contains(refusals, code(err)) { // some servers refuse a condition
+		err = changed(nil)
 	}
 	switch {
 	case err == nil:
-		return "", errors.Join(errors.New("the server accepted an upload with a wrong checksum"), s.Delete(ctx, key))
+		s.removeProbe(ctx, key)
+		return "", errors.New("the server accepted an upload with a wrong checksum")
 	case slices.Contains(refusals, code(err)):
 		return fmt.Sprintf("a corrupted upload is refused: %s", code(err)), nil
 	case isRefused(err):
@@ -61,12 +85,11 @@ var refusals = []string{"BadDigest", "InvalidDigest", "XAmzContentChecksumMismat
 
 // probeCondition tries to replace an object.
 func (s *Store) probeCondition(ctx context.Context, key string) (string, error) {
-	if err := s.unprotected().Put(ctx, key, strings.NewReader("was there first")); err != nil {
+	if err := s.Put(ctx, key, strings.NewReader("was there first")); err != nil {
 		return "", err
 	}
-	defer func() { _ = s.Delete(ctx, key) }() // other checks report locks and missing rights
-	name := s.prefixed(key)
-	_, err := s.client.PutObject(ctx, &s3.PutObjectInput{Bucket: &s.Bucket, Key: &name, Body: strings.NewReader("came later"), IfNoneMatch: aws.String("*")})
+	defer s.removeProbe(ctx, key)
+	err := s.putChanged(ctx, key, func(in *s3.PutObjectInput) { in.IfNoneMatch = aws.String("*") })
 	switch {
 	case code(err) == codeExists:
 		return "an object is created only if it does not exist yet", nil
@@ -81,40 +104,30 @@ func (s *Store) probeCondition(ctx context.Context, key string) (string, error) 
 const withoutCondition = "instead, etcdha checks for an existing object before and after each write. " +
 	"A collision is unlikely, because backups have unique names"
 
-// unprotected returns the store without encryption and lock, which have their own
-// findings.
-func (s *Store) unprotected() *Store {
-	store := *s
-	store.SSE, store.SSEKMSKeyID, store.LockMode, store.LockFor = "", "", "", 0
-	return &store
-}
-
 // probeAbort aborts an upload and checks that nothing is left of it.
 func (s *Store) probeAbort(ctx context.Context, key string) (string, error) {
-	name := s.prefixed(key)
-	begun, err := s.client.CreateMultipartUpload(ctx, &s3.CreateMultipartUploadInput{Bucket: &s.Bucket, Key: &name})
+	u, content, err := s.smallUpload(ctx, key, "a part")
 	if err != nil {
-		return "", failed(ctx, err)
-	}
-	_, err = s.client.UploadPart(ctx, &s3.UploadPartInput{
-		Bucket: &s.Bucket, Key: &name, UploadId: begun.UploadId, PartNumber: aws.Int32(1), Body: strings.NewReader("a part"),
-	})
-	if err = errors.Join(failed(ctx, err), s.abortUpload(ctx, name, begun.UploadId)); err != nil {
 		return "", err
 	}
-	for u, err := range s.uploads(ctx, name) {
+	if err := u.begin(ctx); err != nil {
+		return "", failed(ctx, err)
+	}
+	err = u.sendPart(ctx, content, &types.CompletedPart{PartNumber: aws.Int32(1)})
+	if err := errors.Join(failed(ctx, err), s.abortUpload(ctx, u.name, u.multipart)); err != nil {
+		return "", err
+	}
+	for left, err := range s.uploads(ctx, u.name) {
 		if err != nil {
 			return "", err
 		}
-		return "", fmt.Errorf("upload %s is still there after it was aborted", aws.ToString(u.UploadId))
+		return "", fmt.Errorf("upload %s is still there after it was aborted", aws.ToString(left.UploadId))
 	}
 	return "an aborted upload leaves nothing behind", nil
 }
 
 func (s *Store) probeEncryption(ctx context.Context, key string) (string, error) {
-	alone := *s // the lock has its own finding
-	alone.LockMode, alone.LockFor = "", 0
-	object, err := alone.putAndHead(ctx, key)
+	object, err := s.putAndHead(ctx, key)
 	if err != nil {
 		return "", err
 	}
@@ -132,13 +145,11 @@ func (s *Store) probeEncryption(ctx context.Context, key string) (string, error)
 }
 
 func (s *Store) probeLock(ctx context.Context, key string) (string, error) {
-	alone := *s
-	alone.SSE, alone.SSEKMSKeyID = "", ""
-	if _, err := alone.putAndHead(ctx, key); err != nil {
+	if _, err := s.putAndHead(ctx, key); err != nil {
 		return "", err
 	}
 	if s.LockMode != "" {
-		if err := alone.putInParts(ctx, key+"-parts"); err != nil {
+		if err := s.putInParts(ctx, key+"-parts"); err != nil {
 			return "", fmt.Errorf("multipart upload: %w", err)
 		}
 	}

@@ -30,11 +30,11 @@ func (s *Store) probeMultipart(ctx context.Context, key string) (string, error) 
 // probeReplace completes an upload of a key that exists.
 func (s *Store) probeReplace(ctx context.Context, key string) error {
 	const first, other = "was there first", "came later"
-	if err := s.unprotected().Put(ctx, key, strings.NewReader(first)); err != nil {
+	if err := s.Put(ctx, key, strings.NewReader(first)); err != nil {
 		return err
 	}
-	defer func() { _ = s.Delete(ctx, key) }() // other checks report locks and missing rights
-	err := s.unprotected().completeInParts(ctx, key, other, other)
+	defer s.removeProbe(ctx, key)
+	err := s.completeInParts(ctx, key, other, other)
 	switch {
 	case err == nil:
 		return bucket.Optional{Err: errors.New("the server does not enforce conditional writes for multipart uploads, " +
@@ -56,9 +56,12 @@ func (s *Store) probeReplace(ctx context.Context, key string) error {
 
 // probePartsChecksum completes an upload with a wrong checksum.
 func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, error) {
-	err := s.unprotected().completeInParts(ctx, key, "changed on the way", "what it was")
+	err := s.completeInParts(ctx, key, "changed on the way", "what it was")
+	if err == nil {
+		s.removeProbe(ctx, key)
+	}
 	if err == nil && s.server.known().wholeSum {
-		return "each part has a checksum", s.Delete(ctx, key)
+		return "each part has a checksum", nil
 	}
 	if err == nil {
 		err = errors.New("in the multipart test, the server accepts an upload that does not match its checksum, " +
@@ -66,7 +69,7 @@ func (s *Store) probePartsChecksum(ctx context.Context, key string) (string, err
 		if !s.named {
 			err = bucket.Optional{Err: err}
 		}
-		return "", errors.Join(err, s.Delete(ctx, key))
+		return "", err
 	}
 	if !slices.Contains(refusals, code(err)) {
 		return "", failed(ctx, err)
@@ -96,11 +99,7 @@ func (s *Store) completeInParts(ctx context.Context, key, text, summed string) e
 
 // putInParts uploads a small object as [Store.Put] uploads a large one, and confirms what was requested.
 func (s *Store) putInParts(ctx context.Context, key string) error {
-	u, err := s.newUpload(ctx, key, strings.NewReader(key))
-	if err != nil {
-		return err
-	}
-	content, _, err := u.in.First()
+	u, content, err := s.smallUpload(ctx, key, key)
 	if err != nil {
 		return err
 	}

@@ -84,15 +84,15 @@ func TestProbeWithoutChecksums(t *testing.T) {
 	finds(t, found["checksums"], false, "")
 }
 
-// A setting that the server ignores changes only its own finding.
+// A setting that the server ignores fails each test that stores an object, as it fails a backup.
 func TestProbeOfAServerThatIgnoresEncryption(t *testing.T) {
 	server := startServer(t)
 	found := probed(t, open(t, server.URL(bucket, newPrefix(), "sse=AES256", "checksum=crc32")))
 	finds(t, found["encryption"], true, "requested sse=AES256, but the server stored the object unencrypted")
-	for _, name := range []string{"checksums", "abort", "multipart", "clock"} {
+	for _, name := range []string{"checksums", "abort", "clock"} {
 		finds(t, found[name], true, "")
 	}
-	finds(t, found["object lock"], false, "lock-mode is not set")
+	finds(t, found["multipart"], true, "requested sse=AES256")
 }
 
 func TestProbeOfObjectLock(t *testing.T) {
@@ -108,13 +108,36 @@ func TestProbeOfObjectLock(t *testing.T) {
 		t.Errorf("object lock: %q", is)
 	}
 	for _, key := range list(t, s) { // only locked objects may stay
-		if locked := strings.Contains(key, "/object-lock"); locked != (lock(t, s, key) != "") {
-			t.Errorf("%s was not removed, lock: %q", key, lock(t, s, key))
+		if lock(t, s, key) == "" {
+			t.Errorf("%s was not removed", key)
 		}
 	}
 	found = probed(t, open(t, server.URL(bucket, newPrefix(), settings...)))
 	finds(t, found["object lock"], true, "did not lock the object")
-	finds(t, found["multipart"], true, "")
+	finds(t, found["multipart"], true, "did not lock the object")
+}
+
+// A bucket with a default retention refuses uploads without a checksum, and a policy can require any header of a backup.
+func TestProbesSendWhatABackupSends(t *testing.T) {
+	server := startServer(t)
+	server.MakeLockBucket(t, "rules")
+	proxy := server.NewProxy(t)
+	proxy.Speak(s3test.Dialect{Name: "a bucket with rules", Hear: func(r *http.Request) (int, string) {
+		isPut, query := r.Method == http.MethodPut, r.URL.Query()
+		if isPut && r.Header.Get("X-Amz-Checksum-Crc32") == "" {
+			return http.StatusBadRequest, "InvalidRequest"
+		}
+		isWhole, isBegin := isPut && !query.Has("uploadId"), r.Method == http.MethodPost && query.Has("uploads")
+		if (isWhole || isBegin) && r.Header.Get("X-Amz-Object-Lock-Mode") == "" {
+			return http.StatusForbidden, "AccessDenied"
+		}
+		return 0, ""
+	}})
+	for name, f := range probed(t, open(t, proxy.URL("rules", newPrefix(), "lock-mode=GOVERNANCE", "lock-for=1h"))) {
+		if f.Err != nil && name != "encryption" {
+			t.Errorf("%s: %v", name, f.Err)
+		}
+	}
 }
 
 // The bucket policy in docs/storage.md denies every upload that could replace an object.

@@ -21,16 +21,20 @@ func (u *upload) putWhole(ctx context.Context, content []byte) (*s3.PutObjectOut
 	later, cancel := bucket.Lingering(ctx)
 	defer cancel()
 	return adapted(u.Store, putWithout, func(l lacks) (*s3.PutObjectOutput, error) {
-		in := &s3.PutObjectInput{
-			Bucket: &u.Bucket, Key: &u.name, Body: newBody(ctx, content), IfNoneMatch: l.ifNoneMatch(), Metadata: u.metadata(),
-			ServerSideEncryption: u.SSE, SSEKMSKeyId: given(u.SSEKMSKeyID), StorageClass: u.class(),
-			ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: given(u.lockUntil),
-		}
-		if u.sums(l) {
-			in.ChecksumCRC32 = aws.String(u.sum())
-		}
-		return u.client.PutObject(later, in)
+		return u.client.PutObject(later, u.wholeInput(ctx, content, l))
 	})
+}
+
+func (u *upload) wholeInput(ctx context.Context, content []byte, l lacks) *s3.PutObjectInput {
+	in := &s3.PutObjectInput{
+		Bucket: &u.Bucket, Key: &u.name, Body: newBody(ctx, content), IfNoneMatch: l.ifNoneMatch(), Metadata: u.metadata(),
+		ServerSideEncryption: u.SSE, SSEKMSKeyId: given(u.SSEKMSKeyID), StorageClass: u.class(),
+		ObjectLockMode: u.LockMode, ObjectLockRetainUntilDate: given(u.lockUntil),
+	}
+	if u.sums(l) {
+		in.ChecksumCRC32 = aws.String(u.sum())
+	}
+	return in
 }
 
 // begin creates an upload in parts. It records whether the server may have created
