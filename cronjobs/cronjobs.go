@@ -67,6 +67,8 @@ type Run struct {
 	Audited func(*status.Audit)
 	// Saved takes the id of the backup of the job snapshot. It may be nil.
 	Saved func(id string)
+	// Suspicious takes that backup and the name of a store, if it is suspicious there. It may be nil.
+	Suspicious func(store string, b *status.Backup)
 	// Beside reports that another instance may be active, and may defragment members meanwhile.
 	Beside bool
 }

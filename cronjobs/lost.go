@@ -51,12 +51,16 @@ func (c *cluster) tellSuspicious(seen status.Cluster) {
 	}
 	for i := range now.Stores {
 		if b := now.Stores[i].Suspicious(); b != nil {
-			c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: now.Stores[i].SuspiciousHint(b),
-				Text: fmt.Sprintf("%s: the newest backup is suspicious (it may be missing data), so \"latest\" skips it: %s %s",
-					c.config.Name, b.ID, b.Suspicious)})
+			c.sendSuspicious(now.Stores[i].Name, b)
 			return
 		}
 	}
+}
+
+func (c *cluster) sendSuspicious(store string, b *status.Backup) {
+	c.send(notify.Event{Kind: notify.Notice, Subject: notify.Backups, Hint: (&status.Store{Name: store}).SuspiciousHint(b),
+		Text: fmt.Sprintf("%s: the newest backup is suspicious (it may be missing data), so \"latest\" skips it: %s %s",
+			c.config.Name, b.ID, b.Suspicious)})
 }
 
 // tellLineage sends an event when the newest trusted backup begins another lineage than the one before. Each store may begin its

@@ -166,7 +166,7 @@ func (o *opened) once(ctx context.Context, lock election.Term, j *job, locked bo
 		}
 		return ownSlot(j.last, now)
 	}
-	c, t := o.cluster, &term{opened: o, lock: lock, beside: !locked}
+	c, t := o.cluster, &term{opened: o, lock: lock, beside: !locked, suspicious: o.cluster.sendSuspicious}
 	if !t.allows(j.Name) {
 		return status.Record{}, c.forbidden(j.Name)
 	}

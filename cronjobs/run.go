@@ -145,7 +145,7 @@ func (r *run) try(ctx context.Context) (summary string, err error) {
 	o.cluster.show(r.job, r.record.Started, r.record.Attempts)
 	return o.worker.Do(ctx, Run{Job: r.job.Name, Slot: r.record.Slot, Attempt: r.record.Attempts,
 		MayAct: lock.MayAct, Unlocked: lock.Unlocked, Beside: r.term.beside, Audited: r.audit.Store,
-		Saved: func(id string) { r.backup.Store(id) }})
+		Saved: func(id string) { r.backup.Store(id) }, Suspicious: r.term.suspicious})
 }
 
 // hasTime reports whether another attempt may start after a pause.

@@ -26,6 +26,9 @@ type term struct {
 	opened *opened
 	lock   election.Term // its Unlocked is set if there is no lock
 	beside bool          // a single run, beside the term of another instance
+
+	// suspicious is for a single run. A daemon finds such backups when it observes the stores.
+	suspicious func(store string, b *status.Backup)
 }
 
 // lead runs the jobs and the captures until the term ends, and returns when all have stopped. Jobs of a cluster

@@ -40,20 +40,26 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		if c.Connect != nil && w.member == nil { // counters alone could choose a clone
 			return c.chooseLineage(ctx, listed, nil)
 		}
-		all = dropUnlessAll(all, func(l *line) bool { return w.IsOther(l.name) })
-		hasPast := slices.ContainsFunc(all, func(l *line) bool { return l.trusted != nil })
-		if w.own != nil && (w.own.trusted != nil || !hasPast) {
+		ours := c.current(slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return w.IsOther(l.name) }))
+		if w.own != nil && (w.own.trusted != nil || len(ours) == 0) {
 			return w.own.name, nil
 		}
+		if w.Ownership.Lineage != "" && slices.ContainsFunc(ours, w.hasID) {
+			all = ours
+		}
 	}
-	contenders, err := c.contenders(ctx, all)
-	switch len(contenders) {
-	case 0:
+	current := c.current(all)
+	if len(current) == 0 {
+		return "", nil
+	}
+	newest := current[len(current)-1]
+	if err := c.addLogs(ctx, current, newest); err != nil {
 		return "", err
-	case 1:
-		return contenders[0].name, nil
 	}
-	return "", fail.WithHint(c.askWhich(contenders), "specify a backup id instead of latest; "+lineageHint)
+	if several := contenders(current); len(several) > 1 {
+		return "", fail.WithHint(c.askWhich(several), "specify a backup id instead of latest; "+lineageHint)
+	}
+	return newest.name, nil
 }
 
 // askLive returns the status of the live cluster, or nil. It asks only if there is a choice.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -95,6 +96,23 @@ func (m Marks) sumModified(kvs []*mvccpb.KeyValue) (sum int64) {
 		}
 	}
 	return sum
+}
+
+// Follows reports whether id, raft log and content of a backup continue those of an earlier one, as far as the manifests show.
+func (m *Manifest) Follows(earlier *Manifest) bool {
+	isLater := m.RaftTerm >= earlier.RaftTerm && m.RaftIndex >= earlier.RaftIndex && m.Revision >= earlier.Revision
+	return m.Cluster.ID == earlier.Cluster.ID && isLater && !slices.ContainsFunc(m.origin().Marks, func(ours Marks) bool {
+		return slices.ContainsFunc(earlier.origin().Marks, ours.contradict)
+	})
+}
+
+// contradict reports whether the marks have a key that earlier marks lack, although it was created in their revisions.
+func (m Marks) contradict(earlier Marks) bool {
+	return m.Of == earlier.Of && slices.ContainsFunc(strings.Fields(m.Created), func(mark string) bool {
+		number, _, _ := strings.Cut(mark, ":")
+		created, _ := strconv.ParseInt(number, 10, 64) // etcdha wrote it, and the manifest has a checksum
+		return created >= earlier.First && created <= earlier.Last && !slices.Contains(strings.Fields(earlier.Created), mark)
+	})
 }
 
 // likeness counts the live keys from the marked revisions. The backup has the shared keys, and lacks the foreign keys.

@@ -2,10 +2,6 @@ package snapshot
 
 import (
 	"fmt"
-	"maps"
-	"net"
-	"net/url"
-	"slices"
 	"strings"
 	"time"
 )
@@ -17,8 +13,9 @@ type Origin struct {
 	Marks      []Marks             `json:"marks,omitempty"`
 
 	Since     time.Time            `json:"since"`               // start of the first backup of the lineage
+	Previous  time.Time            `json:"previous,omitzero"`   // start of the ordinary backup before this one in the lineage
 	Ahead     map[string]time.Time `json:"ahead,omitempty"`     // the later dates that other lineages had by then, from wrong clocks
-	Replaces  string               `json:"replaces,omitempty"`  // the lineage that was current at its addresses then
+	Replaces  string               `json:"replaces,omitempty"`  // the lineage that its cluster had left then
 	Unrelated []string             `json:"unrelated,omitempty"` // lineages that were current then, and that it was not restored from
 	Rivals    []string             `json:"rivals,omitempty"`    // lineages of other clusters that have run beside it
 }
@@ -41,51 +38,4 @@ func (m *Manifest) Writer() string {
 		text = fmt.Sprintf("%s, saved on %s", text, host)
 	}
 	return text
-}
-
-// A place is where a cluster runs. Unlike the host of a save, it is the same for all daemons, pods and laptops.
-type place struct {
-	cluster string // etcd's id, in hex
-	members map[string][]string
-}
-
-func (m *Manifest) place() place { return place{m.Cluster.ID, m.origin().ClientURLs} }
-
-// urls omits loopback addresses if there are others.
-func (p place) urls() []string {
-	all := slices.Concat(slices.Collect(maps.Values(p.members))...)
-	if routed := slices.DeleteFunc(slices.Clone(all), isLoopback); len(routed) > 0 {
-		return routed
-	}
-	return all
-}
-
-func isLoopback(rawURL string) bool {
-	u, err := url.Parse(rawURL)
-	return err == nil && (u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback())
-}
-
-// isApart reports whether two clusters share no address. If the addresses are not known, their ids decide.
-func (p place) isApart(other place) bool {
-	ours, theirs := p.urls(), other.urls()
-	if len(ours) == 0 || len(theirs) == 0 {
-		return p.cluster != other.cluster
-	}
-	for _, u := range ours {
-		_, address, _ := strings.Cut(u, "://") // TLS can be turned on
-		if slices.ContainsFunc(theirs, func(v string) bool { return strings.HasSuffix(v, "://"+address) }) {
-			return false
-		}
-	}
-	return true
-}
-
-// isCopyOf reports whether the same members run at other addresses. Members that were replaced one by one have new ids.
-func (p place) isCopyOf(other place) bool {
-	for id := range p.members {
-		if _, ok := other.members[id]; ok {
-			return p.isApart(other)
-		}
-	}
-	return false
 }

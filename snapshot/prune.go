@@ -3,6 +3,7 @@ package snapshot
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,6 +14,9 @@ import (
 	"github.com/etcdha/etcdha/storage"
 )
 
+// ErrOtherCluster means that a prune is connected to a cluster that has no backups under the name.
+var ErrOtherCluster = errors.New("the backups have neither the id nor the data of the connected cluster")
+
 // PrunePlan lists what a prune would remove, with the reasons.
 type PrunePlan struct {
 	Lineage   string
@@ -22,11 +26,12 @@ type PrunePlan struct {
 	Leftovers []storage.Leftover // of killed saves, copies and prunes
 	Changes   *storage.Leftover  // the part of the log that no backup which stays needs; nil for none
 
+	IsPast         bool               // the live cluster has chosen Lineage, which has fallen silent while another one went on
 	ExpiredChanges []storage.Leftover // the logs of the earlier lineages that are removed
 
 	catalog  *Catalog
 	isShared bool                 // another cluster may still use the name
-	forked   time.Time            // when such a cluster left the lineage; zero: none did
+	forked   time.Time            // earlier backups may belong to such a cluster; zero: none does
 	proven   *Backup              // see newestProven
 	retained []*Backup            // would stay without their locks, too
 	reliedOn map[string][]*Backup // by the id of a backup that goes; see reliedOn
@@ -54,8 +59,8 @@ func (p *PrunePlan) Remove() []PruneDecision {
 
 // PlanPrune decides which backups of one lineage to remove: the lineage of the catalog,
 // or the newest one if the catalog has none. Only in the second case, and only with
-// [retention.Policy.Lineages], it also removes earlier lineages. If several clusters use the name, the
-// live cluster has to show which one is meant; see [Catalog.Connect].
+// [retention.Policy.Lineages], it also removes earlier lineages. While several clusters write in turn, the
+// live cluster has to show which one is meant; see [Catalog.Connect] and [ErrOtherCluster].
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
@@ -84,27 +89,48 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	return p, err
 }
 
-// choosePruned sets the lineage of a plan: the newest lineage, ignoring other clusters.
+// choosePruned sets the lineage of a plan: that of the live cluster, or else the newest one.
 func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Backup, now time.Time) error {
-	own, err := c.WhoseLive(ctx, backups)
+	w, err := c.whoseLive(ctx, backups)
 	if err != nil {
 		return err
 	}
-	p.isShared = slices.ContainsFunc(own.Others, func(o OtherCluster) bool { return !o.Ended })
-	ours := slices.DeleteFunc(slices.Clone(backups), func(b *Backup) bool { return own.IsOther(b.Cluster.Lineage) })
-	problems := slices.DeleteFunc(slices.Clone(p.Problems), func(p Problem) bool { return own.IsOther(p.Lineage) })
-	switch {
-	case own.IsNewcomer:
-		return fail.WithHint(fmt.Errorf("the backups stored under the cluster name %s may belong to another cluster: "+
-			"the member addresses in those backups differ from the addresses of this cluster's members", c.Cluster),
-			"take a backup of this cluster first: etcdha snapshot save")
-	case p.isShared && own.Newest == nil:
-		return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
-			lineageHint)
+	if w.IsNewcomer {
+		return fail.WithHint(fmt.Errorf("cannot prune %s in %s: %w", c.Cluster, c.Store, ErrOtherCluster),
+			"if the name belongs to this cluster, take a backup first: etcdha snapshot save")
 	}
-	p.Lineage, err = newestLineage(ours, problems, now)
-	p.forked = own.forked(p.Lineage)
-	return err
+	problems := p.Problems
+	if w.own != nil {
+		backups = []*Backup{w.own.head}
+		problems = slices.DeleteFunc(slices.Clone(problems), func(p Problem) bool { return w.IsOther(p.Lineage) })
+		p.IsPast = slices.ContainsFunc(w.all, func(l *line) bool { return !l.isMisdated && w.own.hasEnded(l) })
+	}
+	p.Lineage, err = newestLineage(backups, problems, now)
+	pruned := lineNamed(w.all, p.Lineage)
+	if pruned == nil {
+		return err
+	}
+	for _, l := range w.all {
+		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
+		if !isRival || l.hasEnded(pruned) {
+			continue
+		}
+		if w.own == nil && l.writesInTurn(pruned) {
+			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
+				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+
+					"  --cluster %[1]s/%[2]s  # %[3]s\n  --cluster %[1]s/%[4]s  # %[5]s",
+				c.Cluster, pruned.name, pruned.head.Writer(), l.name, l.head.Writer())
+		}
+		p.isShared = true
+		hasLeft := l.head.origin().Replaces == pruned.name && l.head.Cluster.ID == pruned.head.Cluster.ID
+		switch {
+		case w.own == nil && l.last.After(p.forked): // these may be the rules of that cluster
+			p.forked = l.last
+		case hasLeft && l.since.After(p.forked):
+			p.forked = l.since
+		}
+	}
+	return nil
 }
 
 // newestLineage returns the lineage of the newest ordinary backup that is not dated in

@@ -127,7 +127,7 @@ func (s *save) originOf(ctx context.Context, p past) Origin {
 	w, o := p.whose, Origin{Since: s.started.UTC()}
 	if own := lineNamed(w.all, p.lineage); own != nil {
 		o = own.head.origin()
-		o.Since, o.Rivals = own.since, slices.Clone(o.Rivals)
+		o.Since, o.Previous, o.Rivals = own.since, own.head.Started, slices.Clone(o.Rivals)
 	} else {
 		w.describePredecessors(ctx, &o)
 	}

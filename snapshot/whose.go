@@ -10,16 +10,13 @@ import (
 )
 
 // Several clusters can save under one name: clones, restored copies, and namesakes. Two that have run at the same time are rivals.
-// These rules keep them apart, in this order:
+// Three rules keep them apart:
 //
-//  1. A live cluster continues a lineage if it has its id, has not gone back behind its newest backup, and differs from that backup
-//     neither in addresses nor in content (findOwn).
-//  2. A lineage that was written while the cluster ran belongs to a rival, and so does the past at the rival's addresses (findOthers).
-//     All remaining lineages are the cluster's own past, so a cluster that is behind them has lost data.
-//  3. The first backup of a lineage records which lineages its cluster has not replaced (succeeds). Each backup records the rivals.
-//  4. Without a live cluster, the newest trusted lineage is meant. If it has a rival, or has not replaced another lineage, the user
-//     is asked (contenders).
-//  5. A lineage stops competing when the user retires it, or after a long silence (hasEnded).
+//  1. History decides, never an address or a host name. A cluster continues a lineage if its id, raft log and content continue the
+//     newest backup (findOwn). A clone is therefore found only once its content differs.
+//  2. Two lineages compete only while both are being written. Then neither prunes the other, and a restore without a live cluster
+//     asks (contenders). A lineage that has fallen silent is the past, whichever is older (hasEnded).
+//  3. Doubt does not stop a prune. Without a live cluster, it is refused only while two clusters write in turn (writesInTurn).
 //
 // No rule refuses a backup: a cluster that continues no lineage begins a new one.
 
@@ -32,7 +29,7 @@ type Ownership struct {
 	Lineage string
 	// SharedSince is a time before which no other cluster used the name. It is zero if none ever did.
 	SharedSince time.Time
-	// IsNewcomer means that the cluster has no lineage, and that all backups come from other addresses.
+	// IsNewcomer means that the cluster has no lineage, and that no lineage has its id or its data.
 	IsNewcomer bool
 	// NeedsBackup means that only a new backup shows a reader of the store that the cluster runs beside the others.
 	NeedsBackup bool
@@ -41,7 +38,7 @@ type Ownership struct {
 // OtherCluster is a lineage of another cluster with the same name.
 type OtherCluster struct {
 	Newest *Backup
-	Ended  bool // it was retired, replaced, or has long been silent
+	Ended  bool // it was retired, replaced, or has fallen silent
 }
 
 // IsOther reports whether a lineage belongs to another cluster.
@@ -49,20 +46,25 @@ func (o *Ownership) IsOther(lineage string) bool {
 	return slices.ContainsFunc(o.Others, func(other OtherCluster) bool { return other.Newest.Cluster.Lineage == lineage })
 }
 
-// forked returns when another cluster last left a lineage, or zero. That cluster may have written the earlier backups.
-func (o *Ownership) forked(lineage string) (at time.Time) {
-	for _, other := range o.Others {
-		if origin := other.Newest.origin(); !other.Ended && origin.Replaces == lineage && origin.Since.After(at) {
-			at = origin.Since
-		}
-	}
-	return at
+// Whose decides which backups are those of the cluster of a member. known has the backups of all lineages, if the caller has read
+// them; Whose then reads no manifest. If m is nil, the cluster is that of the catalog's lineage, or else of the newest one.
+func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
+	return ownershipOf(c.whose(ctx, m, known))
 }
 
-// Whose decides which backups are those of the cluster of a member. known has the backups of all lineages, if the caller has read
-// them; Whose then reads no manifest. If m is nil, the cluster is that of the catalog's lineage, or else of the newest backup
-// from this host.
-func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Ownership, error) {
+// WhoseLive is [Catalog.Whose] for the cluster of [Catalog.Connect], which need not answer.
+func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
+	return ownershipOf(c.whoseLive(ctx, known))
+}
+
+func ownershipOf(w *ownerSearch, err error) (*Ownership, error) {
+	if err != nil {
+		return nil, err
+	}
+	return &w.Ownership, unavailable(w.problems) // damaged backups are ignored
+}
+
+func (c *Catalog) whose(ctx context.Context, m *Member, known []*Backup) (*ownerSearch, error) {
 	w := &ownerSearch{Catalog: *c, member: m}
 	if m != nil {
 		w.status = m.Status
@@ -70,21 +72,17 @@ func (c *Catalog) Whose(ctx context.Context, m *Member, known []*Backup) (*Owner
 	for _, b := range known {
 		w.listed = append(w.listed, Listing{ID: b.ID, Lineage: b.Cluster.Lineage, backup: *b})
 	}
-	if err := w.decide(ctx); err != nil {
-		return nil, err
-	}
-	return &w.Ownership, unavailable(w.problems) // damaged backups are ignored
+	return w, w.decide(ctx)
 }
 
-// WhoseLive is [Catalog.Whose] for the cluster of [Catalog.Connect], which need not answer.
-func (c *Catalog) WhoseLive(ctx context.Context, known []*Backup) (*Ownership, error) {
+func (c *Catalog) whoseLive(ctx context.Context, known []*Backup) (*ownerSearch, error) {
 	if c.Connect != nil {
 		if cluster, err := c.Connect(ctx); err == nil {
 			defer cluster.Close()
-			return c.Whose(ctx, cluster.Newest(), known)
+			return c.whose(ctx, cluster.Newest(), known)
 		}
 	}
-	return c.Whose(ctx, nil, known)
+	return c.whose(ctx, nil, known)
 }
 
 // ownerSearch is the state of one call of [Catalog.Whose].
@@ -97,6 +95,7 @@ type ownerSearch struct {
 	Ownership
 	all      []*line   // oldest first
 	own      *line     // nil with Newest
+	home     *line     // own, or else the presumed last lineage of the cluster; it may be nil
 	latest   []*Backup // see [Catalog.recent]
 	problems []Problem // of those
 	compared map[string]likeness
@@ -126,7 +125,7 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 		return err
 	}
 	if w.status == nil {
-		w.decideByHost(assumed)
+		w.assume(assumed)
 		return nil
 	}
 	if w.latest, w.problems, err = w.recent(ctx, w.listed, w.status.Header.ClusterId); err != nil {
@@ -136,7 +135,6 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	if w.own != nil {
 		w.Newest = w.own.head
 	}
-	w.addLogsOfOthers(ctx)
 	w.findOthers(ctx)
 	if len(w.Others) > 0 {
 		w.listed = slices.DeleteFunc(w.listed, func(l Listing) bool { return w.IsOther(l.Lineage) })
@@ -145,20 +143,37 @@ func (w *ownerSearch) decide(ctx context.Context) (err error) {
 	return cmp.Or(err, ctx.Err()) // an interrupted comparison finds no difference
 }
 
-func (w *ownerSearch) addOther(l *line, ended bool) {
-	w.Others = append(w.Others, OtherCluster{l.head, ended})
-	if w.SharedSince.IsZero() || l.since.Before(w.SharedSince) {
-		w.SharedSince = l.since
+// assume decides without a live cluster, for a lineage or else the newest one. It leaves Newest nil, since that is a guess.
+func (w *ownerSearch) assume(lineage string) {
+	if all := slices.Concat(w.all, w.current(w.all)); len(all) > 0 {
+		w.home = cmp.Or(lineNamed(w.all, lineage), all[len(all)-1])
+		w.addOthers(w.home.isRival)
 	}
 }
 
-// setHome is called after all others were added. home may be nil.
-func (w *ownerSearch) setHome(home *line) {
-	if home == nil || w.IsOther(home.name) {
-		return
+// addOthers adds the rivals of the cluster. If a rival is older than the cluster, the lineages before it are the past of that rival.
+func (w *ownerSearch) addOthers(isRival func(*line) bool) {
+	var elderBegan time.Time
+	for _, l := range slices.Backward(w.all) {
+		switch {
+		case isRival(l):
+			w.Others = append(w.Others, OtherCluster{l.head, l.hasEnded(w.home)})
+			if l.trusted != nil && !l.since.After(w.home.since) && l.since.After(elderBegan) {
+				elderBegan = l.since
+			}
+		case l.last.Before(elderBegan) && !l.splitByLoss(w.home):
+			w.Others = append(w.Others, OtherCluster{l.head, true})
+		default:
+			continue
+		}
+		if w.SharedSince.IsZero() || l.since.Before(w.SharedSince) {
+			w.SharedSince = l.since
+		}
 	}
-	w.Ownership.Lineage = home.name
-	if len(w.Others) == 0 && len(home.head.origin().Rivals) > 0 { // their backups were removed
-		w.SharedSince = home.since
+	if !w.IsOther(w.home.name) {
+		w.Ownership.Lineage = w.home.name
+	}
+	if len(w.Others) == 0 && len(w.home.head.origin().Rivals) > 0 { // their backups were removed
+		w.SharedSince = w.home.since
 	}
 }

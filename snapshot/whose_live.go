@@ -1,17 +1,20 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 )
 
-// This file has rules 1 and 2 of whose.go: the lineage of a live cluster, and the lineages of other clusters.
+// This file compares a live cluster with the lineages in a store: by ids, raft log and content.
 
-// findOwn returns the lineage that the cluster continues, or nil. An older one counts only if the newer ones are not of its past:
-// otherwise the cluster has gone back.
+// findOwn returns the lineage that the cluster continues, or nil.
 func (w *ownerSearch) findOwn(ctx context.Context) *line {
 	newest := lineNamed(w.all, continued(w.latest, w.status))
-	if newest != nil && !w.differs(ctx, newest.head) {
+	if newest != nil && !w.compare(ctx, newest.head).differs() {
 		for _, l := range w.all {
 			if l.isRival(newest) && w.hasRunSince(ctx, l.head) && !w.hasRunSince(ctx, newest.head) {
 				return l
@@ -20,85 +23,72 @@ func (w *ownerSearch) findOwn(ctx context.Context) *line {
 		return newest
 	}
 	for i, l := range slices.Backward(w.all) {
-		replaces := func(newer *line) bool {
-			isLossUndone := newer.trusted == nil && w.compare(ctx, l.head).shared > 0
-			return w.hasID(newer) && !isLossUndone && !w.runsBeside(ctx, l, newer)
-		}
-		if w.fits(ctx, l) && !slices.ContainsFunc(w.all[i+1:], replaces) {
+		replaces := func(newer *line) bool { return w.hasID(newer) && !w.hasBypassed(ctx, l, newer) }
+		fits := w.hasID(l) && continues(l.head, w.status) && !w.compare(ctx, l.head).differs()
+		if fits && !slices.ContainsFunc(w.all[i+1:], replaces) {
 			return l
 		}
 	}
 	return nil
 }
 
-// findOthers sets the rest of the ownership. A cluster without a lineage has the rivals of the last one at its place.
+// hasBypassed reports whether the cluster has come from a lineage without passing through a newer one with the same id. Counters alone
+// do not show that, because each new cluster outgrows them some day.
+func (w *ownerSearch) hasBypassed(ctx context.Context, l, newer *line) bool {
+	isProven := w.hasLogOf(l.head) && (l.isRival(newer) || w.compare(ctx, l.head).matches())
+	isBetween := func(b *Backup) bool { return b.Started.After(l.head.Started) && w.hasLogOf(b) }
+	return isProven && (w.hasRunSince(ctx, l.head) || w.lastShared(ctx, newer, isBetween) == nil)
+}
+
+// findHome returns the lineage that the cluster has most likely left: the newest with its data, or else with its id, or nil.
+func (w *ownerSearch) findHome(ctx context.Context) *line {
+	for _, l := range slices.Backward(contenders(w.current(w.all))) {
+		if w.hasDataOf(ctx, l) {
+			return l
+		}
+	}
+	for _, l := range slices.Backward(dropUnlessAll(w.all, (*line).isRetired)) {
+		if w.hasID(l) {
+			return l
+		}
+	}
+	return nil
+}
+
+func (w *ownerSearch) hasDataOf(ctx context.Context, l *line) bool {
+	return w.status.Header.Revision >= l.head.Revision && w.compare(ctx, l.head).matches()
+}
+
+// findOthers sets the rest of the ownership. A cluster without a lineage has the rivals of its home.
 func (w *ownerSearch) findOthers(ctx context.Context) {
-	home := w.own
-	for _, l := range slices.Backward(w.all) {
-		if home == nil && !w.isApart(l) {
-			home = l
-		}
+	w.home = w.own
+	if w.own == nil {
+		w.home = w.findHome(ctx)
+	} else if w.own.trusted == nil { // it seems to have lost its data, but the cluster with those data may still run
+		_ = w.addLogs(ctx, w.all, w.own) // the next backup of that cluster shows the same
 	}
-	w.IsNewcomer = home == nil && len(w.all) > 0
-	var rivals []*line
-	for _, l := range slices.Backward(w.all) {
-		isTheirPast := w.isApart(l) && slices.ContainsFunc(rivals, func(r *line) bool { return !r.isApart(l) })
+	if w.home == nil {
+		w.IsNewcomer = len(w.all) > 0
+		return
+	}
+	w.addOthers(func(l *line) bool {
 		switch {
-		case l == w.own:
-		case isTheirPast, l.isRetired() && w.isApart(l), w.IsNewcomer && w.cannotSucceed(ctx, l):
-			w.addOther(l, true)
-		case home != nil && w.isRivalOf(ctx, home, l):
-			rivals = append(rivals, l)
-			w.addOther(l, l.hasEnded(home))
-			isShown := slices.Contains(home.head.origin().Rivals, l.name) && !home.isRetired()
-			w.NeedsBackup = w.NeedsBackup || !isShown && !l.hasEnded(home)
+		case w.own != nil:
+			return l.ranBeside(w.own)
+		case l == w.home:
+			return w.isTakenOver(ctx, l)
 		}
-	}
-	w.setHome(home)
+		mayBeHome := w.hasID(l) && !l.isRetired() && !w.hasDataOf(ctx, w.home)
+		return l.isRival(w.home) && !mayBeHome
+	})
+	w.NeedsBackup = slices.ContainsFunc(w.Others, func(other OtherCluster) bool {
+		isShown := slices.Contains(w.home.head.origin().Rivals, other.Newest.Cluster.Lineage) && !w.home.isRetired()
+		return !isShown && !other.Ended
+	})
 }
 
-func (w *ownerSearch) isRivalOf(ctx context.Context, home, l *line) bool {
-	switch {
-	case w.own != nil:
-		return w.runsBeside(ctx, w.own, l)
-	case l == home:
-		return w.isTakenOver(ctx, l)
-	}
-	return w.isApart(l) && l.isRival(home)
-}
-
-// runsBeside reports whether another cluster has written a lineage, given that the live one continues own.
-func (w *ownerSearch) runsBeside(ctx context.Context, own, other *line) bool {
-	switch {
-	case own == other, own.mayHaveLost(other), own.isEmptied(other), other.isEmptied(own):
-		return false
-	case own.isRival(other):
-		return true
-	case !other.wroteDuring(own):
-		return false
-	case w.isApart(other):
-		return true
-	case !other.last.After(own.last):
-		return false
-	case own.isUnrelated(other), w.hasRunSince(ctx, own.head):
-		return true
-	}
-	return w.startedBefore(ctx, other) && (w.differs(ctx, other.head) || w.staysBehind(ctx, other.head))
-}
-
-// cannotSucceed reports whether a cluster at new addresses is known not to replace a lineage: the lineage is retired, the cluster
-// is its clone, or was restored from its rival.
-func (w *ownerSearch) cannotSucceed(ctx context.Context, l *line) bool {
-	isClone := w.place().isCopyOf(l.head.place()) && w.hasLogOf(l.head)
-	hasDataOf := func(of *line) bool {
-		return w.status.Header.Revision >= of.head.Revision && w.compare(ctx, of.head).matches()
-	}
-	isOfRival := slices.ContainsFunc(w.all, func(r *line) bool { return r.isRival(l) && hasDataOf(r) && !hasDataOf(l) })
-	return l.isRetired() || isClone || isOfRival
-}
-
-// isTakenOver reports whether a clone at the same addresses has written the newest backups of the cluster's lineage. The clone cannot
-// know that: it sees only a restart. A cluster whose disk was rolled back also continues an older backup, but did not run meanwhile.
+// isTakenOver reports whether a clone has written the newest backups of the cluster's lineage. The clone cannot know that: it sees only
+// a restart. A cluster whose disk was rolled back also continues an older backup, but did not run meanwhile.
 func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 	if !w.hasID(l) || w.isRaisedAbove(l.head) {
 		return false
@@ -107,7 +97,7 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 	switch {
 	case common == nil:
 		return false
-	case w.differs(ctx, l.head): // a rollback that has caught up looks the same; only the user knows which history counts
+	case w.compare(ctx, l.head).differs(): // a rollback that has caught up looks the same, until the lineage falls silent
 		return true
 	case l.head.RaftTerm == common.RaftTerm: // the writer was never restarted, so it is the original
 		return false
@@ -116,14 +106,71 @@ func (w *ownerSearch) isTakenOver(ctx context.Context, l *line) bool {
 	return ranMeanwhile && w.staysBehind(ctx, l.head)
 }
 
-// addLogsOfOthers lets a cluster that seems to have lost its data see that the cluster with those data still runs elsewhere.
-func (w *ownerSearch) addLogsOfOthers(ctx context.Context) {
-	if w.own == nil || w.own.trusted != nil {
-		return
+func (w *ownerSearch) clusterID() string { return fmt.Sprintf("%x", w.status.Header.ClusterId) }
+
+func (w *ownerSearch) hasID(l *line) bool { return strings.HasPrefix(l.name, w.clusterID()+"-") }
+
+func (w *ownerSearch) compare(ctx context.Context, b *Backup) likeness {
+	if _, ok := w.compared[b.prefix]; !ok {
+		w.compared[b.prefix] = w.member.compareMarks(ctx, b)
 	}
-	for _, l := range w.all {
-		if w.isApart(l) && !l.wroteDuring(w.own) {
-			_ = w.addLog(ctx, l) // its next backup shows the same
+	return w.compared[b.prefix]
+}
+
+// hasLogOf reports whether the raft log can have led from a backup to the cluster: each revision takes an entry. A restore begins a
+// new log.
+func (w *ownerSearch) hasLogOf(b *Backup) bool {
+	isLater := b.Cluster.ID == w.clusterID() && continues(b, w.status)
+	return isLater && int64(w.status.RaftIndex-b.RaftIndex) >= w.status.Header.Revision-b.Period().Last
+}
+
+// hasRunSince reports whether the cluster has run without a break since a backup. Each start takes an election, and so a new term.
+func (w *ownerSearch) hasRunSince(ctx context.Context, b *Backup) bool {
+	isSameTerm := b.RaftTerm == w.status.RaftTerm && w.hasLogOf(b)
+	return isSameTerm && w.compare(ctx, b).matches()
+}
+
+// isRaisedAbove reports whether the revision of the cluster was bumped since a backup.
+func (w *ownerSearch) isRaisedAbove(b *Backup) bool {
+	return w.status.Header.Revision-b.Revision >= raised
+}
+
+// maxSearched limits the backups of a lineage that lastShared reads.
+const maxSearched = 16
+
+// lastShared returns the newest backup of a lineage that is a candidate, and whose content is in the cluster's history, or nil.
+func (w *ownerSearch) lastShared(ctx context.Context, l *line, isCandidate func(*Backup) bool) *Backup {
+	if w.member == nil || len(l.head.origin().Marks) == 0 {
+		return nil
+	}
+	listed := slices.DeleteFunc(slices.Clone(w.listed), func(b Listing) bool { return b.Lineage != l.name })
+	slices.SortFunc(listed, func(a, b Listing) int { return cmp.Compare(b.ID, a.ID) })
+	backups, _, _ := w.readManifests(ctx, listed[:min(len(listed), maxSearched)]) // an unreadable backup proves nothing
+	for _, b := range slices.Backward(backups) {
+		if isCandidate(b) && w.compare(ctx, b).matches() {
+			return b
 		}
 	}
+	return nil
+}
+
+// startMargin covers the rounding of the start time of a process, and the difference between synchronized clocks.
+const startMargin = 5 * time.Second
+
+// startedBefore reports whether the process of the member is older than the newest backup of a lineage.
+func (w *ownerSearch) startedBefore(ctx context.Context, l *line) bool {
+	if w.member == nil || w.member.client == nil {
+		return false
+	}
+	ctx, cancel := w.member.short(ctx)
+	defer cancel()
+	started, ok := w.member.config.StartTime(ctx, w.member.Endpoint)
+	return ok && !l.isMisdated && l.head.Started.Sub(started) > startMargin
+}
+
+// staysBehind reports whether the member is still behind a backup after it has caught up with its leader. Its earlier status can be
+// older than the backup, and a member that is cut off misses elections.
+func (w *ownerSearch) staysBehind(ctx context.Context, b *Backup) bool {
+	current := *w.member // other stores use the member meanwhile
+	return current.checkCurrent(ctx, 0) == "" && !continues(b, current.Status)
 }

@@ -1,10 +1,8 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"time"
 
@@ -12,7 +10,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
 
-// This file has rule 4 of whose.go: what a store shows of its lineages without a live cluster.
+// This file has what a store shows of its lineages without a live cluster.
 
 // A line sums up one lineage.
 type line struct {
@@ -20,6 +18,7 @@ type line struct {
 	head        *Backup // the newest ordinary backup
 	trusted     *Backup // the newest trusted one, or nil
 	since, last time.Time
+	starts      []time.Time // of all backups, oldest first
 	isMisdated  bool
 }
 
@@ -32,6 +31,9 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		l := &line{name: name, since: byName[name][0].began()}
+		for _, b := range byName[name] {
+			l.starts = append(l.starts, b.began())
+		}
 		problems, err := c.readNewest(ctx, byName[name], func(group []*Backup) (bool, error) {
 			for _, b := range slices.Backward(group) {
 				listed[slices.IndexFunc(listed, func(l Listing) bool { return l.backup.prefix == b.prefix })].backup.Manifest = b.Manifest
@@ -45,6 +47,9 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 		if l.head == nil {
 			omitted = append(omitted, problems...)
 			continue
+		}
+		if previous := l.head.origin().Previous; len(l.starts) == 1 && !previous.IsZero() { // it was pruned
+			l.starts = slices.Insert(l.starts, 0, previous)
 		}
 		l.isMisdated = c.IsFuture(l.last)
 		all = append(all, l)
@@ -67,13 +72,22 @@ func (l *line) add(b *Backup) {
 	}
 }
 
-// addLog extends a line to the end of its change log.
-func (c *Catalog) addLog(ctx context.Context, l *line) error {
-	index, err := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: l.name}).Index(ctx)
-	if err == nil && index.End.Until.After(l.last) {
-		l.last = index.End.Until
+// addLogs extends the lineages with another cluster id than own to the ends of their change logs. With the same id, the log may be
+// from the same cluster, whose capture had not seen the new lineage yet.
+func (c *Catalog) addLogs(ctx context.Context, all []*line, own *line) error {
+	for _, l := range all {
+		if own != nil && l.head.Cluster.ID == own.head.Cluster.ID {
+			continue
+		}
+		index, err := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: l.name}).Index(ctx)
+		if err != nil {
+			return err
+		}
+		if index.End.Until.After(l.last) {
+			l.last = index.End.Until
+		}
 	}
-	return err
+	return nil
 }
 
 // wroteDuring reports whether l was written after the other lineage had begun.
@@ -81,17 +95,51 @@ func (l *line) wroteDuring(other *line) bool {
 	return !l.isMisdated && l.last.After(other.since) && l.last.After(other.head.origin().Ahead[l.name])
 }
 
-func (l *line) isApart(other *line) bool { return l.head.place().isApart(other.head.place()) }
+// writesInTurn reports whether l has taken two backups since the other lineage began, and goes on. A drill or a late save takes one.
+func (l *line) writesInTurn(other *line) bool {
+	hasTwo := l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
+	return hasTwo && !l.hasEnded(other)
+}
 
-// isRival reports whether the clusters of two lineages have run at the same time. At one place, dates do not show that, because a
-// restore can be undone.
+// A lineage has fallen silent when it has missed two backups while another one went on. The lower limit gives an operator time to
+// restore production while its copy runs. The upper limit allows for weekly backups, and for gaps that retention has widened.
+const (
+	minSilence = 2 * 24 * time.Hour
+	maxSilence = 8 * 24 * time.Hour
+)
+
+// hasEnded reports whether l no longer competes with another lineage.
+func (l *line) hasEnded(beside *line) bool {
+	return l.isRetired() || beside.last.Sub(l.last) > min(max(2*l.interval(), minSilence), maxSilence)
+}
+
+// interval returns the median of the last three gaps between backups, so that one extra or late backup does not count.
+func (l *line) interval() time.Duration {
+	var gaps []time.Duration
+	for i := max(1, len(l.starts)-3); i < len(l.starts); i++ {
+		gaps = append(gaps, l.starts[i].Sub(l.starts[i-1]))
+	}
+	if len(gaps) == 0 {
+		return 0
+	}
+	slices.Sort(gaps)
+	return gaps[(len(gaps)-1)/2]
+}
+
+// isRival reports whether the clusters of two lineages have run at the same time.
 func (l *line) isRival(other *line) bool {
-	if l.isEmptied(other) || other.isEmptied(l) {
+	if l.name == other.name || l.splitByLoss(other) {
 		return false
 	}
 	isRecorded := slices.Contains(l.head.origin().Rivals, other.name) || slices.Contains(other.head.origin().Rivals, l.name)
 	overlaps := l.wroteDuring(other) && other.wroteDuring(l)
-	return isRecorded || overlaps && l.isApart(other)
+	return isRecorded || overlaps
+}
+
+// ranBeside is isRival for a lineage whose cluster is known to run now.
+func (l *line) ranBeside(live *line) bool {
+	ranMeanwhile := l != live && l.wroteDuring(live) && !l.splitByLoss(live)
+	return ranMeanwhile || l.isRival(live)
 }
 
 // IsRivalOf reports whether a backup is known to be of another cluster with the name of own. Each is the newest of its lineage.
@@ -109,49 +157,39 @@ func (b *Backup) IsRivalOf(own *Backup) bool {
 func (l *line) isUnrelated(other *line) bool {
 	if l.head.Origin == nil && other.head.Origin == nil {
 		distance := l.head.Revision - other.head.Revision
-		return l.isApart(other) && max(distance, -distance) < raised
+		return l.head.Cluster.ID != other.head.Cluster.ID && max(distance, -distance) < raised
 	}
 	return slices.Contains(l.head.origin().Unrelated, other.name) || slices.Contains(other.head.origin().Unrelated, l.name)
 }
 
-// mayHaveLost reports whether l can be the cluster of the other lineage after a loss of its data. One of several members can
-// lose its data while the others go on, but a sole member cannot run beside itself.
-func (l *line) mayHaveLost(other *line) bool {
-	theirs := other.head.origin()
-	isClone := len(theirs.ClientURLs) == 1 && slices.Contains(theirs.Rivals, l.name)
-	return l.trusted == nil && !l.isApart(other) && !isClone
+// splitByLoss reports whether one of two lineages comes from a member of the other cluster that has started on an empty disk. That is a
+// loss of data, and not a second cluster, even while the other members go on.
+func (l *line) splitByLoss(other *line) bool {
+	return l.isEmptied(other.head) || other.isEmptied(l.head)
 }
 
-// isEmptied reports whether l comes from a member of the other cluster that has started on an empty disk. That is a loss of data,
-// and no second cluster, even while the other members go on.
-func (l *line) isEmptied(other *line) bool {
-	isNew := l.head.Revision < other.head.Revision/2 || l.head.Cluster.ID != other.head.Cluster.ID
-	return l.trusted == nil && l.head.origin().Replaces == other.name && isNew
+func (l *line) isEmptied(full *Backup) bool {
+	b := l.head
+	wasMember := slices.ContainsFunc(full.Members, func(m StoredMember) bool { return m.ID == b.Member.ID || m.Name == b.Member.Name })
+	isAlone := wasMember && len(b.Members) == 1 && len(full.Members) > 1
+	isNew := b.Cluster.ID == full.Cluster.ID && b.Revision < full.Revision/2
+	return l.trusted == nil && (isAlone || isNew)
 }
 
-// contenders returns the lineages that a restore without a live cluster can mean, oldest first: that of the newest trusted backup,
-// and those that it has not replaced.
-func (c *Catalog) contenders(ctx context.Context, all []*line) ([]*line, error) {
+// current returns the lineages that "latest" can mean.
+func (c *Catalog) current(all []*line) []*line {
 	all = slices.DeleteFunc(slices.Clone(all), func(l *line) bool { return l.trusted == nil })
 	all = dropUnlessAll(all, (*line).isRetired)
-	all = dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
-	if len(all) < 2 {
-		return all, nil
-	}
-	slices.SortFunc(all, func(a, b *line) int { return byStart(a.trusted, b.trusted) })
-	newest := all[len(all)-1]
-	var found []*line
-	for _, l := range all[:len(all)-1] {
-		if l.isApart(newest) && !l.isRival(newest) {
-			if err := c.addLog(ctx, l); err != nil {
-				return nil, err
-			}
-		}
-		if (l.isRival(newest) || l.isUnrelated(newest)) && !l.hasEnded(newest) {
-			found = append(found, l)
-		}
-	}
-	return append(found, newest), nil
+	return dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
+}
+
+// contenders returns the newest of some current lineages, after those that it has not replaced and that are still written.
+func contenders(current []*line) []*line {
+	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
+		newest := current[len(current)-1]
+		competes := (l.isRival(newest) || l.isUnrelated(newest)) && !l.hasEnded(newest)
+		return l != newest && !competes
+	})
 }
 
 func dropUnlessAll(all []*line, drop func(*line) bool) []*line {
@@ -175,22 +213,4 @@ func lineNamed(all []*line, name string) *line {
 		return all[i]
 	}
 	return nil
-}
-
-// decideByHost takes the newest lineage if this host has written none. It leaves Newest nil, since that is a guess.
-func (w *ownerSearch) decideByHost(assumed string) {
-	if len(w.all) == 0 {
-		return
-	}
-	host, _ := os.Hostname()
-	local := dropUnlessAll(w.all, func(l *line) bool { return l.trusted == nil })
-	local = dropUnlessAll(local, (*line).isRetired)
-	local = dropUnlessAll(local, func(l *line) bool { return l.head.origin().Host != host })
-	own := cmp.Or(lineNamed(w.all, assumed), local[len(local)-1])
-	for _, l := range slices.Backward(w.all) {
-		if l.isRival(own) && !own.mayHaveLost(l) {
-			w.addOther(l, l.hasEnded(own))
-		}
-	}
-	w.setHome(own)
 }

@@ -2,22 +2,29 @@ package snapshot
 
 import (
 	"context"
+	"maps"
+	"os"
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
-// This file has rule 3 of whose.go: whether a cluster that begins a lineage has replaced an earlier cluster.
+// This file decides whether a cluster that begins a lineage has replaced an earlier cluster.
 
 // CheckName returns a [fail.ErrUsage] if the name of the catalog is taken: it has backups, and the cluster of m has neither written
 // them nor replaced their cluster.
 func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
-	w := &ownerSearch{Catalog: *c, member: m, status: m.Status}
-	if err := w.decide(ctx); err != nil {
+	w, err := c.whose(ctx, m, nil)
+	if err != nil {
 		return err
 	}
-	if len(w.all) == 0 || slices.ContainsFunc(w.all, func(l *line) bool { return w.succeeds(ctx, l) }) {
+	mayKeep := func(l *line) bool { // a cluster that was rebuilt in place may keep its name
+		isRebuilt := !w.hasID(l) && m.hasAddressOf(l.head.origin())
+		return isRebuilt || w.succeeds(ctx, l)
+	}
+	if len(w.all) == 0 || slices.ContainsFunc(w.all, mayKeep) {
 		return nil
 	}
 	b := w.all[len(w.all)-1].head
@@ -25,19 +32,23 @@ func (c *Catalog) CheckName(ctx context.Context, m *Member) error {
 		b.ID, b.Writer())
 }
 
+// hasAddressOf reports whether the cluster has a client URL of an origin. Each host has its own loopback addresses.
+func (m *Member) hasAddressOf(o Origin) bool {
+	host, _ := os.Hostname()
+	ours := slices.Concat(slices.Collect(maps.Values(m.clientURLs))...)
+	return slices.ContainsFunc(slices.Concat(slices.Collect(maps.Values(o.ClientURLs))...), func(url string) bool {
+		return slices.Contains(ours, url) && (host == o.Host || !slices.ContainsFunc(etcdclient.Hosts(url), etcdclient.IsLoopback))
+	})
+}
+
 // describePredecessors records what a new lineage finds in the store. A log that cannot be read does not stop a backup.
 func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
-	contenders, err := w.contenders(ctx, w.all)
-	if err != nil {
-		contenders = w.all
+	if w.home != nil {
+		o.Replaces = w.home.name
 	}
-	for _, l := range contenders {
-		if w.isApart(l) {
-			_ = w.addLog(ctx, l)
-		}
-		if w.isInPlaceOf(l) {
-			o.Replaces = l.name
-		}
+	current := contenders(w.current(w.all))
+	_ = w.addLogs(ctx, current, nil)
+	for _, l := range current {
 		if !w.succeeds(ctx, l) {
 			o.Unrelated = append(o.Unrelated, l.name)
 		}
@@ -52,17 +63,17 @@ func (w *ownerSearch) describePredecessors(ctx context.Context, o *Origin) {
 	}
 }
 
-// succeeds reports whether the cluster has replaced that of a lineage: it was restored from it, or created in its place.
+// succeeds reports whether the cluster has replaced that of a lineage: it was restored from it, or created again with its id.
 func (w *ownerSearch) succeeds(ctx context.Context, l *line) bool {
 	switch like := w.compare(ctx, l.head); {
 	case l == w.own, w.isRaisedAbove(l.head), w.isRestoredFrom(ctx, l):
 		return true
-	case w.hasLogOf(l.head), w.place().isCopyOf(l.head.place()): // a copy of its disk
-		return !w.differs(ctx, l.head)
-	case w.isInPlaceOf(l):
+	case w.hasLogOf(l.head): // a copy of its disk
+		return !like.differs()
+	case w.hasID(l):
 		return true
-	case len(l.head.origin().Marks) == 0:
-		return w.member != nil && w.member.Name != "default" && hasMember(l.head, w.member.Name)
+	case len(l.head.origin().Marks) == 0: // any restore counts
+		return w.status.Header.Revision > int64(w.status.RaftIndex)
 	default:
 		return like.shared > like.foreign
 	}
@@ -85,8 +96,4 @@ func (w *ownerSearch) isRestoredFrom(ctx context.Context, l *line) bool {
 		return true
 	}
 	return w.lastShared(ctx, l, isReached) != nil
-}
-
-func hasMember(b *Backup, name string) bool {
-	return b.Member.Name == name || slices.ContainsFunc(b.Members, func(m StoredMember) bool { return m.Name == name })
 }

@@ -52,7 +52,7 @@ func (id *identity) see(c *status.Cluster) {
 
 // owns reports whether an alert is about the cluster of this daemon.
 func (id *identity) owns(a *alert) bool {
-	// A clone at the same addresses has the lineage of its original for a while.
+	// A clone has the lineage of its original for a while.
 	isTwin := func(w witness) bool { return w.Instance == id.Instance && w.Machine != id.Machine }
 	isOurs := func(w witness) bool {
 		isSelf := w.Instance == id.Instance && w.Endpoints == id.Endpoints

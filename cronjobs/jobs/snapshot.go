@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -46,6 +47,7 @@ func (w *Worker) snapshot(ctx context.Context, run cronjobs.Run) (string, error)
 	if len(s.kept) > 0 && run.Saved != nil {
 		run.Saved(s.kept[0].backup.ID)
 	}
+	s.tellSuspicious()
 	if err := ctx.Err(); err != nil {
 		return s.summary(), errors.Join(append(s.failed, stuck(s.asked), err)...)
 	}
@@ -276,10 +278,30 @@ func (s *slot) summary() string {
 	b := s.kept[0].backup
 	text := fmt.Sprintf("%s, %s, in %s, verified, live comparison: %s",
 		and(ids), humanize.IBytes(uint64(b.DB.Size)), s.where(), b.HashKV.Live)
-	if i := slices.IndexFunc(s.kept, func(k *kept) bool { return !k.backup.Trusted() }); i >= 0 {
-		text += "; suspicious: " + s.kept[i].backup.Suspicious
+	if k := s.suspicious(); k != nil {
+		text += "; suspicious: " + k.backup.Suspicious
 	}
 	return text
+}
+
+// suspicious returns the first store in which the backup is suspicious, or nil.
+func (s *slot) suspicious() *kept {
+	if i := slices.IndexFunc(s.kept, func(k *kept) bool { return !k.backup.Trusted() }); i >= 0 {
+		return s.kept[i]
+	}
+	return nil
+}
+
+func (s *slot) tellSuspicious() {
+	k := s.suspicious()
+	if k == nil {
+		return
+	}
+	s.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+k.backup.Suspicious, "store", k.name,
+		"hint", "if this is expected: etcdha snapshot accept "+k.backup.ID)
+	if s.run.Suspicious != nil {
+		s.run.Suspicious(k.name, new(observed.Backup(k.backup)))
+	}
 }
 
 func (s *slot) where() string {

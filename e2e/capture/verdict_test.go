@@ -15,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -177,6 +178,8 @@ func (s *verdictStory) runClone() func() {
 	s.T.Log("a clone of the disk takes a backup")
 	clone := newMember(s.T)
 	s.whileStopped(`cp -a "$1" "$2"`, clone.dir)
+	// The backup of the clone joins our lineage. That differs from a rollback only if our member has clearly started before it.
+	time.Sleep(7 * time.Second)
 	return s.saveOther(clone)
 }
 

@@ -51,8 +51,27 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	addPassed(found, choice)
 	if q.At != "" {
 		endAt(found, choice, q.At)
+	} else {
+		found.Passed = append(found.Passed, alternatives(ctx, choice)...)
 	}
 	return found, nil
+}
+
+// alternatives describes the backups that the operator may want in place of the newest state.
+func alternatives(ctx context.Context, choice *source.Choice) (all []string) {
+	if b := choice.Outlived(); b != nil {
+		all = append(all, fmt.Sprintf("suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
+			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious))
+	}
+	if b := choice.OtherLineage(ctx); b != nil && b.IsRivalOf(choice.Backup) {
+		all = append(all, fmt.Sprintf("backup %s of another cluster with this name, from %s. To use it, add --cluster %s/%s",
+			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage))
+	}
+	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // credentials may be limited to one name
+	if other != nil && other.Newest.Started.After(choice.Until) {
+		all = append(all, fmt.Sprintf("the newer backup %s under the name %[2]s. To use it, add --cluster %[2]s", other.Newest.ID, other.Name))
+	}
+	return all
 }
 
 // choose returns the newest state, or that at the moment of a rollback.

@@ -103,8 +103,6 @@ func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapsho
 	if err != nil {
 		return nil, err
 	}
-	isOfRival := func(b *snapshot.Backup) bool { // a cluster with new addresses takes its own past for that of another one
-		return own.IsOther(b.Cluster.Lineage) && !own.IsNewcomer
-	}
-	return slices.DeleteFunc(slices.Clone(all), func(b *snapshot.Backup) bool { return b.Encryption == nil || isOfRival(b) }), nil
+	isUnwanted := func(b *snapshot.Backup) bool { return b.Encryption == nil || own.IsOther(b.Cluster.Lineage) }
+	return slices.DeleteFunc(slices.Clone(all), isUnwanted), nil
 }

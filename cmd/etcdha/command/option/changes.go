@@ -43,6 +43,11 @@ func (o *Source) Choose(ctx context.Context, c *cmdline.Call, q source.Query) (*
 		return nil, err
 	}
 	WarnOfPassed(c, choice.Passed)
+	if (q.Ref == snapshot.Latest || q.Ref == source.Now) && !q.HasMoment() {
+		if err := o.checkNewest(ctx, c, q.Ref, choice); err != nil {
+			return nil, err
+		}
+	}
 	if choice.Moment == nil || q.Ref != source.Now {
 		choice.Catalog.WarnOfSuspicious(q.Ref, choice.Backup, choice.Later)
 	}

@@ -120,10 +120,14 @@ func NextAfter(findings []membership.Finding) string {
 	return ""
 }
 
-// Retype returns the command line with another argument, without passwords.
+// Retype returns the command line with another first argument, without passwords.
 func Retype(c *cmdline.Call, arg string) string {
 	others := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool {
 		return flag == "config" || slices.ContainsFunc(ConnectionTable, func(row ConnectionFlag) bool { return row.Name == flag })
 	})
-	return c.Name + " " + text.Quote(arg) + c.Repeat(others...) + RepeatConnection(c)
+	line := c.Name + " " + text.Quote(arg)
+	for _, further := range c.Args[min(1, len(c.Args)):] {
+		line += " " + text.Quote(further)
+	}
+	return line + c.Repeat(others...) + RepeatConnection(c)
 }

@@ -32,9 +32,10 @@ type Source struct {
 	Store Store
 	Etcd  Connection
 
-	Standby *replay.Standby // in the data directory of a restore; nil if there is none
-	Lenient bool            // changes are applied although a HashKV differs
-	Stores  *source.Stores  // nil until they are opened
+	Standby  *replay.Standby // in the data directory of a restore; nil if there is none
+	Restores bool            // set by a command that restores, or previews a restore; see checkNewest
+	Lenient  bool            // changes are applied although a HashKV differs
+	Stores   *source.Stores  // nil until they are opened
 
 	live *snapshot.EtcdConfig // nil until the live cluster is asked
 }

@@ -23,7 +23,7 @@ type restoreFilesOptions struct {
 }
 
 func restoreFilesCommand() *cli.Command {
-	o := new(restoreFilesOptions)
+	o := &restoreFilesOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
 		Name:  "files",
 		Usage: "restore the host files, such as CAs and keys, from a backup",

@@ -98,7 +98,7 @@ func (o *restoreOptions) flags() []cli.Flag {
 
 // Command returns etcdha restore.
 func Command() *cli.Command {
-	o := new(restoreOptions)
+	o := &restoreOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
 		Name:  "restore",
 		Usage: "build the data directory of a new member from a snapshot",
@@ -114,7 +114,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 
 // EtcdctlRestoreCommand is the name of the command in older versions of etcdctl.
 func EtcdctlRestoreCommand() *cli.Command {
-	o := new(restoreOptions)
+	o := &restoreOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
 		Name: "restore", Hidden: true, Usage: "an alias of etcdha restore", ArgsUsage: fileIDOrDirs,
 		Flags: o.flags(), Action: cmdline.Action(restoreWithResult, o),

@@ -80,6 +80,9 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 		return lost
 	}
 	stored, err := o.readStored(ctx, c)
+	if _, asks := errors.AsType[*snapshot.LineagesError](err); asks {
+		return fail.ReplaceHint(err, "the cluster is not responding; select its lineage with --cluster NAME/LINEAGE")
+	}
 	if err != nil {
 		return lost
 	}
@@ -94,18 +97,29 @@ func (o *runbookOptions) writeStored(ctx context.Context, c *cmdline.Call, lost 
 	return err
 }
 
-// readStored returns the runbook in the store that has the newest backup, or else in any other.
+// readStored returns the runbook of the lineage that a restore would choose: from the store of that backup, or else from any other.
 func (o *runbookOptions) readStored(ctx context.Context, c *cmdline.Call) ([]byte, error) {
 	stores, err := o.source.OpenStores(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if newest, err := o.source.Choose(ctx, c, source.Query{Ref: snapshot.Latest, Unattended: true}); err == nil {
-		if stored, err := newest.Catalog.Runbook(ctx); err == nil {
+	newest, err := o.source.Choose(ctx, c, source.Query{Ref: snapshot.Latest, Tolerant: true})
+	if _, asks := errors.AsType[*snapshot.LineagesError](err); asks {
+		return nil, err
+	}
+	read := func(ctx context.Context, s source.Store) ([]byte, error) {
+		own := *s.Catalog
+		if newest != nil {
+			own.Lineage = newest.Backup.Cluster.Lineage
+		}
+		return own.Runbook(ctx)
+	}
+	if newest != nil {
+		if stored, err := read(ctx, newest.Store); err == nil {
 			return stored, nil
 		}
 	}
-	all, err := source.Read(ctx, stores, func(ctx context.Context, s source.Store) ([]byte, error) { return s.Catalog.Runbook(ctx) })
+	all, err := source.Read(ctx, stores, read)
 	if err != nil {
 		return nil, err
 	}

@@ -120,3 +120,9 @@ func printSuspicious(w io.Writer, b *snapshot.Backup, flags string) {
 		console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
 	console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
 }
+
+// warnOfSuspicious is printSuspicious for the log, which --quiet does not hide.
+func warnOfSuspicious(c *cmdline.Call, b *snapshot.Backup, flags string) {
+	c.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+b.Suspicious,
+		"hint", "if this is expected: etcdha snapshot accept "+b.ID+flags)
+}

@@ -122,7 +122,7 @@ func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdc
 	b := saved.Stores[0].Backup
 	c.Log.Info("backup taken", "id", b.ID)
 	if !b.Trusted() {
-		c.Log.Warn("the backup is suspicious: it "+b.Suspicious, "hint", "if this is expected: etcdha snapshot accept "+b.ID)
+		warnOfSuspicious(c, b, "")
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type getOptions struct {
 }
 
 func getCommand() *cli.Command {
-	o := new(getOptions)
+	o := &getOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
 		Name:      "get",
 		Usage:     "write a backup to a file that etcdutl can restore",

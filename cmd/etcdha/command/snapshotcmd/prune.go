@@ -25,11 +25,11 @@ type pruneOptions struct {
 	apply  bool
 	keep   option.Keep
 	format option.Format
-	store  option.Store
+	source option.Source
 }
 
 func pruneCommand() *cli.Command {
-	o := &pruneOptions{store: option.Store{Deletes: true}}
+	o := &pruneOptions{source: option.Source{Store: option.Store{Deletes: true}}}
 	return &cli.Command{
 		Name:  "prune",
 		Usage: "remove old backups according to a retention policy; without --apply, only show the plan",
@@ -40,12 +40,15 @@ rehearsed one. It also keeps backups that are held, locked by the store, or date
 future. Backups of other lineages of the cluster are removed only by --keep-lineages. To
 prune a specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and
 copies are removed after a day. Without --keep-moments, only the changes captured after the
-two newest remaining backups are kept.`,
+two newest remaining backups are kept.
+
+If several clusters use the name, the live cluster decides which backups are pruned. The
+command connects as snapshot save does.`,
 		Flags: slices.Concat([]cli.Flag{
 			cmdline.DryRunFlag(),
 			&cli.BoolFlag{Name: "apply", Destination: &o.apply, Usage: "apply the plan; by default it is only shown"},
 			o.format.Flag(),
-		}, o.keep.Flags(), o.store.Flags()),
+		}, o.keep.Flags(), o.source.Store.Flags(), o.source.Etcd.Flags()),
 		Action: cmdline.Action(prune, o),
 	}
 }
@@ -55,17 +58,16 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 	if err := o.complete(c); err != nil {
 		return err
 	}
-	url, err := o.store.KeepOne(c)
+	url, err := o.source.Store.KeepOne(c)
 	if err != nil {
 		return err
 	}
-	catalog, err := o.store.OpenCatalog(ctx, c, url)
+	catalog, err := o.source.Store.OpenCatalog(ctx, c, url)
 	if err != nil {
 		return err
 	}
-	catalog.Connect = o.store.Settings.Connector()
 	option.ShowHidden(c, catalog)(ctx)
-	plan, err := catalog.PlanPrune(ctx, o.keep.Policy, cmdline.Now())
+	plan, err := o.plan(ctx, c, catalog)
 	if err != nil {
 		return err
 	}
@@ -74,8 +76,14 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 			return err
 		}
 	}
+	if len(plan.Decisions) > 0 {
+		if other := option.FindOtherName(ctx, c, catalog, plan.Decisions[0].Backup); other != nil {
+			option.WarnOfOtherName(c, other, "to prune them: "+o.retype(c))
+		}
+	}
 	if o.format.ForPeople() {
 		printPlan(c.Stdout, catalog, plan, o.keep.Policy)
+		o.printExpiry(c, catalog, plan)
 	}
 	if o.apply {
 		err = applyPlan(ctx, c.Stdout, plan, o.format)
@@ -84,13 +92,65 @@ func prune(ctx context.Context, c *cmdline.Call, o *pruneOptions) error {
 		return errors.Join(err, jsonErr)
 	}
 	if !o.apply && (len(plan.Remove())+len(plan.Leftovers) > 0 || plan.Changes != nil) {
-		var keep []string
-		for _, f := range o.keep.Flags() {
-			keep = append(keep, f.Names()[0])
-		}
-		console.PrintNext(c.Stdout, "etcdha snapshot prune%s%s --apply", c.Repeat(keep...), o.store.Repeat(c))
+		console.PrintNext(c.Stdout, "%s --apply", o.retype(c))
 	}
 	return err
+}
+
+// retype returns the command line without --apply.
+func (o *pruneOptions) retype(c *cmdline.Call) string {
+	var keep []string
+	for _, f := range o.keep.Flags() {
+		keep = append(keep, f.Names()[0])
+	}
+	connection := strings.TrimPrefix(option.RepeatConnection(c), c.Repeat("config")) // the store repeats that flag
+	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection
+}
+
+// plan asks the cluster of the command line or the configuration. The etcd of this host or of the environment may have nothing to do
+// with the store, so it is asked only to choose among lineages that are being written.
+func (o *pruneOptions) plan(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catalog) (*snapshot.PrunePlan, error) {
+	plan := func(connect func(context.Context) (*snapshot.Cluster, error)) (*snapshot.PrunePlan, error) {
+		catalog.Connect = connect
+		return catalog.PlanPrune(ctx, o.keep.Policy, cmdline.Now())
+	}
+	if c.IsTyped("endpoints", "discovery-srv") {
+		return plan(func(ctx context.Context) (*snapshot.Cluster, error) {
+			cluster, err := o.source.Connector(c)(ctx)
+			if err != nil {
+				c.Log.Warn("pruning without the live cluster", "error", err)
+			}
+			return cluster, err
+		})
+	}
+	if configured := o.source.Store.Settings.Connector(); configured != nil {
+		return plan(configured)
+	}
+	listed, err := catalog.Index(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != listed[0].Lineage }) {
+		p, err := plan(o.source.Connector(c))
+		isUnrelated := errors.Is(err, snapshot.ErrOtherCluster) || err == nil && p.IsPast
+		if !isUnrelated {
+			return p, err
+		}
+	}
+	return plan(nil)
+}
+
+// printExpiry prints the line that removes the earlier lineages, if no rule does.
+func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, plan *snapshot.PrunePlan) {
+	if len(plan.Others) == 0 || o.keep.Policy.Lineages > 0 || catalog.Lineage != "" {
+		return
+	}
+	if len(plan.Decisions) > 0 && plan.Decisions[0].Backup.Trusted() {
+		newest := plan.Decisions[0].Backup
+		console.Printf(c.Stdout, "\nOther lineages stay forever. If no cluster needs them, this removes all that ended over a week ago:\n"+
+			"  etcdha snapshot verify %s%s%s && %s --keep-lineages 1w --apply\n",
+			newest.ID, o.source.Store.Repeat(c), o.source.Store.MissingIdentity(newest), o.retype(c))
+	}
 }
 
 // applyPlan removes what the plan says. People see each removal.
@@ -112,7 +172,7 @@ func (o *pruneOptions) complete(c *cmdline.Call) (err error) {
 	// The rules of the file count all together or not at all. --keep-lineages adds to them.
 	hasRule := c.IsTyped("keep-within", "keep-moments",
 		"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly", "keep-yearly")
-	if cluster := o.store.Settings.Cluster; cluster != nil && !hasRule {
+	if cluster := o.source.Store.Settings.Cluster; cluster != nil && !hasRule {
 		o.keep.Policy = cluster.Keep
 		if !c.IsTyped("time-zone") {
 			o.keep.Zone = cluster.Keep.Location.String()

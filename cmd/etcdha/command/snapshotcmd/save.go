@@ -160,6 +160,12 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 }
 
 func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snapshot.Saved, urls []string) error {
+	for i, stored := range saved.Stores {
+		isShown := c.Bars && console.IsTerminal(c.Stdout) // cron lines discard the result
+		if stored.Err == nil && !stored.Backup.Trusted() && !isShown {
+			warnOfSuspicious(c, stored.Backup, o.store.RepeatFor(c, urls[i]))
+		}
+	}
 	w := c.Stdout
 	if s.Out != nil {
 		w = c.Stderr

@@ -81,8 +81,8 @@ func verify(ctx context.Context, c *cmdline.Call, o *verifyOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	var wrongKey error // without any identity, the user has asked only for the stored bytes
-	if len(o.source.Store.Identities.Value()) > 0 {
+	var wrongKey error // a user who gives no identity has asked only for the stored bytes, whatever keys the configuration has
+	if c.IsSet("identity") {
 		wrongKey = in.Readable()
 	}
 	passed := cmp.Or(in.Checks.Err(), wrongKey) == nil

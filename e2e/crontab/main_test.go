@@ -1,0 +1,188 @@
+package crontab
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+func TestMain(m *testing.M) { e2etest.Main(m) }
+
+const day = 24 * time.Hour
+
+// A site is a cluster of one member, its store and its clock.
+type site struct {
+	*testing.T
+	random     *rand.Rand
+	dir, store string
+	now        time.Time
+	member     *member
+	writes     int
+}
+
+func newSite(t *testing.T, seed uint64) *site {
+	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), now: time.Date(2020, 1, 1, 2, 0, 0, 0, time.UTC)}
+	s.store = filepath.Join(s.dir, "store")
+	cmdline.Now = func() time.Time { return s.now }
+	t.Setenv("ETCDHA_CONFIG", os.DevNull)
+	t.Setenv("ETCDHA_ENDPOINTS", "http://127.0.0.1:1") // only a line with --endpoints reaches etcd
+	s.member = s.newMember()
+	s.start(s.member)
+	s.createJobs()
+	return s
+}
+
+func (s *site) check(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatalf("on %s: %v", s.now.Format(time.DateTime), err)
+	}
+}
+
+// run runs a line of etcdha, and returns all that it has printed.
+func (s *site) run(format string, args ...any) (string, error) {
+	file, err := os.Create(filepath.Join(s.dir, "output"))
+	s.check(err)
+	defer file.Close()
+	stdout, stderr := os.Stdout, os.Stderr
+	os.Stdout, os.Stderr = file, file
+	line := fmt.Sprintf(format, args...)
+	err = command.Run(s.Context(), strings.Fields(line), "test")
+	os.Stdout, os.Stderr, s.now = stdout, stderr, s.now.Add(time.Second)
+	out := string(e2etest.ReadFile(s.T, file.Name())) + fail.Hint(err)
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s", line, err, out)
+	}
+	return out, err
+}
+
+func (s *site) must(format string, args ...any) string {
+	s.Helper()
+	out, err := s.run(format, args...)
+	s.check(err)
+	return out
+}
+
+// printedLine returns the first command in some output that begins with these words.
+func (s *site) printedLine(out, words string) string {
+	s.Helper()
+	line := regexp.MustCompile(regexp.QuoteMeta(words) + `[^"\n]*`).FindString(out)
+	if line == "" {
+		s.check(fmt.Errorf("%q is not in the output:\n%s", words, out))
+	}
+	return line
+}
+
+// A backup has a key that no earlier backup has.
+type backup struct{ id, key, output string }
+
+// save does the work of a day, and takes a backup.
+func (s *site) save(m *member, flags ...string) backup {
+	s.Helper()
+	key := s.work(m)
+	second := s.now.Format("20060102T150405Z")
+	out := s.must("etcdha snapshot save --store %s --endpoints %s --quiet %s", s.store, m.url, strings.Join(flags, " "))
+	return backup{filepath.Base(s.find("snapshots/" + second + "*")[0]), key, out}
+}
+
+const pruneLine = "etcdha snapshot prune --keep-last 3 --apply --store %s"
+
+// night runs both lines of the crontab.
+func (s *site) night(m *member) backup {
+	s.Helper()
+	s.now = s.now.Truncate(day).Add(day + 2*time.Hour + time.Duration(s.random.IntN(60))*time.Second)
+	b := s.save(m)
+	s.must(pruneLine, s.store)
+	return b
+}
+
+// find returns the paths in all lineages that match.
+func (s *site) find(pattern string) []string {
+	found, err := filepath.Glob(filepath.Join(s.store, "*/*", pattern))
+	s.check(err)
+	return found
+}
+
+func (s *site) backups() int { return len(s.find("snapshots/*/manifest.json")) }
+
+func (s *site) restoreLatest() (string, error) {
+	return s.run("etcdha restore latest --store %s --data-dir %s/restored", s.store, s.dir)
+}
+
+// hasRestored reports whether the last restore has given a backup, and removes its result.
+func (s *site) hasRestored(b backup) bool {
+	has := e2etest.KeysIn(s.T, s.dir+"/restored/member/snap/db")[b.key]
+	s.check(os.RemoveAll(s.dir + "/restored"))
+	return has
+}
+
+type member struct {
+	*clientv3.Client
+	name, dir, url, peer string
+	process              *exec.Cmd
+}
+
+func (s *site) address() string { return "http://" + e2etest.FreeAddress(s.T) }
+
+func (s *site) newMember() *member {
+	return &member{name: fmt.Sprint("m", s.writes), dir: filepath.Join(s.TempDir(), "data"), url: s.address(), peer: s.address()}
+}
+
+// flags are for etcd and for a restore.
+func (m *member) flags() []string {
+	return []string{"--name", m.name, "--data-dir", m.dir, "--initial-cluster", m.name + "=" + m.peer, "--initial-advertise-peer-urls", m.peer}
+}
+
+func (s *site) start(m *member, flags ...string) {
+	m.process = e2etest.StartEtcd(s.T, filepath.Dir(m.dir), e2etest.With(m.flags(), append(flags, "--strict-reconfig-check=false",
+		"--listen-client-urls", m.url, "--advertise-client-urls", m.url, "--listen-peer-urls", m.peer)...))
+	e2etest.UntilHealthy(s.T, m.url)
+	m.Client = e2etest.Connect(s.T, m.url)
+}
+
+func (m *member) stop() { _, _, _ = m.Close(), m.process.Process.Kill(), m.process.Wait() }
+
+// object begins as the protobuf of Kubernetes does.
+const object = "k8s\x00"
+
+// work renews a lease, replaces an object, and compacts as Kubernetes does. It returns the new key.
+func (s *site) work(m *member) string {
+	s.writes++
+	slot := fmt.Sprintf("/registry/configmaps/%d/", s.writes%10)
+	key := fmt.Sprint(slot, s.writes)
+	ops := []clientv3.Op{clientv3.OpDelete(slot, clientv3.WithPrefix()), clientv3.OpPut(key, object)}
+	for range 1 + s.random.IntN(6) {
+		ops = append(ops, clientv3.OpPut("/registry/leases/kube-node-lease/a", object))
+	}
+	var last clientv3.OpResponse
+	for _, op := range ops {
+		var err error
+		last, err = m.Do(s.Context(), op)
+		s.check(err)
+	}
+	e2etest.Compact(s.T, m.Client, last.Put().Header.Revision)
+	return key
+}
+
+// createJobs creates most keys of the cluster.
+func (s *site) createJobs() {
+	var ops []clientv3.Op
+	for i := range 120 {
+		ops = append(ops, clientv3.OpPut(fmt.Sprint("/registry/jobs/default/", i), object))
+	}
+	_, err := s.member.Txn(s.Context()).Then(ops...).Commit()
+	s.check(err)
+}
