@@ -74,7 +74,7 @@ test: $(RUNNER) bin/etcdha $(ETCD) $(VERSITYGW) ## run the unit tests, and the m
 	$(Q)e2e/packages.sh --optional $(PACKAGES)
 	$(Q)$(run)
 
-test-gate: $(RUNNER) lab-programs install-programs example $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(call programs_of,1.33) ## run the other tests that every change has to pass; as root
+test-gate: $(RUNNER) lab-programs install-programs example $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(call programs_of,1.33) ## run the other tests that every change has to pass; as root
 	$(Q)e2e/packages.sh chromium
 	$(Q)$(static) $(run)
 
