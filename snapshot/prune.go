@@ -110,6 +110,9 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 	if pruned == nil {
 		return err
 	}
+	if w.status != nil && w.IsOther(p.Lineage) { // the next backup of the live cluster begins its own lineage
+		p.isShared, p.forked = true, now
+	}
 	for _, l := range w.all {
 		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
 		if !isRival || l.hasEnded(pruned) {

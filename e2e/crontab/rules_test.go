@@ -87,6 +87,20 @@ func TestLineagesCompeteOnlyWhileBothAreWritten(t *testing.T) {
 	}
 }
 
+// The content of a clone differs from the newest backup, and it prunes before its first save.
+func TestACloneWithoutBackupsPrunesNothing(t *testing.T) {
+	s := newSite(t, 1)
+	s.night(s.member)
+	clone := s.copyDisk()
+	s.start(clone)
+	s.save(s.member)
+	for range 4 {
+		s.work(clone)
+	}
+	s.must("etcdha snapshot prune --keep-last 1 --apply --store %s --endpoints %s", s.store, clone.url)
+	s.expectBackups(2)
+}
+
 // The etcd of the environment has nothing to do with the store. Only a line that names it is refused.
 func TestPruneBesideAnotherCluster(t *testing.T) {
 	s := newSite(t, 1)
