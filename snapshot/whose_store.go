@@ -183,7 +183,7 @@ func (c *Catalog) current(all []*line) []*line {
 	return dropUnlessAll(all, func(l *line) bool { return c.IsFarFuture(l.trusted.Started) })
 }
 
-// contenders returns the newest of some current lineages, after those that it has not replaced and that are still written.
+// contenders returns the lineages that still compete with the newest one, followed by the newest one.
 func contenders(current []*line) []*line {
 	return slices.DeleteFunc(slices.Clone(current), func(l *line) bool {
 		newest := current[len(current)-1]
