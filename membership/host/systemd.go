@@ -2,12 +2,16 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
@@ -18,9 +22,12 @@ func (unit) check(bool) error { return nil }
 
 func (u unit) disable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !IsEnabled(ctx, string(u)) {
-		return false, nil
+		return false, syncUnitLinks() // a command that was killed may have disabled it
 	}
 	if err := systemctl(ctx, "disable", string(u)); err != nil {
+		return false, err
+	}
+	if err := syncUnitLinks(); err != nil {
 		return false, err
 	}
 	c.Did("systemd will no longer start " + string(u) + " at boot")
@@ -35,10 +42,26 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 	if err := systemctl(ctx, "enable", "--now", "--no-block", string(u)); err != nil {
 		return false, err // --no-block: etcd is ready only when its cluster is
 	}
+	if err := syncUnitLinks(); err != nil {
+		return false, err
+	}
 	if properties(ctx, string(u))["SubState"] == "auto-restart" { // it would wait for RestartSec=
 		return false, systemctl(ctx, "restart", "--no-block", string(u))
 	}
 	return false, nil
+}
+
+// syncUnitLinks makes the links durable that systemctl enable and disable have changed. systemd does not sync them.
+func syncUnitLinks() error {
+	for _, pattern := range []string{"*.wants", "*.requires", "."} {
+		dirs, _ := filepath.Glob(filepath.Join("/etc/systemd/system", pattern)) // the pattern is valid
+		for _, dir := range dirs {
+			if err := atomicfile.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
