@@ -65,6 +65,7 @@ func (c *cluster) electing() []status.Trouble {
 
 // status returns what is known of the job. c.mu is held.
 func (j *job) status(now time.Time) status.Job {
+	now = now.Round(0)                                         // slots follow the wall clock
 	if now.Before(j.around.from) || !now.Before(j.around.to) { // also after a clock was set back
 		j.around = slotsAround(j.Job, j.jitter, now)
 	}

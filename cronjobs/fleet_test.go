@@ -187,3 +187,12 @@ func TestTroubles(t *testing.T) {
 }
 
 func numbered(i int) error { return fmt.Errorf("error e%d", i) }
+
+// Two times with monotonic readings are compared by those, which do not show that the clock was set back.
+func TestExpectedSlotFollowsTheWallClock(t *testing.T) {
+	j := newJob("c", zoned(t, jobname.Snapshot, "0 * * * *", time.UTC), time.Now())
+	j.status(time.Now())
+	if from := j.around.from; from != from.Round(0) {
+		t.Errorf("the slots are valid from %s", from)
+	}
+}
