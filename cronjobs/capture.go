@@ -99,7 +99,9 @@ func (c *cluster) saveInTurn(ctx context.Context, save func(context.Context) err
 	}
 	ctx, cancel := context.WithTimeout(ctx, deadline)
 	defer cancel()
-	return save(ctx)
+	err := save(ctx)
+	c.noteSave(err)
+	return err
 }
 
 // captureStatus returns the state of each capture of the configuration. c.mu is held.

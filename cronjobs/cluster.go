@@ -65,6 +65,8 @@ type cluster struct {
 
 	impaired   lapse  // the members or a store cannot be reached
 	cutOff     lapse  // no backup is possible for that reason
+	saving     int    // attempts to take a backup that run now
+	saveFailed bool   // the last attempt of this instance has failed
 	failedPeer string // the other instance on which the last snapshot has failed
 }
 
@@ -202,11 +204,18 @@ func (c *cluster) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Now()
+	if c.isSaving() {
+		return false
+	}
 	if c.impaired.isLasting(now) {
 		return true
 	}
 	return (c.trying == 0 || now.Before(c.unfit)) && !slices.ContainsFunc(c.jobs, func(j *job) bool { return len(j.unsaved) > 0 && !j.stuck(now) })
 }
+
+// isSaving reports whether a backup runs that is expected to succeed. Failed checks do not end it: its own load may be their
+// cause, and would be on the next host as well. c.mu is held.
+func (c *cluster) isSaving() bool { return c.saving > 0 && !c.saveFailed }
 
 // standIn is longer than it takes until other instances see a new backup.
 const standIn = 15 * time.Minute

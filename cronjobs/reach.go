@@ -18,6 +18,10 @@ const (
 	reachGrace = reachPeriod + 10*time.Second
 	// reachCalm is how long a passive instance waits after such an outage, so that the active one notices its end first.
 	reachCalm = 3 * reachRetry
+	// relapseWithin is how soon after its wait a new failure doubles the next wait of an instance, up to maxCalm. Under an overload,
+	// the checks of all instances fail now and then, and an instance whose last check has passed is not better off.
+	relapseWithin = 2 * time.Minute
+	maxCalm       = 10 * time.Minute
 )
 
 // reacher is a [Worker] with a check of its access that costs much less than an observation.
@@ -28,20 +32,30 @@ type reacher interface {
 
 // lapse is the latest series of failed checks.
 type lapse struct {
-	began time.Time // zero: the last check has passed
-	calm  time.Time // see [reachCalm]
+	began time.Time     // zero: the last check has passed
+	calm  time.Time     // see [reachCalm]
+	wait  time.Duration // from the end of the last lapse until calm
 }
 
 func (l *lapse) note(hasFailed bool, now time.Time) {
 	switch {
 	case hasFailed && l.began.IsZero():
 		l.began = now
-	case hasFailed:
-	case l.isLasting(now):
-		*l = lapse{calm: now.Add(reachCalm)}
-	default:
-		l.began = time.Time{}
+	case !hasFailed && !l.began.IsZero():
+		wait := l.nextWait(now)
+		*l = lapse{calm: now.Add(wait), wait: wait}
 	}
+}
+
+// nextWait returns how long a passive instance stands aside after a lapse that ends now.
+func (l *lapse) nextWait(now time.Time) time.Duration {
+	switch {
+	case l.began.Sub(l.calm) < relapseWithin:
+		return min(2*max(l.wait, reachCalm), maxCalm)
+	case l.isLasting(now):
+		return reachCalm
+	}
+	return 0
 }
 
 func (l *lapse) isLasting(now time.Time) bool {

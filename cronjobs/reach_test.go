@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -146,6 +147,37 @@ func TestFailedChecksOfAFleetAddLittleLoad(t *testing.T) {
 		}
 		if total < 400 || total > 470 || peak > 20 {
 			t.Errorf("%d checks in a minute, up to %d in a second; a healthy fleet has 400", total, peak)
+		}
+	})
+}
+
+// On an overloaded machine, the checks of all instances fail at random, and a backup takes minutes.
+func TestBackupsFinishUnderOverload(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	withTwo(t, func(w *world, first, second *reachingNode) {
+		var finished, interrupted atomic.Int32
+		w.change(func() {
+			w.do = func(ctx context.Context, cluster string, r Run) (string, error) {
+				summary, err := takes(4*time.Minute)(ctx, cluster, r)
+				if err != nil {
+					interrupted.Add(1)
+				} else {
+					finished.Add(1)
+				}
+				return summary, err
+			}
+		})
+		handovers, wasFirst := 0, true
+		for range 90 {
+			first.reaches.Store(nothing * random.Int32N(2))
+			second.reaches.Store(nothing * random.Int32N(2))
+			time.Sleep(30 * time.Second)
+			if first.of("c").Here != wasFirst {
+				handovers, wasFirst = handovers+1, !wasFirst
+			}
+		}
+		if finished.Load() < 8 || interrupted.Load() > 0 || handovers > 3 {
+			t.Errorf("in 45 minutes: %d backups, %d interrupted, %d handovers", finished.Load(), interrupted.Load(), handovers)
 		}
 	})
 }

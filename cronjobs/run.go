@@ -91,6 +91,9 @@ func (r *run) tries(ctx context.Context, leave func()) (string, error) {
 	}()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		summary, err := r.try(limited)
+		if r.job.Name == jobname.Snapshot {
+			c.noteSave(err)
+		}
 		leave()
 		switch {
 		case err == nil:
@@ -177,9 +180,9 @@ func (c *cluster) enter(ctx context.Context, name jobname.Name) (leave func(), o
 		c.leave(name)
 		return nil, false
 	}
-	c.count(1)
+	c.count(name, 1)
 	return sync.OnceFunc(func() {
-		c.count(-1)
+		c.count(name, -1)
 		c.leave(name)
 		c.going.Done()
 	}), true
@@ -219,10 +222,19 @@ func (c *cluster) leave(name jobname.Name) {
 	c.gate.leave(name == jobname.Snapshot)
 }
 
-func (c *cluster) count(by int) {
+func (c *cluster) count(name jobname.Name, by int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.trying += by
+	if name == jobname.Snapshot {
+		c.saving += by
+	}
+}
+
+func (c *cluster) noteSave(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.saveFailed = err != nil
 }
 
 // plain drops the monotonic clock, so that the time equals one that was read from a record.

@@ -36,7 +36,7 @@ type term struct {
 func (o *opened) lead(ctx context.Context, lock election.Term) {
 	c, t := o.cluster, &term{opened: o, lock: lock}
 	c.mu.Lock()
-	c.here = true
+	c.here, c.saveFailed = true, false
 	now := c.o.Now().Round(0) // slots follow the wall clock
 	for _, j := range c.jobs {
 		j.known, j.from = false, now
