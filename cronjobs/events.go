@@ -47,6 +47,8 @@ func (c *cluster) logRun(r status.Record, news bool) {
 	switch {
 	case !r.Passed && !news:
 		log.Debug("a job still fails", "kind", r.Kind, "error", r.Error)
+	case r.Kind == status.KindPutOff:
+		log.Warn("a job was put off", "reason", r.Error, "hint", r.Hint)
 	case !r.Passed:
 		log.Error("a job has failed", "kind", r.Kind, "error", r.Error, "hint", r.Hint)
 	case r.Job.Traits().Watch:

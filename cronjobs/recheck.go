@@ -16,6 +16,8 @@ const (
 	probePeriod = time.Minute
 	// warningPeriod takes its place for an audit with only warnings. They raise no alert, and many clusters keep some.
 	warningPeriod = 10 * time.Minute
+	// putOffFor is the time after which a job that was put off looks for room again.
+	putOffFor = time.Hour
 	// nearSlot is how near its next slot has to be, so that a failed job waits for it.
 	nearSlot = time.Minute
 )
@@ -62,6 +64,8 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 		r.isWanted = true
 	case last.Finished.Before(termStart): // with another configuration, or on another host
 		r.isWanted = true
+	case last.Kind == status.KindPutOff:
+		r.isWanted = r.isWanted || now.Sub(last.Finished) >= putOffFor
 	case !r.isWanted:
 		r.isWanted = probe(probePeriod)
 	}

@@ -32,6 +32,8 @@ func kind(err error) string {
 		return status.KindDeadline
 	case known && own.Kind() == status.KindChanges: // a good backup does not end this failure
 		return status.KindChanges
+	case known && own.Kind() == status.KindPutOff:
+		return status.KindPutOff
 	case errors.Is(err, fail.ErrVerification):
 		return status.KindVerification
 	case errors.Is(err, fail.ErrUnsafe):

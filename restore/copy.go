@@ -7,6 +7,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
@@ -16,6 +17,7 @@ import (
 //
 // o is that of the other member, with the token of the cluster. The options of the snapshot have no effect.
 func CopyMember(ctx context.Context, dataDir string, o Options) error {
+	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	if o.Token == "" {
 		return fail.Usagef("the cluster token is required to copy a member's data directory")
 	}
@@ -31,7 +33,7 @@ func CopyMember(ctx context.Context, dataDir string, o Options) error {
 	if err != nil {
 		return err
 	}
-	target, err := openTarget(p.Options, Input{Size: fi.Size()})
+	target, err := openTarget(ctx, p.Options, Input{Size: fi.Size()})
 	if err != nil {
 		return err
 	}

@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -30,6 +32,7 @@ func (p *plan) writeDB(ctx context.Context, in Input, path string) (report *dbfi
 		dbSize -= dbfile.DigestSize
 	}
 	db := dbcopy.NewFile(ctx, f, in.Size, dbSize, p.flusher(f))
+	db.Meter = diskspace.NewMeter(ctx, filepath.Dir(f.Name()), "choose a directory with more free space")
 	defer db.Stop()
 	if err := in.Write(ctx, db); err != nil {
 		return nil, nil, fmt.Errorf("write db: %w", err)

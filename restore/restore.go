@@ -25,6 +25,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -108,11 +109,12 @@ type plan struct {
 
 // Restore builds the data directory of one member from in.
 func Restore(ctx context.Context, in Input, o Options) (*Result, error) {
+	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	p, err := newPlan(o)
 	if err != nil {
 		return nil, err
 	}
-	target, err := openTarget(p.Options, in)
+	target, err := openTarget(ctx, p.Options, in)
 	if err != nil {
 		return nil, err
 	}

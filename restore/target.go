@@ -41,7 +41,7 @@ type target struct {
 }
 
 // openTarget checks that the directories are empty and creates the temporary ones.
-func openTarget(o Options, in Input) (*target, error) {
+func openTarget(ctx context.Context, o Options, in Input) (*target, error) {
 	t := &target{dataDir: o.DataDir, walDir: o.WALDir, owner: o.Owner, noSync: o.NoSync, suffix: o.SetAside}
 	if err := t.check(in.Revision); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func openTarget(o Options, in Input) (*target, error) {
 		t.abort()
 		return nil, fmt.Errorf("prepare data directory: %w", err)
 	}
-	if err := diskspace.Check(t.dataDir, roomFor(in.Size), "choose a --data-dir with more free space"); err != nil {
+	if err := diskspace.Check(ctx, t.dataDir, roomFor(in.Size), "choose a --data-dir with more free space"); err != nil {
 		t.abort()
 		return nil, err
 	}

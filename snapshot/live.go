@@ -23,19 +23,6 @@ const (
 	LiveOff  LiveHash = "off"
 )
 
-// A member applies no writes while it computes HashKV. If its db is in memory, that takes half a second a GiB, and a second
-// for a million records.
-const (
-	hashTimePerGiB    = time.Second / 2
-	hashTimePerRecord = time.Microsecond
-	maxAutoHashTime   = time.Second
-)
-
-// hashTime estimates how long a member computes the HashKV of the db in report.
-func hashTime(report *dbfile.Report) time.Duration {
-	return time.Duration(float64(report.SizeInUse)/(1<<30)*float64(hashTimePerGiB)) + time.Duration(report.Records)*hashTimePerRecord
-}
-
 // hashTimeout is long, because a member with a cold page cache is slow, and a timeout
 // does not stop it from computing.
 const hashTimeout = 5 * time.Minute

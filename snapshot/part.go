@@ -48,7 +48,7 @@ func (c *Catalog) OpenHistory(ctx context.Context, b *Backup, spoolDir string) (
 	if p.sealed, err = seal.OpenAt(p.stored, b.Stored.Size, size, b.format(), c.Identities); err != nil {
 		return nil, p.explain(err)
 	}
-	if p.plain, err = NewSpool(spoolDir); err != nil {
+	if p.plain, err = NewSpoolFor(ctx, spoolDir, 0); err != nil {
 		return nil, errors.Join(err, p.sealed.Close())
 	}
 	p.read = make([]bool, (size+seal.FrameSize-1)/seal.FrameSize)
@@ -178,7 +178,7 @@ func (p *part) fetch(r run) error {
 		if err != nil && err != io.EOF { //nolint:errorlint // a wrapped one is a failure
 			return err
 		}
-		if _, err := p.plain.f.WriteAt(frame[:n], i*seal.FrameSize); err != nil {
+		if _, err := p.plain.meter.Writer(io.NewOffsetWriter(p.plain.f, i*seal.FrameSize)).Write(frame[:n]); err != nil {
 			return fmt.Errorf("write spool: %w", err)
 		}
 		p.read[i] = true

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/mountpoint"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -114,9 +115,14 @@ type Stored struct {
 // A failure of one store, or of File or Out, does not affect the others. Save then
 // returns the error and a Saved that lists what was kept. If nothing was kept, it
 // returns no Saved.
+//
+// On a disk with etcd's data, only an emergency backup takes the space that etcd needs.
 func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
+	}
+	if o.Emergency {
+		ctx = diskspace.With(ctx, diskspace.Urgent)
 	}
 	s := &save{SaveOptions: o, started: o.Now()}
 	defer s.cleanUp()
@@ -158,20 +164,17 @@ type save struct {
 func (s *save) prepare(ctx context.Context) error {
 	need := roomFor(s.Member.Status.DbSize)
 	if s.File != "" {
-		return s.openFile(need)
-	}
-	if err := diskspace.Check(s.SpoolDir, need, spoolHint); err != nil {
-		return err
+		return s.openFile(ctx, need)
 	}
 	var err error
-	s.spool, err = NewSpool(s.SpoolDir)
+	s.spool, err = NewSpoolFor(ctx, s.SpoolDir, need)
 	return err
 }
 
 // roomFor allows a db to grow by a sixteenth while it is streamed.
 func roomFor(dbSize int64) int64 { return dbSize + dbSize/16 + dbfile.DigestSize }
 
-func (s *save) openFile(need int64) error {
+func (s *save) openFile(ctx context.Context, need int64) error {
 	fi, err := os.Lstat(s.File)
 	switch {
 	case err == nil && s.NoClobber:
@@ -182,13 +185,13 @@ func (s *save) openFile(need int64) error {
 	if err := mountpoint.Check(filepath.Dir(s.File)); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
-	if err := diskspace.Check(filepath.Dir(s.File), need, fileHint); err != nil {
+	if err := diskspace.Check(ctx, filepath.Dir(s.File), need, fileHint); err != nil {
 		return err
 	}
 	if s.file, err = atomicfile.Create(s.File); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
-	if s.spool, err = spoolInto(s.file); err != nil {
+	if s.spool, err = spoolInto(ctx, s.file, filepath.Dir(s.File)); err != nil {
 		return fmt.Errorf("save %s: %w", s.File, err)
 	}
 	return nil
@@ -240,14 +243,14 @@ func (s *save) verify(ctx context.Context) error {
 }
 
 func (s *save) compareLive(ctx context.Context) {
-	switch estimate := hashTime(s.verified.Report); {
+	switch estimate, isShort := footprint.HashPause(s.verified.Report.SizeInUse, s.verified.Report.Records); {
 	case s.Member.file != "":
 		s.live = liveResult{NotAsked, "the member is gone"}
 		return
 	case s.LiveHash == LiveOff || s.LiveHash == LiveAuto && len(s.Catalogs) == 0:
 		s.live = liveResult{NotAsked, "not wanted"}
 		return
-	case s.LiveHash == LiveAuto && estimate > maxAutoHashTime:
+	case s.LiveHash == LiveAuto && !isShort:
 		s.live = liveResult{NotAsked,
 			fmt.Sprintf("the comparison would stop %s from applying writes for about %.1f s", s.Member, estimate.Seconds())}
 		s.Log.Info("live check skipped", "reason", s.live.detail)

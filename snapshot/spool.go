@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -23,8 +24,9 @@ import (
 // Spool is a file that can be read while it is written, so that a slow reader does not
 // slow down the stream. The file has no name, so that it disappears with the process.
 type Spool struct {
-	f    *os.File
-	hint string // what to do if the disk is full
+	f     *os.File
+	meter *diskspace.Meter // may be nil
+	hint  string           // what to do if the disk is full
 
 	kept     *atomicfile.File // nil if the file is not kept
 	flushing sync.WaitGroup   // see flush
@@ -52,16 +54,30 @@ func NewSpool(dir string) (*Spool, error) {
 	return newSpool(f, spoolHint), nil
 }
 
-// spoolInto spools into the file f by a handle of its own, so that f can be
+// NewSpoolFor is [NewSpool] for about size bytes. It fails if they do not fit. On a disk with etcd's data, it also fails, then or
+// in a later write, before it takes the space that etcd needs.
+func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
+	dir = cmp.Or(dir, os.TempDir())
+	if err := diskspace.Check(ctx, dir, size, spoolHint); err != nil {
+		return nil, err
+	}
+	s, err := NewSpool(dir)
+	if err == nil {
+		s.meter = diskspace.NewMeter(ctx, dir, spoolHint)
+	}
+	return s, err
+}
+
+// spoolInto spools into the file f in dir by a handle of its own, so that f can be
 // closed while readers still follow. The file will be kept, so it is written to the disk
 // at once.
-func spoolInto(f *atomicfile.File) (*Spool, error) {
+func spoolInto(ctx context.Context, f *atomicfile.File, dir string) (*Spool, error) {
 	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("duplicate file handle: %w", err)
 	}
 	s := newSpool(os.NewFile(uintptr(fd), f.Name()), fileHint)
-	s.kept = f
+	s.kept, s.meter = f, diskspace.NewMeter(ctx, dir, fileHint)
 	s.startFlush()
 	return s, nil
 }
@@ -72,14 +88,16 @@ func newSpool(f *os.File, hint string) *Spool {
 
 // Write appends to the spool.
 func (s *Spool) Write(p []byte) (int, error) {
-	n, err := s.f.Write(p)
+	n, err := s.meter.Writer(s.f).Write(p)
 	s.update(func() { s.size += int64(n) })
 	return n, s.explain(err)
 }
 
 // hashed returns a writer that fills the empty spool with a snapshot of size bytes, and hashes it.
 func (s *Spool) hashed(ctx context.Context, size int64) *dbcopy.File {
-	return dbcopy.NewFile(ctx, s.f, size, size-dbfile.DigestSize, func(size int64) { s.update(func() { s.size = size }) })
+	file := dbcopy.NewFile(ctx, s.f, size, size-dbfile.DigestSize, func(size int64) { s.update(func() { s.size = size }) })
+	file.Meter = s.meter
+	return file
 }
 
 // explain adds a hint to an error of a write to the spool. It returns other errors unchanged.

@@ -131,13 +131,7 @@ func storedCheck(b *Backup, err error, took time.Duration) (Check, error) {
 }
 
 func (c *Catalog) spool(ctx context.Context, b *Backup, dir string, now func() time.Time) (*Spool, Checks, error) {
-	if dir == "" {
-		dir = os.TempDir()
-	}
-	if err := diskspace.Check(dir, b.DB.Size+dbfile.DigestSize, spoolHint); err != nil {
-		return nil, nil, err
-	}
-	spool, err := NewSpool(dir)
+	spool, err := NewSpoolFor(ctx, dir, b.DB.Size+dbfile.DigestSize)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -180,7 +174,7 @@ func (c *Catalog) Get(ctx context.Context, b *Backup, file string) error {
 	if fi, err := os.Lstat(file); err == nil && !fi.Mode().IsRegular() {
 		return fail.Usagef("%s is not a regular file", file)
 	}
-	if err := diskspace.Check(filepath.Dir(file), b.DB.Size+dbfile.DigestSize, fileHint); err != nil {
+	if err := diskspace.Check(ctx, filepath.Dir(file), b.DB.Size+dbfile.DigestSize, fileHint); err != nil {
 		return err
 	}
 	f, err := atomicfile.Create(file)
@@ -188,7 +182,7 @@ func (c *Catalog) Get(ctx context.Context, b *Backup, file string) error {
 		return err
 	}
 	defer f.Abort()
-	spool, err := spoolInto(f)
+	spool, err := spoolInto(ctx, f, filepath.Dir(file))
 	if err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (s *Service) Check(ctx context.Context) ([]Checked, error) {
 	}
 	err := looks.Wait()
 	sameClusters(things)
-	return append(things, s.checkedHost(things)), errors.Join(err, ctx.Err())
+	return append(things, s.checkedHost(ctx, things)), errors.Join(err, ctx.Err())
 }
 
 // checkFile checks what the configuration alone can show. Its errors were found when it was read.

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -77,7 +78,7 @@ func usable(dir string) error {
 }
 
 // checkedHost checks this host. clusters are the results for the clusters.
-func (s *Service) checkedHost(clusters []Checked) Checked {
+func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 	f := s.first
 	t := Checked{Kind: "host", Name: s.Jobs.Instance}
 	if f.Server.Listen != "" {
@@ -93,7 +94,7 @@ func (s *Service) checkedHost(clusters []Checked) Checked {
 		err = usable(dir)
 	}
 	if err == nil {
-		err = diskspace.Check(dir, largest, "set spoolDir to a directory with more free space")
+		err = diskspace.Check(ctx, dir, largest, "set spoolDir to a directory with more free space")
 	}
 	detail := dir
 	if largest > 0 {

@@ -187,10 +187,13 @@ func (v view) hasCriticalFinding() bool {
 }
 
 func (v view) jobProblem(job *status.Job, inDanger bool) problem {
-	r := job.Last
+	r, outcome := job.Last, "failed"
+	if r.Kind == status.KindPutOff {
+		outcome = "was put off"
+	}
 	p := problem{isSymptom: v.isDown() || v.isSymptom(job, inDanger), Event: notify.Event{
 		Kind: notify.Failure, Job: string(job.Name), Error: r.Error, Hint: jobHint(job), Since: r.Started,
-		Text: fmt.Sprintf("%s: %s failed: %s (seen on %s)", v.Name, job.Name, r.Error, cmp.Or(r.Instance, v.instance)),
+		Text: fmt.Sprintf("%s: %s %s: %s (seen on %s)", v.Name, job.Name, outcome, r.Error, cmp.Or(r.Instance, v.instance)),
 	}}
 	mayBeOver := r.Started.Before(v.Since) || r.Started.Before(v.excused[job.Name])
 	usesStores := job.Name != jobname.Health && job.Name != jobname.Defrag

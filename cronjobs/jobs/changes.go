@@ -13,6 +13,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/replay"
 	"github.com/etcdha/etcdha/restore/source"
@@ -122,7 +123,7 @@ func (w *Worker) keepNewKeys(ctx context.Context, v *vault) (string, error) {
 	err := c.run.InTurn(turn, func(context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, jobname.Snapshot.Traits().Deadline)
 		defer cancel()
-		return c.save(ctx, w.Now(), false)
+		return c.save(diskspace.With(ctx, diskspace.Routine), w.Now(), false)
 	})
 	if err != nil { // It is not wrapped: a missed turn would count as an interrupted run, which leaves no record.
 		return "", fail.WithHint(errors.New("changes made after the backup are encrypted with an encryption-at-rest key that is "+

@@ -82,7 +82,7 @@ func (e *examination) damaged(ctx context.Context, b *snapshot.Backup, run cronj
 	return false
 }
 
-var _ = does(jobname.Verify, (*Worker).verify)
+var _ = does(jobname.Verify, deferrable((*Worker).verify))
 
 // verify verifies all backups from end to end, or as many as its budget allows. It skips backups that were verified since the slot by an
 // earlier attempt or by hand. It also replays the captured changes.

@@ -33,7 +33,7 @@ import (
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-var _ = does(jobname.VerifyForeign, (*Worker).verifyForeign)
+var _ = does(jobname.VerifyForeign, deferrable((*Worker).verifyForeign))
 
 // verifyForeign verifies and rehearses the newest snapshot of another tool. It writes nothing into the store of that tool.
 func (w *Worker) verifyForeign(ctx context.Context, run cronjobs.Run) (string, error) {
@@ -186,7 +186,8 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 }
 
 func download(ctx context.Context, f storage.File, name string) error {
-	if err := diskspace.Check(filepath.Dir(name), f.Size, "choose a spoolDir with more free space"); err != nil {
+	const hint = "choose a spoolDir with more free space"
+	if err := diskspace.Check(ctx, filepath.Dir(name), f.Size, hint); err != nil {
 		return err
 	}
 	r, err := f.Open(ctx)
@@ -198,6 +199,7 @@ func download(ctx context.Context, f storage.File, name string) error {
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(progress.Writer(ctx, w, f.Size, nil), io.LimitReader(r, f.Size+1))
+	metered := diskspace.NewMeter(ctx, filepath.Dir(name), hint).Writer(w)
+	_, err = io.Copy(progress.Writer(ctx, metered, f.Size, nil), io.LimitReader(r, f.Size+1))
 	return errors.Join(err, w.Close())
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
@@ -86,6 +87,7 @@ func New(c config.Cluster, o Options) (*Worker, error) {
 		o.Stores = NewStores()
 	}
 	o.Stores.log.Store(o.Log)
+	diskspace.AddDataDir(c.DataDir)
 	o.Log = o.Log.With("cluster", c.Name)
 	w := &Worker{Options: o, cluster: c, etcd: connection(c), host: newHost(c, o.GuardCommand)}
 	w.finder = endpoints.NewFinder(&w.cluster, o.Log)

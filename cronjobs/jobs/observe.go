@@ -65,7 +65,7 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 	}
-	seen.Keys = w.keys
+	seen.Keys, seen.EtcdDisks = w.keys, w.seeEtcdDisks(ctx, seen.ID)
 	if err := w.CheckIdentities(); err != nil {
 		seen.KeyErr = err.Error()
 	}
@@ -87,6 +87,7 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 	}
 	seen.Earlier = seen.EarlierLineages()
 	if err == nil {
+		seen.Disk = w.seeStoreDisk(ctx, s)
 		w.addLogSizes(ctx, s, seen.Earlier)
 	}
 	var logErr error

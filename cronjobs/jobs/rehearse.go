@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-var _ = does(jobname.Rehearse, (*Worker).rehearse)
+var _ = does(jobname.Rehearse, deferrable((*Worker).rehearse))
 
 // rehearse restores the newest backup of every store, and then its newest moment. When this host is lost, only the remote ones are left.
 func (w *Worker) rehearse(ctx context.Context, run cronjobs.Run) (string, error) {
@@ -117,7 +117,7 @@ func (w *Worker) alone(catalog *snapshot.Catalog) *source.Stores {
 func (w *Worker) rehearseOne(ctx context.Context, v *vault, b *snapshot.Backup) error {
 	o := w.rehearsalOptions()
 	o.Keys = b.TotalKeys
-	if err := rehearsal.Check(b.DB.Size, b.DB.Size, o); err != nil { // before it is downloaded
+	if err := o.CheckHost(ctx, b.DB.Size, b.DB.Size); err != nil { // before it is downloaded
 		return err
 	}
 	checks, logs, err := source.FromBackup(v.Catalog, b, w.Now).Rehearse(ctx, o)

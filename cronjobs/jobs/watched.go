@@ -38,21 +38,24 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 			return w.Store.Put(ctx, key, r)
 		}
 		var source io.Reader = &movingReader{r, one, w.calls.silence}
-		switch kind := r.(type) {
+		switch r.(type) {
 		case storage.Appended:
-			source = struct {
-				io.Reader
-				storage.Appended
-			}{source, kind}
+			source = appended{source}
 		case storage.Lasting:
-			source = struct {
-				io.Reader
-				storage.Lasting
-			}{source, kind}
+			source = lasting{source}
 		}
 		return w.Store.Put(ctx, key, source)
 	})
 }
+
+// These types declare their methods. An embedded interface would hide its method behind a field of the same name.
+type (
+	appended struct{ io.Reader }
+	lasting  struct{ io.Reader }
+)
+
+func (appended) Appended() {}
+func (lasting) Lasting()   {}
 
 // movingReader is the source of a Put. Each read shows progress, since the store has stored what it read before. The
 // time in which the source itself is read does not count as silence of the store.

@@ -25,6 +25,10 @@ func (s *scrape) cluster(c *status.Cluster) {
 	for i := range c.Stores {
 		s.store(c, &c.Stores[i])
 	}
+	for _, d := range c.Disks() {
+		s.put(diskFree, float64(d.Free), c.Name, d.Store, d.Dir)
+		s.put(diskLow, bit(d.IsLow), c.Name, d.Store, d.Dir)
+	}
 	if c.KeyErr != "" {
 		s.put(wrongIdentity, 1, c.Name)
 	}

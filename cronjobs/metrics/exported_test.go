@@ -46,6 +46,7 @@ func everything(t *testing.T) *world {
 	w.of().Alarms = []string{"NOSPACE on m1"}
 	w.of().Findings = []status.Finding{{Severity: "critical", Code: "two-clusters"}}
 	w.of().Emergency = &status.Emergency{}
+	w.of().EtcdDisks = []status.Disk{{Dir: "/var/lib/etcd", Size: 1}}
 	w.of().KeyErr = "no identity opens it"
 	w.of().Latest(status.Rehearsed).Encryption.LacksKeys = true
 	w.of().Stores[0].Tampering.Searched, w.of().Stores[0].Expires = true, noon

@@ -105,6 +105,9 @@ var (
 		"When the store's Azure SAS token expires.", "cluster", "store")
 	storeDamaged = gauge("store_damaged_backups", "Number of backups known to be damaged.", "cluster", "store")
 	storeUnread  = gauge("store_unreadable_entries", "Number of entries in the store that cannot be read as a backup.", "cluster", "store")
+	diskFree     = gauge("disk_free_bytes",
+		"Free space on the disk of a directory store, or of etcd if the label store is empty.", "cluster", "store", "directory")
+	diskLow = gauge("disk_low", "1 if the disk is low on space.", "cluster", "store", "directory")
 )
 
 // The capture of every change into a store.

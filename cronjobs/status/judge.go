@@ -60,6 +60,7 @@ func Judge(c Cluster, now time.Time) Verdict {
 		j.saved()
 	}
 	j.protection()
+	j.disks()
 	j.backups()
 	j.sameKeys()
 	j.restore()
@@ -269,7 +270,11 @@ func (j *judgement) jobs() {
 			if j.Disproves(job) {
 				level, hint = Danger, lines(r.Hint, j.byHand(job.Name))
 			}
-			j.addCaused(level, hint, r.Error, "%s failed %s", job.Name, Relative(r.Finished, j.now))
+			format := "%s failed %s"
+			if r.Kind == KindPutOff {
+				format = "%s was put off %s"
+			}
+			j.addCaused(level, hint, r.Error, format, job.Name, Relative(r.Finished, j.now))
 		}
 		if job.Name != jobname.Snapshot && j.Overdue(job) && !j.undone(job) { // backups reports that one
 			j.add(Warning, j.byHand(job.Name), "%s is overdue: two scheduled runs were missed", job.Name)

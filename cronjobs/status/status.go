@@ -61,6 +61,7 @@ type Observation struct {
 	Daemons  Daemons // see [Cluster.KnownDaemons]
 
 	Stores       []Store // all stores of the configuration, in its order
+	EtcdDisks    []Disk  // with the data of the member on this host
 	ForeignStore ForeignStore
 	Certificates []Certificate
 	KeyErr       string // why the identities of this instance do not open its backups; "" if they do, or if it has none
@@ -119,6 +120,7 @@ type Store struct {
 
 	Namesakes []Namesake // the newest first; their backups are not in Backups
 
+	Disk      Disk // of a directory
 	Tampering Tampering
 	Expires   time.Time // of its credentials; zero: they do not say
 }
@@ -220,11 +222,12 @@ const (
 	KindUnsafe       = "unsafe"       // refused as unsafe
 	KindStore        = "store"
 	KindDeadline     = "deadline" // the run exceeded its deadline
+	KindPutOff       = "put-off"  // the host could not spare the disk space or the memory
 	KindOther        = "other"
 )
 
 // Kinds has all kinds of failure. Readers treat any other kind in a [Record] as the last one.
-var Kinds = []string{KindUsage, KindVerification, KindChanges, KindUnsafe, KindStore, KindDeadline, KindOther}
+var Kinds = []string{KindUsage, KindVerification, KindChanges, KindUnsafe, KindStore, KindDeadline, KindPutOff, KindOther}
 
 // Trouble is a recent error, for the page.
 type Trouble struct {

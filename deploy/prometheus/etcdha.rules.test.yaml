@@ -1289,3 +1289,18 @@ tests:
         summary: The credentials of edge for main end within 14 days.
         description: >-
           Backups stop then. Give the store a new SAS, and check it: etcdha daemon check
+
+- name: a disk is low during a rehearsal, and later for good
+  interval: 1m
+  input_series:
+  - {series: 'etcdha_disk_low{cluster="production", directory="/var/lib/etcd", instance="cp-1", job="etcdha"}', values: '1x5 0x10 1x30'}
+  alert_rule_test:
+  - {alertname: EtcdhaDiskLow, eval_time: 20m}
+  - alertname: EtcdhaDiskLow
+    eval_time: 40m
+    exp_alerts:
+    - exp_labels: {cluster: production, directory: /var/lib/etcd, instance: cp-1, severity: warning}
+      exp_annotations:
+        summary: The disk of /var/lib/etcd on cp-1 is low on space.
+        description: >-
+          Free up space, or keep fewer backups. For the figures, run on that host: etcdha status

@@ -336,6 +336,16 @@ groups:
         {{- else }}etcd refuses writes. Compact, defragment (etcdha member defrag), then disarm the alarm{{ end }}:
         etcdha alarm list says how.
 
+  - alert: EtcdhaDiskLow
+    expr: |-
+      max by (cluster, instance, directory) (etcdha_disk_low) == 1
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: The disk of {{ $labels.directory }} on {{ $labels.instance }} is low on space.
+      description: >-
+        Free up space, or keep fewer backups. For the figures, run on that host: etcdha status
+
   - alert: EtcdhaDBNearQuota
     expr: |-
       max by (cluster, member) (etcdha_member_db_size_bytes / etcdha_member_db_quota_bytes) > 0.80 <= 0.95

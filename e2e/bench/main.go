@@ -86,7 +86,7 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
-	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill or outage")
+	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill, service or outage")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	if err := flags.Parse(args); err != nil {
@@ -137,7 +137,7 @@ var (
 	outagePart = part{"outage", (*tools).measureOutage}
 	parts      = []part{
 		backupPart, {"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
-		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, outagePart,
+		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, {"service", (*tools).measureService}, outagePart,
 	}
 )
 
@@ -162,7 +162,7 @@ func bench(ctx context.Context, o *options) (err error) {
 	if o.wants(backupPart) {
 		largest = max(largest, o.large.estimate())
 	}
-	if err := diskspace.Check(o.dir, copies*largest, "-dir names another directory, with more room"); err != nil {
+	if err := diskspace.Check(ctx, o.dir, copies*largest, "-dir names another directory, with more room"); err != nil {
 		return err
 	}
 	dir, err := throwaway.NewDir(o.dir)

@@ -26,6 +26,9 @@ import (
 // Default is where kubeadm and most packages keep the data of etcd.
 const Default = "/var/lib/etcd"
 
+// ThrowawayPrefix begins the name of a directory with temporary members, such as those of a rehearsal.
+const ThrowawayPrefix = "etcdha-throwaway-"
+
 // Standby is the directory in a data directory in which etcdha restore follow keeps its db.
 const Standby = "standby"
 

@@ -57,6 +57,9 @@ func copyPiece(dst io.Writer, src io.ReaderAt, off, n int64) int64 {
 	case *os.File:
 		return copyFileRange(dst, src, off, n)
 	case *File:
+		if dst.Meter.Allow(n) != nil {
+			return 0
+		}
 		n = copyFileRange(dst.f, src, off, min(n, dst.Missing()))
 		dst.grow(n)
 		return n

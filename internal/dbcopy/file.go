@@ -6,12 +6,15 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // File is an empty file that is filled from its start, by [File.Write] and [Copy]. Another goroutine reads what has arrived
 // and hashes it. SHA-256 is slower than a copy, so the caller can check the pages of the complete file while the hash goes on.
 type File struct {
+	Meter *diskspace.Meter // may be nil
+
 	f     *os.File
 	size  int64
 	grown func(size int64)
@@ -42,7 +45,7 @@ func (f *File) Write(p []byte) (int, error) {
 	if int64(len(p)) > f.Missing() {
 		return 0, fail.Verificationf("the snapshot is larger than its reported size")
 	}
-	n, err := f.f.Write(p)
+	n, err := f.Meter.Writer(f.f).Write(p)
 	f.grow(int64(n))
 	return n, err
 }

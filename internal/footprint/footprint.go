@@ -1,5 +1,5 @@
-// Package footprint estimates how much memory work on a db needs. Manifests request that much, and a rehearsal
-// that would exceed the limit of the process is refused.
+// Package footprint estimates what work on a db costs: memory, and the time for which a member applies no writes. Manifests
+// request that memory, and a rehearsal that would exceed the limit of the process or the available memory is refused.
 //
 // Only anonymous memory is estimated: the kernel drops pages of files first.
 package footprint
@@ -63,9 +63,13 @@ func CheckRehearsal(dbSize, keys int64, members int, others int64) error {
 	return check(int64(limit>>20), dbSize, keys, members, others)
 }
 
+func rehearsalMiB(dbSize, keys int64, members int, others int64) int64 {
+	return (rehearsalBase + rehearsalKey*keys + int64(members)*Member(dbSize, keys) + others) >> 20
+}
+
 // check takes the limit in MiB.
 func check(limit, dbSize, keys int64, members int, others int64) error {
-	need := (rehearsalBase + rehearsalKey*keys + int64(members)*Member(dbSize, keys) + others) >> 20
+	need := rehearsalMiB(dbSize, keys, members, others)
 	if need <= limit {
 		return nil
 	}

@@ -7,11 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/filelock"
 )
 
 const (
-	dirPrefix = "etcdha-throwaway-"
+	dirPrefix = datadir.ThrowawayPrefix
 	lockName  = "lock"
 )
 

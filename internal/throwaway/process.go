@@ -1,16 +1,22 @@
 package throwaway
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
+	"sync/atomic"
+	"syscall"
+	"time"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/tied"
 )
 
 // process is a child that ends with this process.
 type process struct {
-	cmd  *exec.Cmd
-	done chan struct{}
+	cmd       *exec.Cmd
+	done      chan struct{}
+	isStopped atomic.Bool // by kill
 }
 
 // start runs args with output to log and, beside what any process needs, env in
@@ -50,6 +56,42 @@ func (p *process) kill() {
 	if p == nil {
 		return
 	}
+	if !p.exited() {
+		p.isStopped.Store(true)
+	}
 	_ = p.cmd.Process.Kill() // fails if it has ended already
 	<-p.done
+}
+
+// wasKilled reports whether the kernel or another program has ended the child. Data that make etcd crash give an exit code instead.
+func (p *process) wasKilled() bool {
+	if p == nil || !p.exited() || p.isStopped.Load() {
+		return false
+	}
+	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	const byShell = 128 + int(syscall.SIGKILL) // a script around etcd
+	return status.Signaled() || status.ExitStatus() == byShell
+}
+
+// exitDelay is how long after the end of its connections the exit of a large process can be seen.
+const exitDelay = 2 * time.Second
+
+// Killed returns an [ErrHost] if a member was ended from outside, and otherwise nil. It is called after a failure, and waits
+// briefly for a member that is still exiting.
+func (c *Cluster) Killed() error {
+	for range exitDelay / pollInterval {
+		isRunning := false
+		for _, m := range c.Members {
+			isRunning = isRunning || !m.process.exited()
+			if m.process.wasKilled() {
+				return fail.WithHint(&hostError{fmt.Errorf("the temporary etcd %s was killed (%s)", m.Name, m.process.cmd.ProcessState)},
+					"this says nothing about the backup. The host may have run out of memory: journalctl -k | grep -i oom")
+			}
+		}
+		if !isRunning {
+			break
+		}
+		time.Sleep(pollInterval)
+	}
+	return nil
 }

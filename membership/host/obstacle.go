@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -19,17 +20,13 @@ import (
 // ErrObstacle means that etcd does not run because of its host. Other data would not help.
 var ErrObstacle = errors.New("a problem on this host prevents etcd from running")
 
-const (
-	// walSegment is the size of the file that etcd allocates ahead of its WAL (wal.SegmentSizeBytes).
-	walSegment = 64_000_000
-	// podRoom is for the small files and the log of a new container.
-	podRoom = 1 << 20
-)
+// podRoom is for the small files and the log of a new container.
+const podRoom = 1 << 20
 
 // CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is as from [Program.User].
 func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 	walDir, _ := setup.WALDir() // an unknown directory is not judged
-	err := cmp.Or(checkRoom(dataDir, user, walSegment), checkRoom(walDir, user, walSegment))
+	err := cmp.Or(checkRoom(dataDir, user, diskspace.WALSegment), checkRoom(walDir, user, diskspace.WALSegment))
 	if setup.Image == "" {
 		return err
 	}

@@ -60,19 +60,21 @@ func (c *contentSum) add(key, value []byte, revisions ...int64) uint64 {
 // counts all keys up to the end of the requested range. With a single range for all keys,
 // the time would grow with the square of the number of pages.
 const (
-	pageKeys  = 64   // 96 MiB with the largest values that etcd allows by default
-	rangeKeys = 1024 // between two borders, on average
+	pageKeys  = 64
+	pageBytes = 4 << 20 // the member and this process each hold several copies of a page
+	rangeKeys = 1024    // between two borders, on average
 )
 
 // snapshotContent adds up the newest put of every live key. It also returns some of these
-// keys, in order, as borders.
+// keys, in order, as borders. Each key with a large value is a border, so that a page has one such value at most.
 func (s *stages) snapshotContent(ctx context.Context) (c contentSum, borders []string, err error) {
 	err = s.snap.DB.ForEachLive(ctx, func(r dbfile.Record) error {
 		if len(r.Key) == 0 { // a marker
 			return nil
 		}
 		chosen := c.add(r.Key, r.Value, r.CreateRevision, r.ModRevision, r.Version, r.Lease)%rangeKeys == 0
-		if key := string(r.Key); chosen && key != noEnd {
+		isLarge := len(r.Value) > pageBytes/pageKeys
+		if key := string(r.Key); (chosen || isLarge) && key != noEnd {
 			borders = append(borders, key)
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -166,5 +167,21 @@ func TestInterruptedRehearsal(t *testing.T) {
 				t.Errorf("%d processes ran", n)
 			}
 		})
+	}
+}
+
+// The kernel kills the largest process when memory runs out. That says nothing about the snapshot, at any stage.
+func TestKilledMemberIsNoDamage(t *testing.T) {
+	good := newSnapshot(t, true)
+	s := newStage(t, 1)
+	s.options.OnCheck = func(c snapshot.Check) {
+		s.seen = append(s.seen, c)
+		if c.Name == "alarms" {
+			_ = syscall.Kill(s.processes()[0], syscall.SIGKILL)
+		}
+	}
+	checks, _, err := s.run(verified(t, good, good, good))
+	if checks.Err() != nil || !errors.Is(err, throwaway.ErrHost) {
+		t.Errorf("checks: %v; error: %v", checks.Err(), err)
 	}
 }

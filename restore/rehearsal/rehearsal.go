@@ -6,9 +6,9 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -91,12 +91,13 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	if o.BootTimeout == 0 {
 		o.BootTimeout = DefaultBootTimeout
 	}
+	ctx = diskspace.WithDefault(ctx, diskspace.Routine)
 	r := &rehearsal{Options: o, snap: snap}
 	for _, dir := range throwaway.Sweep(o.Dir) {
 		o.Log.Info("removed files left by an interrupted rehearsal", "dir", dir)
 	}
 	r.Keys = snap.Report.TotalKeys
-	if err := Check(snap.Size, 0, r.Options); err != nil {
+	if err := r.CheckHost(ctx, snap.Size, 0); err != nil {
 		return nil, nil, err
 	}
 	if err := r.checkEncryption(&snap.Report.Values); err != nil {
@@ -145,20 +146,27 @@ func (o Options) Room(size int64) int64 {
 	return members * (size + size/8 + walAllowance)
 }
 
-// Check returns an error if this host does not have enough disk space or memory to rehearse a snapshot of
-// size bytes. beside is how many bytes others will write to the same directory.
+// Check is [Options.CheckHost] without a context.
 func Check(size, beside int64, o Options) error {
+	return o.CheckHost(context.Background(), size, beside)
+}
+
+const roomHint = "free up space, or choose a spool directory with more room"
+
+// CheckHost returns an error if this host cannot spare the disk space or the memory to rehearse a snapshot of
+// size bytes. beside is how many bytes others will write to the same directory.
+func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 	if o.Dir == "" {
 		o.Dir = os.TempDir()
 	}
-	if err := diskspace.Check(o.Dir, o.Room(size)+beside, "choose a spool directory with more room"); err != nil {
+	if err := diskspace.Check(ctx, o.Dir, o.Room(size)+beside, roomHint); err != nil {
 		return err
 	}
 	others := int64(0)
 	if len(o.KubeAPIServer) > 0 {
 		others = footprint.APIServer
 	}
-	return footprint.CheckRehearsal(size, o.Keys, o.Members, others)
+	return cmp.Or(footprint.CheckRehearsal(size, o.Keys, o.Members, others), footprint.CheckAvailable(size, o.Keys, o.Members, others))
 }
 
 // quota returns a quota that is larger than the db, so that writes are possible.
@@ -218,31 +226,4 @@ func (r *rehearsal) cluster(ctx context.Context, bumped bool, then func(*throwaw
 		return errors.Join(err, logErr)
 	}
 	return then(c)
-}
-
-// stage runs one stage and records its check. An error from fn fails the check, unless it
-// was caused by the context or by this host.
-func (r *rehearsal) stage(ctx context.Context, name string, fn func() (detail string, err error)) error {
-	start := r.Now()
-	detail, err := fn()
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Seconds: r.Now().Sub(start).Seconds()}
-	switch {
-	case errors.Is(err, throwaway.ErrHost):
-		return fmt.Errorf("%s: %w", name, err)
-	case errors.Is(err, dbfile.ErrNotComparable):
-		check.Verdict, check.Detail, err = snapshot.NotComparable, err.Error(), nil
-	case err != nil:
-		check.Verdict, check.Detail = snapshot.Mismatch, err.Error()
-	}
-	r.checks = append(r.checks, check)
-	if r.OnCheck != nil {
-		r.OnCheck(check)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, errStageFailed)
-	}
-	return nil
 }

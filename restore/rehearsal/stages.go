@@ -10,10 +10,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore"
+	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -92,6 +94,36 @@ func (s *stages) run(ctx context.Context) error {
 	return nil
 }
 
+// stage runs one stage and records its check. An error from fn fails the check, unless it
+// was caused by the context or by this host.
+func (s *stages) stage(ctx context.Context, name string, fn func() (detail string, err error)) error {
+	start := s.Now()
+	detail, err := fn()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		err = cmp.Or(s.cluster.Killed(), err)
+	}
+	check := snapshot.Check{Name: name, Verdict: snapshot.Match, Detail: detail, Seconds: s.Now().Sub(start).Seconds()}
+	switch {
+	case errors.Is(err, throwaway.ErrHost):
+		return fmt.Errorf("%s: %w", name, err)
+	case errors.Is(err, dbfile.ErrNotComparable):
+		check.Verdict, check.Detail, err = snapshot.NotComparable, err.Error(), nil
+	case err != nil:
+		check.Verdict, check.Detail = snapshot.Mismatch, err.Error()
+	}
+	s.checks = append(s.checks, check)
+	if s.OnCheck != nil {
+		s.OnCheck(check)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, errStageFailed)
+	}
+	return nil
+}
+
 func (s *stages) close() {
 	for _, c := range s.clients {
 		_ = c.Close()
@@ -129,10 +161,13 @@ func ofHost(err error) error {
 	if errors.Is(err, fail.ErrVerification) {
 		return err
 	}
-	return fmt.Errorf("%w: %w", throwaway.ErrHost, err)
+	return fail.As(throwaway.ErrHost, fmt.Errorf("%s: %w", throwaway.ErrHost.Error(), err))
 }
 
 func (s *stages) boot(ctx context.Context) (string, error) {
+	if err := diskspace.Check(ctx, s.Dir, int64(s.Members)*diskspace.WALSegment, roomHint); err != nil { // other jobs may have taken it
+		return "", ofHost(err)
+	}
 	bootCtx, cancel := context.WithTimeout(ctx, s.BootTimeout)
 	defer cancel()
 	s.booted = s.Now()

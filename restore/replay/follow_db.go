@@ -35,7 +35,7 @@ func (f *follower) rebuild(ctx context.Context, b *snapshot.Backup) (err error) 
 	remove := func() { _ = os.Remove(path) }
 	remove() // of a follower that was killed
 	defer remove()
-	if err := diskspace.Check(string(f.dir), b.DB.Size+b.DB.Size/8, "a standby needs disk space for two copies of the db"); err != nil {
+	if err := diskspace.Check(ctx, string(f.dir), b.DB.Size+b.DB.Size/8, "a standby needs disk space for two copies of the db"); err != nil {
 		return err
 	}
 	state, err := fetch(ctx, f.catalog, b, path)

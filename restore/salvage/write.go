@@ -40,11 +40,12 @@ type Result struct {
 // Write writes the snapshot to a file, which is replaced only when the snapshot is complete and was checked. It needs
 // room for the db twice. It refuses with [Plan.Err].
 func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
+	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	dir := filepath.Dir(file)
 	if err := cmp.Or(p.Err(), p.checkOutside(dir)); err != nil {
 		return nil, err
 	}
-	if err := diskspace.Check(dir, 2*p.size()+p.size()/4, "set --out or --spool-dir to a disk with more room"); err != nil {
+	if err := diskspace.Check(ctx, dir, 2*p.size()+p.size()/4, "set --out or --spool-dir to a disk with more room"); err != nil {
 		return nil, err
 	}
 	out, err := atomicfile.Create(file)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/dbcopy"
-	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/snapshot"
@@ -179,13 +178,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 	if err != nil {
 		return nil, fmt.Errorf("verify %s: %w", s.name, err)
 	}
-	if spoolDir == "" {
-		spoolDir = os.TempDir()
-	}
-	if err := diskspace.Check(spoolDir, size, "choose a --spool-dir with more free space"); err != nil {
-		return nil, err
-	}
-	spool, err := snapshot.NewSpool(spoolDir)
+	spool, err := snapshot.NewSpoolFor(ctx, spoolDir, size)
 	if err != nil {
 		return nil, err
 	}

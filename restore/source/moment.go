@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot"
@@ -40,10 +39,7 @@ func (s *Source) rewrite(ctx context.Context, in restore.Input, dir string) (*Op
 	if dir == "" {
 		dir = os.TempDir()
 	}
-	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "choose a --spool-dir with more free space"); err != nil {
-		return nil, err
-	}
-	spool, err := snapshot.NewSpool(dir)
+	spool, err := snapshot.NewSpoolFor(ctx, dir, 2*in.Size+in.Size/8)
 	if err != nil {
 		return nil, err
 	}

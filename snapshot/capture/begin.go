@@ -17,6 +17,9 @@ type start struct {
 
 // begin connects to a member, and finds where the log goes on. The error may be a *backupNeeded.
 func (c *capture) begin(ctx context.Context) (*session, error) {
+	if err := c.awaitStore(ctx); err != nil {
+		return nil, err
+	}
 	if err := c.checkProtection(ctx); err != nil {
 		return nil, err
 	}
@@ -30,7 +33,7 @@ func (c *capture) begin(ctx context.Context) (*session, error) {
 		m.close()
 		return nil, err
 	}
-	c.justSaved, c.overtakes = false, 0
+	c.justSaved, c.justRenewed, c.overtakes = false, false, 0
 	return s, nil
 }
 
@@ -79,39 +82,21 @@ func (s *session) findStart(ctx context.Context) error {
 	if err := s.checkKeys(ctx, base, index); err != nil {
 		return err
 	}
-	return s.shortenBacklog(base.Period().Last)
+	return s.shortenBacklog(ctx, base)
 }
 
 func (c *capture) openLog(ctx context.Context, lineage string) (*changelog.Index, error) {
 	if c.log == nil || c.log.Lineage != lineage {
 		c.log = &changelog.Log{Store: c.Catalog.Store, Cluster: c.Catalog.Cluster, Lineage: lineage, VerifyKeys: c.ownKey(), Cache: new(changelog.Cache)}
-		c.hashed, c.abandoned = 0, 0
+		c.hashed, c.abandoned, c.traffic = 0, 0, traffic{}
 	}
 	if !c.removable {
-		if err := c.log.CheckDeletion(ctx); err != nil {
+		if err := c.log.CheckWrites(ctx, 1); err != nil {
 			return nil, err
 		}
 		c.removable = true
 	}
 	return c.log.Index(ctx)
-}
-
-// maxBacklog is in revisions. For each thousand that a member sends, it reads all that remain, and applies no writes meanwhile
-// (syncWatchers in server/storage/mvcc/watchable_store.go of etcd). A backup has the same revisions, and stops no write.
-const maxBacklog = 10_000
-
-// shortenBacklog goes on after the revision of the newest backup, if the member cannot send the ones before it cheaply.
-func (s *session) shortenBacklog(base int64) error {
-	isLong := func() bool { return s.head-s.start.after > maxBacklog }
-	if (isLong() || s.end.Number == s.abandoned) && base > s.start.after {
-		s.start = start{after: base}
-	}
-	if isLong() && !s.justSaved {
-		return &backupNeeded{reason: fmt.Sprintf("catching up on %d revisions since revision %d would slow down the member",
-			s.head-s.start.after,
-			s.start.after)}
-	}
-	return nil
 }
 
 // plan decides where a log goes on. base is the revision of the newest backup. The cluster is at revision head, and has

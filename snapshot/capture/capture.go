@@ -81,6 +81,10 @@ type capture struct {
 	renewed   time.Time             // when one last succeeded between two sessions
 	savePause time.Duration         // between that and the next one
 
+	justRenewed bool // like justSaved, and that backup has succeeded
+	traffic     traffic
+	refused     int64 // bytes of the segment that the store has not taken; 0: none
+
 	shownAfter string // id of the last base after which a backup was asked for because of another cluster
 }
 
@@ -127,7 +131,7 @@ func (c *capture) attempt(ctx context.Context) (err error) {
 		err = s.run(ctx)
 	}
 	if errors.Is(err, storage.ErrExist) {
-		c.log = nil // with its cache
+		c.log, c.refused = nil, 0 // with its cache
 		return fail.WithHint(errors.New("another capture is writing to the same change log"),
 			"two etcdha processes are saving changes to this change log: stop one of them")
 	}
@@ -181,7 +185,7 @@ func (c *capture) save(ctx context.Context, need *backupNeeded) error {
 	c.justSaved = true
 	err := c.takeBackup(ctx, level, need)
 	if err == nil {
-		c.renewed = c.Now()
+		c.renewed, c.justRenewed = c.Now(), true
 	}
 	return err
 }

@@ -99,6 +99,10 @@ func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	if _, err := m.read(ctx, 0); err != nil {
 		return nil, etcdclient.Explain(m.endpoint, err)
 	}
+	return m.localStatus(ctx)
+}
+
+func (m *member) localStatus(ctx context.Context) (*pb.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	s, err := pb.NewMaintenanceClient(m.client.ActiveConnection()).Status(ctx, new(pb.StatusRequest))

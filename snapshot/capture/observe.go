@@ -7,6 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
@@ -16,6 +17,7 @@ type observation struct {
 	began     time.Time // with its monotonic reading
 	revision  int64     // has everything that was written before began
 	compacted int64
+	sizeInUse int64           // bytes of the member's db
 	leases    map[int64]int64 // all leases, with the TTL of new ones; nil if they were not listed
 	hash      *changelog.Hash // may be nil
 }
@@ -24,8 +26,7 @@ const (
 	// listPerLease keeps the list of leases to a thousand a second, which is 12 KB.
 	listPerLease = time.Millisecond
 
-	// A member applies no writes while it computes HashKV: half a second a GiB. It spends at most a three-hundredth of its
-	// time on that, which is less often than hashEvery from about 2 GiB on.
+	// A member applies no writes while it computes HashKV. Even a slow one spends at most a three-hundredth of its time on that.
 	hashEvery = 5 * time.Minute
 	hashShare = 300
 )
@@ -52,6 +53,11 @@ func (s *session) observe(ctx context.Context, requests <-chan struct{}, observe
 			}
 			known, listAfter = o.leases, o.began.Add(time.Duration(len(known))*listPerLease)
 		}
+		status, err := s.member.localStatus(ctx)
+		if err != nil {
+			return err
+		}
+		o.sizeInUse = status.DbSizeInUse
 		// After the list: the revision includes the deletions of all leases that the list lacks.
 		if o.revision, o.compacted, err = s.member.history(ctx, compacted); err != nil {
 			return err
@@ -84,6 +90,10 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 	begin := s.Now()
 	// At the revision of a compaction, a member answers from its cache, for the history before that compaction.
 	if begin.Before(s.hashAfter) || o.revision == s.hashed || o.revision == o.compacted {
+		return
+	}
+	records := s.base.Load().TotalKeys + o.revision - o.compacted
+	if _, isShort := footprint.HashPause(o.sizeInUse, records); !isShort {
 		return
 	}
 	hash, err := s.member.hashKV(ctx, o.revision)

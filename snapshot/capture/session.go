@@ -71,6 +71,9 @@ func (s *session) run(ctx context.Context) error {
 		})
 	}
 	err := group.Wait()
+	if errors.Is(err, errTooLarge) {
+		s.traffic.oversized = max(s.end.Last, s.start.after)
+	}
 	if errors.Is(err, errSkipped) || errors.Is(err, errTooLarge) { // this member would do it again
 		s.abandoned = s.end.Number
 		return &backupNeeded{reason: err.Error(), loss: true}
@@ -175,7 +178,7 @@ func (s *session) store(ctx context.Context, segment *changelog.Segment, o *obse
 		s.Log.Info("capturing", "member", s.member.name, "revision", s.start.after+1, "lineage", s.log.Lineage, "store", s.log.Store.String())
 	}
 	if s.status.Revision, s.status.Err = segment.Last, nil; o != nil {
-		s.status.Complete, s.current = o.began, o.began
+		s.status.Complete, s.current, s.traffic.sizeInUse = o.began, o.began, o.sizeInUse
 	}
 	s.report()
 	return nil
@@ -186,8 +189,11 @@ func (s *session) append(ctx context.Context, segment *changelog.Segment) error 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), putTimeout)
 	defer cancel()
 	if err := s.log.Append(ctx, s.end, segment, s.Seal, s.SignKey); err != nil {
+		s.refused = segment.Stored.Size
 		return fmt.Errorf("cannot store revisions %d to %d: %w", segment.First, segment.Last, err)
 	}
+	s.traffic.bytes += int64(len(segment.Records))
+	s.traffic.revisions += segment.Last - segment.First + 1
 	s.end = segment.Header
 	s.written.Store(s.end.Number)
 	return nil

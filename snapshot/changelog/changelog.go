@@ -127,11 +127,11 @@ func (lasting) Lasting() {}
 // MaxSize implements [storage.Sized].
 func (l lasting) MaxSize() int64 { return l.size }
 
-// CheckDeletion puts an object into the log and deletes it. Segments that stay after a merge would add up to millions.
+// CheckWrites puts an object of size bytes into the log and deletes it. Segments that stay after a merge would add up to millions.
 // A store with versions only hides a locked object. If a lock prevents even that, the error is a [fail.ErrUsage].
-func (l *Log) CheckDeletion(ctx context.Context) error {
+func (l *Log) CheckWrites(ctx context.Context, size int64) error {
 	key := l.prefix() + "check"
-	if err := l.Store.Put(ctx, key, strings.NewReader("\n")); err != nil && !errors.Is(err, storage.ErrExist) {
+	if err := l.Store.Put(ctx, key, bytes.NewReader(make([]byte, size))); err != nil && !errors.Is(err, storage.ErrExist) {
 		return err
 	}
 	switch err := storage.DeleteAll(ctx, l.Store, []string{key}); {

@@ -12,12 +12,13 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/storage"
 )
 
-// Put writes, syncs and links the object.
+// Put writes, syncs and links the object. On a disk with etcd's data, it fails before it takes the space that etcd needs.
 func (s *Store) Put(ctx context.Context, key string, r io.Reader) error {
 	if err := storage.CheckKey(key); err != nil {
 		return err
@@ -37,6 +38,8 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 		return err
 	}
 	defer s.end(w)
+	w.meter = diskspace.NewMeter(ctx, s.root.Name(), fullHint)
+	_, w.isRecord = r.(storage.Lasting)
 	if _, err := io.Copy(w, progress.Reader(ctx, r, 0, nil)); err != nil {
 		return err
 	}
@@ -69,11 +72,25 @@ type writing struct {
 	file *os.File
 
 	size, flushed int64
+
+	meter    *diskspace.Meter
+	isRecord bool
 }
+
+// smallRecord is the size in bytes up to which a record may use etcd's reserve: the failure of a job has to be recorded, and
+// a backup that is stored needs its manifest.
+const smallRecord = 64 << 10
+
+const fullHint = "the store is full: prune old backups, or add disk space"
 
 // Write also writes a large object to the disk while it grows. A sync of all of it could stop
 // an etcd member that writes to the same disk.
 func (w *writing) Write(p []byte) (int, error) {
+	if !w.isRecord || w.size+int64(len(p)) > smallRecord {
+		if err := w.meter.Allow(int64(len(p))); err != nil {
+			return 0, unavailable(err)
+		}
+	}
 	n, err := w.file.Write(p)
 	w.size += int64(n)
 	for err == nil && w.size-w.flushed >= atomicfile.PacedSize {
@@ -89,7 +106,7 @@ func (w *writing) Write(p []byte) (int, error) {
 // writeError marks an error as one of the disk, not of the reader given to Put.
 func writeError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		return fail.WithHint(unavailable(err), "the store is full: prune old backups, or add disk space")
+		return fail.WithHint(unavailable(err), fullHint)
 	}
 	return unavailable(err)
 }

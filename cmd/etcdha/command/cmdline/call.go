@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -70,6 +71,11 @@ func (c *Call) Would(format string, args ...any) bool {
 // Action returns the action of a command: a function and the options that its flags set.
 func Action[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
 	return func(c *cli.Context) error { return run(c.Context, NewCall(c), o) }
+}
+
+// UrgentAction is [Action] for a part of a restore. It may use the disk space that other commands leave to etcd.
+func UrgentAction[Options any](run func(context.Context, *Call, Options) error, o Options) cli.ActionFunc {
+	return func(c *cli.Context) error { return run(diskspace.With(c.Context, diskspace.Urgent), NewCall(c), o) }
 }
 
 // NewCall returns the call of the command that the parser has found.

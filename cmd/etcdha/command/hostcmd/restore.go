@@ -22,7 +22,7 @@ and variables from its systemd unit. It runs k0s with the k0s configuration file
 the defaults if there is none. The command does not start the unit. For the full procedure,
 see docs/k0s.md or docs/k3s.md.`,
 		Flags:  []cli.Flag{cmdline.DryRunFlag()},
-		Action: cmdline.Action(restoreByInstaller, struct{}{}),
+		Action: cmdline.UrgentAction(restoreByInstaller, struct{}{}),
 	}
 }
 

@@ -37,6 +37,7 @@ type settings struct {
 	live snapshot.EtcdConfig // the connection of this run
 
 	Name, Local string
+	DataDir     string // of the local member, unless it is the usual one
 	Etcd        etcdclient.Config
 	Plain       bool // without TLS
 	Password    string
@@ -179,6 +180,10 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 	set.connect(etcd)
 	s.chooseLocal(ctx, set, cluster)
 	own := etcdflags.OfHost("/")
+	isMoved := own.DataDir() != datadir.Default && !own.IsManaged()
+	if isMoved && s.wantsService() && own.Owner().Cluster == cluster.ID {
+		set.DataDir = own.DataDir()
+	}
 	set.Kubernetes = host.FindAPIServer() != nil || own.Installer != nil
 	set.Files = strings.Join(keptFiles(ctx, own, cluster), ", ")
 	set.Audit = set.Files != "" && members >= 3

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/daemon"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -20,6 +21,7 @@ type proof struct {
 }
 
 func (p proof) run(ctx context.Context) error {
+	ctx = diskspace.With(ctx, diskspace.Routine) // a person waits for this rehearsal
 	service, err := daemoncmd.NewService(p.Call, p.config, nil)
 	if err != nil {
 		return err
@@ -32,6 +34,7 @@ func (p proof) run(ctx context.Context) error {
 			return err
 		}
 	}
+	p.reportRoom(ctx, service)
 	if err := service.TestWebhooks(ctx); err != nil {
 		return fail.WithHint(err, "correct the webhook in %s or in its secrets file, then repeat the command", p.config)
 	}

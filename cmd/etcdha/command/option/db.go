@@ -220,7 +220,7 @@ func (o *DB) Take(ctx context.Context, c *cmdline.Call) (*OpenDB, error) {
 	if err != nil {
 		return nil, err
 	}
-	spool, err := snapshot.NewSpool(o.spoolDir)
+	spool, err := snapshot.NewSpoolFor(ctx, o.spoolDir, member.Status.DbSize)
 	if err != nil {
 		return nil, err
 	}

@@ -3,21 +3,21 @@ package option
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // ChooseMember returns the member that gives the snapshot. This program guards the copy of a db on this host.
 func ChooseMember(ctx context.Context, cluster *snapshot.Cluster, host *snapshot.Host, emergency bool) (_ *snapshot.Member, err error) {
+	diskspace.AddDataDir(host.DataDir)
 	if host.Guard, err = cmdline.OwnGuard(); err != nil {
 		return nil, err
 	}
@@ -39,9 +39,10 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 		return nil, nil, fail.WithHint(fail.Usagef("--cluster %q: omit the slash and what follows it. That part selects a lineage "+
 			"(one history of the cluster), which snapshot save determines automatically", o.Cluster), "pass only the cluster name")
 	}
-	for _, url := range wanted {
+	stores, errs := openTargets(ctx, c, o, keys.Cluster, s.File != "" || s.Out != nil)
+	for i, url := range wanted {
 		catalog := *keys
-		catalog.Store, err = openWithin(ctx, c, o, url)
+		catalog.Store, err = stores[i], errs[i]
 		if errors.Is(err, storage.ErrUnavailable) {
 			lost = errors.Join(lost, err)
 			continue
@@ -65,23 +66,26 @@ func OpenToSave(ctx context.Context, c *cmdline.Call, o *Store, s *snapshot.Save
 	return urls, lost, nil
 }
 
-// openTimeout allows a server to answer late, and a file system to be mounted on its first use.
-const openTimeout = 30 * time.Second
-
-// openWithin opens a store that gets a backup. A directory on a mount whose server is gone is unavailable: opening it may
-// never return.
-func openWithin(ctx context.Context, c *cmdline.Call, o *Store, url string) (storage.Store, error) {
-	limited, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	store, err := timer.Within(limited, c.Log, 0, func() (storage.Store, error) { return o.Open(ctx, c, url, true) })
-	if errors.Is(err, timer.ErrAbandoned) {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		err = fail.WithHint(fmt.Errorf("open store %s: %w: %w", url, storage.ErrUnavailable, err),
-			"if the store is on a network file system, check the file server")
+// openTargets opens the stores of a save concurrently. Beside another target, a store also has to answer a request in time.
+// Otherwise that target would wait for all of its retries.
+func openTargets(ctx context.Context, c *cmdline.Call, o *Store, cluster string, hasFile bool) ([]storage.Store, []error) {
+	urls := o.URLs.Value()
+	stores, errs := make([]storage.Store, len(urls)), make([]error, len(urls))
+	var opening fail.Group
+	for i, url := range urls {
+		opening.Go(func() {
+			stores[i], errs[i] = o.Open(ctx, c, url, true)
+			if isAlone := len(urls) == 1 && !hasFile; errs[i] != nil || isAlone {
+				return
+			}
+			_, errs[i] = answerOf(ctx, c, url, func(ctx context.Context) (any, error) {
+				_, _ = changelog.Exists(ctx, stores[i], cluster) // the save reports a refusal
+				return nil, ctx.Err()
+			})
+		})
 	}
-	return store, err
+	opening.Wait()
+	return stores, errs
 }
 
 // WarnUnencrypted warns of unencrypted backups in a bucket.

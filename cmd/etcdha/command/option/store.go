@@ -197,7 +197,9 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 func (o *Store) Open(ctx context.Context, c *cmdline.Call, rawURL string, create bool) (storage.Store, error) {
 	o.WarnOfMissingSecret(c, rawURL)
 	open := storage.OpenOptions{Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Secrets: o.Secrets(rawURL)}
-	store, err := kinds.Open(ctx, o.WithParams(rawURL), create, open)
+	store, err := answerOf(ctx, c, rawURL, func(context.Context) (storage.Store, error) {
+		return kinds.Open(ctx, o.WithParams(rawURL), create, open)
+	})
 	if err == nil && create {
 		exposed.Warn(c.Log, store.String())
 		if strings.HasPrefix(rawURL, "s3:") && kinds.IsDirectory(rawURL) { // perhaps an earlier version has made it

@@ -2,15 +2,18 @@ package option
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/changelog"
+	"github.com/etcdha/etcdha/storage"
 )
 
 // OpenAll opens all stores for a command that removes nothing. It finds hidden backups, and the only cluster of the stores. It fails
@@ -88,4 +91,24 @@ func (o *Store) Ping(ctx context.Context, c *cmdline.Call, limit time.Duration) 
 		}
 		return nil, err
 	})
+}
+
+// answerTimeout allows a server to answer late, and a file system to be mounted on its first use.
+const answerTimeout = 30 * time.Second
+
+// answerOf makes a short call to a store, and abandons it if it hangs, as on a mount whose server is gone.
+func answerOf[T any](ctx context.Context, c *cmdline.Call, url string, call func(context.Context) (T, error)) (T, error) {
+	limited, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	slow := time.AfterFunc(answerTimeout/6, func() { c.Log.Info("waiting for a store", "store", source.Place(url)) })
+	defer slow.Stop()
+	value, err := timer.Within(limited, c.Log, 0, func() (T, error) { return call(limited) })
+	switch {
+	case err == nil || limited.Err() == nil:
+		return value, err
+	case ctx.Err() != nil:
+		return value, context.Cause(ctx)
+	}
+	return value, fail.WithHint(fmt.Errorf("open store %s: %w: no answer in %s", source.Place(url), storage.ErrUnavailable, answerTimeout),
+		"check the file server or the bucket's server, and the network")
 }

@@ -36,7 +36,7 @@ func lookCommand() *cli.Command {
 				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "additional information to collect, as `JSON`"},
 		}, o.store.Flags()...),
-		Action: cmdline.Action(lookAtHost, o),
+		Action: cmdline.UrgentAction(lookAtHost, o),
 	}
 }
 
@@ -161,7 +161,7 @@ func inspectCommand() *cli.Command {
 		Name: "inspect", Hidden: true, Usage: "verify a snapshot and print its cluster's identity (used by etcdha recover)",
 		ArgsUsage: option.FileOrID,
 		Flags:     slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir)}, o.moment.Flags(), o.source.Flags()),
-		Action:    cmdline.Action(inspect, o),
+		Action:    cmdline.UrgentAction(inspect, o),
 	}
 }
 

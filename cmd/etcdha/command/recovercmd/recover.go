@@ -94,7 +94,7 @@ If the command is interrupted, run it again. With --at, the whole cluster is rol
 			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags()),
 		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
-		Action:      cmdline.Action(recoverWithResult, o),
+		Action:      cmdline.UrgentAction(recoverWithResult, o),
 	}
 }
 

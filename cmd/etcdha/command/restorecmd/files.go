@@ -40,7 +40,7 @@ shows what it would do. It never replaces a file.`,
 			},
 			cmdline.DryRunFlag(),
 		}, o.source.Flags()...),
-		Action: cmdline.Action(restoreFiles, o),
+		Action: cmdline.UrgentAction(restoreFiles, o),
 	}
 }
 

@@ -67,7 +67,7 @@ change restored objects. DIR is the data directory of a stopped member.`,
 				Usage: "do not read etcd data; the output is sufficient to create a kubeconfig on a control-plane node"},
 			o.encryption.Flag(),
 		}, o.state.Flags(), o.look.Flags()),
-		Action: cmdline.Action(printKubeadmConfig, o),
+		Action: cmdline.UrgentAction(printKubeadmConfig, o),
 	}
 }
 

@@ -22,7 +22,7 @@ func RecoverPreviewCommand() *cli.Command {
 	return &cli.Command{
 		Name: "preview", Hidden: true, Usage: "print which objects a restore changes (used by etcdha recover)", ArgsUsage: option.FileOrID,
 		Flags:  slices.Concat(o.moment.Flags(), o.source.Flags()),
-		Action: cmdline.Action(previewChanges, o),
+		Action: cmdline.UrgentAction(previewChanges, o),
 	}
 }
 

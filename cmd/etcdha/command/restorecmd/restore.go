@@ -108,7 +108,7 @@ etcdha restore backup.db --kubernetes --target cluster.yaml --data-dir /var/lib/
 		ArgsUsage:   fileIDOrDirs,
 		Flags:       o.flags(),
 		Subcommands: []*cli.Command{rehearseCommand(), standbyCommand(), salvageCommand(), restoreCheckCommand(), restoreFilesCommand(), kubeadmConfigCommand(), runbookCommand()},
-		Action:      cmdline.Action(restoreWithResult, o),
+		Action:      cmdline.UrgentAction(restoreWithResult, o),
 	}
 }
 
@@ -117,7 +117,7 @@ func EtcdctlRestoreCommand() *cli.Command {
 	o := &restoreOptions{source: option.Source{Restores: true}}
 	return &cli.Command{
 		Name: "restore", Hidden: true, Usage: "an alias of etcdha restore", ArgsUsage: fileIDOrDirs,
-		Flags: o.flags(), Action: cmdline.Action(restoreWithResult, o),
+		Flags: o.flags(), Action: cmdline.UrgentAction(restoreWithResult, o),
 	}
 }
 

@@ -55,7 +55,7 @@ what can be recovered.`,
 			},
 			option.SpoolFlag(&o.spoolDir), o.format.Flag(),
 		}, o.seal.Flags(), o.store.FlagsFor("`URL` or directory to read backups from and to save the result to; may be repeated")),
-		Action: cmdline.Action(salvageMembers, o),
+		Action: cmdline.UrgentAction(salvageMembers, o),
 	}
 }
 

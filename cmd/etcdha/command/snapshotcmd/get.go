@@ -113,7 +113,7 @@ func (o *getOptions) write(ctx context.Context, c *cmdline.Call, src *source.Sou
 			"hint", "for a data directory, use etcdha restore salvage, which also reads the WAL")
 	}
 	dir := filepath.Dir(file)
-	if err := diskspace.Check(dir, 2*in.Size+in.Size/8, "choose a FILE in a directory with more free space"); err != nil {
+	if err := diskspace.Check(ctx, dir, 2*in.Size+in.Size/8, "choose a FILE in a directory with more free space"); err != nil {
 		return err
 	}
 	if c.Would("write %s to %s", src.Name, file) {

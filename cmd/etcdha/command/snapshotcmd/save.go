@@ -38,7 +38,9 @@ type saveOptions struct {
 
 // RecoverSaveCommand returns what recover --at runs on a host, because it has to know the backup.
 func RecoverSaveCommand() *cli.Command {
-	command := newSaveCommand(&saveOptions{printsManifest: true})
+	o := &saveOptions{printsManifest: true}
+	command := newSaveCommand(o)
+	command.Action = cmdline.UrgentAction(saveWithResult, o)
 	command.Hidden, command.Usage = true, "take a backup, and print its manifest (used by etcdha recover)"
 	command.UsageText, command.Description = "", ""
 	return command

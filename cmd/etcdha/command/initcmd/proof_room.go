@@ -1,0 +1,87 @@
+package initcmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/cronjobs/daemon"
+	"github.com/etcdha/etcdha/cronjobs/jobname"
+	"github.com/etcdha/etcdha/cronjobs/jobs"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/storage/kinds"
+)
+
+// reportRoom says what the retention will take in each store on etcd's disk. It leaves out a store that fails.
+func (p proof) reportRoom(ctx context.Context, service *daemon.Service) {
+	for _, c := range service.File().Clusters {
+		checks, _ := jobs.AskStores(ctx, c, service.Jobs, func(ctx context.Context, _ string, in *snapshot.Catalog) ([]snapshot.Check, error) {
+			if !kinds.IsDirectory(in.Store.String()) {
+				return nil, nil
+			}
+			_, place, _ := kinds.Find(in.Store.String())
+			disk, err := diskspace.Of(place.Path)
+			if err != nil || !disk.HasEtcd {
+				return nil, err
+			}
+			found, err := in.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true})
+			if found.Backup == nil {
+				return nil, err
+			}
+			listed, err := in.Index(ctx)
+			return []snapshot.Check{roomCheck(c, disk, len(listed), found.Backup.Stored.Size)}, err
+		})
+		for _, check := range slices.Concat(checks...) {
+			p.report(check)
+		}
+	}
+}
+
+// roomCheck judges a store that has count backups, of which the newest has size bytes.
+func roomCheck(c config.Cluster, disk diskspace.Disk, count int, size int64) snapshot.Check {
+	check := snapshot.Check{Name: "disk", Verdict: snapshot.NotComparable}
+	if !c.Has(jobname.Prune) {
+		check.Detail = "warning: " + disk.Dir + " shares etcd's disk, and no job prunes it"
+		return check
+	}
+	most, room := mostBackups(c, cmdline.Now()), max(disk.Free-disk.Reserve, 0)
+	changes := ""
+	if len(c.Capture) > 0 {
+		changes = " plus the captured changes"
+	}
+	check.Detail = fmt.Sprintf("%s shares etcd's disk: the retention keeps up to %d backups, about %s%s; there is room for %s more",
+		disk.Dir, most, console.Size(int64(most)*size), changes, console.Size(room))
+	if int64(most-count)*size > room {
+		check.Detail = "warning: " + check.Detail + ". Keep fewer backups, or use another disk"
+		return check
+	}
+	check.Verdict = snapshot.Match
+	return check
+}
+
+// mostBackups returns how many backups a lineage can have just before a prune, if no backup counts for two rules.
+func mostBackups(c config.Cluster, now time.Time) int {
+	keep := c.Keep
+	most, period := keep.Last+keep.Hourly+keep.Daily+keep.Weekly+keep.Monthly+keep.Yearly, max(keep.Within, keep.Moments)
+	if len(c.Capture) > 0 { // one backup and the changes after it give every moment
+		most, period = most+1, keep.Within
+	}
+	for _, job := range c.Jobs {
+		if job.Name == jobname.Prune {
+			next := job.Schedule.Next(now)
+			period += job.Schedule.Next(next).Sub(next)
+		}
+	}
+	for _, job := range c.Jobs {
+		if job.Name == jobname.Snapshot {
+			most += job.Schedule.Between(now, now.Add(period), cronjobs.MaxMissed)
+		}
+	}
+	return most
+}

@@ -1,0 +1,71 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/storage/kinds"
+)
+
+// deferrable returns a job that is put off if it would take disk space or memory that the node needs.
+func deferrable(do function) function {
+	return func(w *Worker, ctx context.Context, run cronjobs.Run) (string, error) {
+		summary, err := do(w, diskspace.WithDefault(ctx, diskspace.Deferrable), run)
+		if lacksRoom(err) {
+			err = &kindError{fail.As(fail.ErrUnsafe, err), status.KindPutOff}
+		}
+		return summary, err
+	}
+}
+
+// lacksRoom reports whether a lack of disk space or memory is the only cause of an error.
+//
+//nolint:errorlint // each error of the tree is checked by itself
+func lacksRoom(err error) bool {
+	for inner := err; inner != nil; inner = errors.Unwrap(inner) {
+		if several, ok := inner.(interface{ Unwrap() []error }); ok {
+			return !slices.ContainsFunc(several.Unwrap(), func(err error) bool { return !lacksRoom(err) })
+		}
+	}
+	return errors.Is(err, diskspace.ErrReserved) || errors.Is(err, footprint.ErrMemoryInUse)
+}
+
+// seeEtcdDisks returns the disks on which this host has data of the cluster with an id in hex, which may be "".
+func (w *Worker) seeEtcdDisks(ctx context.Context, id string) (seen []status.Disk) {
+	cluster, _ := strconv.ParseUint(id, 16, 64)
+	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	disks, _ := within(ctx, w.Log, 0, func() ([]diskspace.Disk, error) { // a disk that hangs shows in the health of its member
+		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != ""), nil
+	})
+	for _, d := range disks {
+		seen = append(seen, diskStatus(d))
+	}
+	return seen
+}
+
+// seeStoreDisk returns the zero value for a bucket, and for a directory that fails.
+func (w *Worker) seeStoreDisk(ctx context.Context, s *shelf) status.Disk {
+	if isBucket(s.config) {
+		return status.Disk{}
+	}
+	store, err := w.Stores.open(ctx, s.config, w.Options)
+	if err != nil {
+		return status.Disk{}
+	}
+	_, place, _ := kinds.Find(s.config.URL)
+	d, _ := during(ctx, store, func(context.Context, *call) (diskspace.Disk, error) { return diskspace.Of(place.Path) })
+	return diskStatus(d)
+}
+
+func diskStatus(d diskspace.Disk) status.Disk {
+	return status.Disk{Dir: d.Dir, Free: d.Free, Size: d.Size, Reserve: d.Reserve, HasKubelet: d.HasKubelet}
+}

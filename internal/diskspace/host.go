@@ -1,0 +1,159 @@
+package diskspace
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+)
+
+// host says which disks etcd and kubelet use.
+type host struct {
+	etcd    []etcdDisk
+	kubelet []Disk
+	isPod   bool // it sees only its own volumes
+	// isEtcdHidden means that an etcd may run here whose data cannot be found.
+	isEtcdHidden bool
+}
+
+type etcdDisk struct {
+	Disk
+	name    string // of the directory, as etcd knows it
+	cluster uint64 // 0: not known
+}
+
+func (h *host) describe(d Disk) Disk {
+	if d.Size == 0 {
+		return d
+	}
+	d.HasEtcd = slices.ContainsFunc(h.etcd, func(e etcdDisk) bool { return d.Shares(e.Disk) })
+	if d.HasEtcd || h.isEtcdHidden && d.mayBeSystemDisk() {
+		d.Reserve = EtcdReserve
+	}
+	d.HasKubelet = slices.ContainsFunc(h.kubelet, d.Shares) || h.isPod && d.mayBeSystemDisk()
+	return d
+}
+
+// OfEtcd returns each disk on which this host has data of a cluster. With orUnknown, data count whose cluster cannot be read.
+func OfEtcd(cluster uint64, orUnknown bool) (disks []Disk) {
+	for _, e := range thisHost().etcd {
+		isWanted := e.cluster == cluster
+		if e.cluster == 0 {
+			isWanted = orUnknown
+		}
+		if !isWanted || slices.ContainsFunc(disks, e.Shares) {
+			continue
+		}
+		if d, err := Of(e.Dir); err == nil {
+			d.Dir = e.name
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}
+
+// searchLasts limits the searches of a capture, which writes every second.
+const searchLasts = 10 * time.Second
+
+var search struct {
+	sync.Mutex
+	dataDirs []string
+	found    *host
+}
+
+// AddDataDir names a data directory of etcd that the search may miss. It applies to the whole process.
+func AddDataDir(dir string) {
+	search.Lock()
+	defer search.Unlock()
+	if dir != "" && !slices.Contains(search.dataDirs, dir) {
+		search.dataDirs, search.found = append(search.dataDirs, dir), nil
+	}
+}
+
+func thisHost() *host {
+	search.Lock()
+	defer search.Unlock()
+	if search.found == nil {
+		search.found = findHost(search.dataDirs)
+		time.AfterFunc(searchLasts, func() {
+			search.Lock()
+			defer search.Unlock()
+			search.found = nil
+		})
+	}
+	return search.found
+}
+
+var (
+	kubeletDirs = []string{"/var/lib/kubelet", "/var/lib/k0s/kubelet"}
+	imageDirs   = []string{"/var/lib/containerd", "/var/lib/containers", "/var/lib/docker", "/var/lib/rancher"}
+)
+
+func findHost(dataDirs []string) *host {
+	h := &host{kubelet: measureAll(kubeletDirs), isPod: os.Getenv("KUBERNETES_SERVICE_HOST") != ""}
+	if len(h.kubelet) > 0 {
+		h.kubelet = append(h.kubelet, measureAll(imageDirs)...)
+	}
+	for _, dir := range dataDirs {
+		h.addDataDir(dir)
+	}
+	main := etcdflags.OfHost("/")
+	for _, setup := range append(etcdflags.All("/"), main) {
+		wal, _ := setup.WALDir()
+		h.add(setup.DataDir(), setup.DataDir(), setup.Owner())
+		h.add(wal, wal, setup.Owner())
+	}
+	for _, files := range datadir.Running() {
+		h.addRunning(files)
+	}
+	if len(h.etcd) == 0 { // only root can read kubeadm's manifest, and see the files of its etcd
+		h.addDataDir(datadir.Default)
+	}
+	isNode := h.isPod || len(h.kubelet) > 0
+	h.isEtcdHidden = len(h.etcd) == 0 && (isNode || main.Path != "")
+	return h
+}
+
+func (h *host) addDataDir(dir string) {
+	owner, _ := datadir.In(dir).Owner()
+	h.add(dir, dir, owner)
+}
+
+func (h *host) addRunning(files datadir.Files) {
+	if strings.Contains(files.DB, "/"+datadir.ThrowawayPrefix) {
+		return
+	}
+	owner, err := files.Owner()
+	if err != nil { // it has ended
+		return
+	}
+	root := filepath.Join("/proc", strconv.Itoa(files.PID), "root")
+	for _, dir := range []string{filepath.Join(files.DB, "../../.."), files.WAL} {
+		h.add(dir, strings.TrimPrefix(dir, root), owner)
+	}
+}
+
+// add notes the disk of a directory, if it exists. If the way to it is closed, the last directory that can be seen stands for it.
+func (h *host) add(dir, name string, owner datadir.Owner) {
+	d, err := measure(dir)
+	if parent := filepath.Dir(dir); os.IsPermission(err) && parent != dir {
+		h.add(parent, name, owner)
+	} else if err == nil {
+		h.etcd = append(h.etcd, etcdDisk{Disk: d, name: name, cluster: owner.Cluster})
+	}
+}
+
+func measureAll(dirs []string) (disks []Disk) {
+	for _, dir := range dirs {
+		if d, err := measure(dir); err == nil {
+			disks = append(disks, d)
+		}
+	}
+	return disks
+}

@@ -1,0 +1,65 @@
+package diskspace
+
+import (
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+func TestWhatIsLeftFree(t *testing.T) {
+	const nfs, size = 0x6969, 100 << 30
+	root := Disk{device: 1, kind: ext4, blocks: 1, Size: size, Free: size / 2}
+	second, share, container := root, root, root
+	second.device = 2
+	share.device, share.kind = 3, nfs
+	container.device, container.kind = 4, overlay
+	node := &host{etcd: []etcdDisk{{Disk: root}}, kubelet: []Disk{root}}
+	pod := &host{isPod: true, isEtcdHidden: true}
+	for name, c := range map[string]struct {
+		host                *host
+		disk                Disk
+		routine, deferrable int64
+	}{
+		"the root disk of a node":        {node, root, EtcdReserve, 16 << 30},
+		"another disk of the same size":  {node, second, 0, 0},
+		"an overlay on the root disk":    {node, container, EtcdReserve, 16 << 30},
+		"a host without kubelet":         {&host{etcd: node.etcd}, root, EtcdReserve, EtcdReserve},
+		"a pod that does not mount etcd": {pod, root, EtcdReserve, 16 << 30},
+		"a share in that pod":            {pod, share, 0, 0},
+		"a laptop":                       {&host{}, root, 0, 0},
+	} {
+		d := c.host.describe(c.disk)
+		for p, kept := range map[Priority]int64{Routine: c.routine, Deferrable: c.deferrable, Urgent: 0} {
+			fits, exceeds := d.check(p, d.Free-kept), d.check(p, d.Free-kept+1)
+			if fits != nil || exceeds == nil || errors.Is(exceeds, ErrReserved) != (kept > 0) {
+				t.Errorf("%s, priority %d: %v; one more byte: %v", name, p, fits, exceeds)
+			}
+		}
+	}
+}
+
+// Writers that have each counted on the same free space stop at the reserve.
+func TestWritersShareTheRoom(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		d := Disk{Free: EtcdReserve + random.Int64N(200<<20), Reserve: EtcdReserve}
+		count := 1 + random.Int64N(4)
+		var writers []io.Writer
+		for range count {
+			writers = append(writers, (&Meter{check: func(need int64) error { return d.check(Routine, need) }}).Writer(io.Discard))
+		}
+		for data := make([]byte, meterStep); len(writers) > 0; {
+			i := random.IntN(len(writers))
+			n, err := writers[i].Write(data[random.IntN(len(data)):])
+			d.Free -= int64(n)
+			if err != nil {
+				writers = slices.Delete(writers, i, i+1)
+			}
+		}
+		if left := d.Free - EtcdReserve; left < -(count-1)*meterStep || left > meterStep {
+			t.Fatalf("%d writers have stopped %d bytes before the reserve", count, left)
+		}
+	}
+}
