@@ -198,8 +198,7 @@ func (c *cluster) accept() bool {
 // idle reports whether this instance can hand the cluster over to another one. It cannot while a run
 // would be interrupted, or while a new record waits for a store: without the record, the other instance
 // would run the slot again. It can between two attempts, and when a record has waited for long, since
-// the other instance may reach the store. An instance that is not fit always can: a backup matters more
-// than its runs.
+// the other instance may reach the store. An instance that is not fit can, unless it is taking a backup.
 func (c *cluster) idle() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

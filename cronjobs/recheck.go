@@ -66,6 +66,7 @@ func (t *term) recheck(ctx context.Context, j *job, w rechecker) {
 		r.isWanted = true
 	case last.Kind == status.KindPutOff:
 		r.isWanted = r.isWanted || now.Sub(last.Finished) >= putOffFor
+		r.pause = min(r.pause, putOffFor)
 	case !r.isWanted:
 		r.isWanted = probe(probePeriod)
 	}

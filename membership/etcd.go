@@ -182,6 +182,7 @@ func (c *EtcdClient) Status(ctx context.Context, endpoint string) (Status, error
 		Latency:     latency,
 		ClockAhead:  told.clockAhead,
 		Flags:       told.flags,
+		CommandLine: told.commandLine,
 	}
 	if security, ok := server.AuthInfo.(credentials.TLSInfo); ok {
 		s.CertificateExpires = security.State.PeerCertificates[0].NotAfter // a handshake without one fails

@@ -22,12 +22,13 @@ const asideTimeout = time.Second
 
 // aside has what a member tells only over HTTP.
 type aside struct {
-	clockAhead *time.Duration // nil: unknown
-	version    string         // of etcd
-	quota      int64          // bytes; 0: unknown
-	flags      []string       // see [Status]
-	syncs      syncs
-	peers      map[quorum.ID]bool // whether each is connected
+	clockAhead  *time.Duration // nil: unknown
+	version     string         // of etcd
+	quota       int64          // bytes; 0: unknown
+	flags       []string       // see [Status]
+	commandLine []string
+	syncs       syncs
+	peers       map[quorum.ID]bool // whether each is connected
 }
 
 // aside returns what the status of a member lacks. It asks each endpoint only once.
@@ -45,7 +46,7 @@ func (c *EtcdClient) aside(ctx context.Context, endpoint string, status *pb.Stat
 	}
 	if !etcdflags.Complete(told.flags) {
 		if own := flagsHere(datadir.Owner{Member: status.Header.MemberId, Cluster: status.Header.ClusterId}); own != nil {
-			told.flags = own
+			told.flags, told.commandLine = own, append([]string{}, told.flags...)
 		}
 	}
 	c.mu.Lock()

@@ -39,6 +39,8 @@ type Executor struct {
 	ForceUnsafe string
 	// PromotesOnOldEtcd allows a promotion that etcd 3.5.1 to 3.5.19 forget in an upgrade to 3.6. Without one, a lost voter stays lost.
 	PromotesOnOldEtcd bool
+	// StartsOwnMember lets OnStep start a member that is already added without the lock, whose holder may be waiting for just that.
+	StartsOwnMember bool
 	// Backup is called once, after the approval and before the first step. It may take long, so no lock is
 	// held during the call. May be nil.
 	Backup func(context.Context) error
@@ -101,7 +103,11 @@ func (e *Executor) Run(ctx context.Context, goal Goal) (*Observation, error) {
 		err = r.prepare(ctx, plan)
 	}
 	for err == nil && len(plan) > 0 {
-		if err = r.ensureLock(ctx, plan[0].Step); err == nil {
+		if r.StartsOwnMember && r.lock == nil && plan[0].Step.Kind == quorum.Heal {
+			if err = r.heal(ctx, plan[0]); err == nil {
+				plan, err = r.plan(ctx)
+			}
+		} else if err = r.ensureLock(ctx, plan[0].Step); err == nil {
 			plan, err = r.advance(ctx)
 		}
 	}

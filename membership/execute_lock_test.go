@@ -209,3 +209,25 @@ func TestNoLockForAnAlarmThatIsNotSeen(t *testing.T) {
 		t.Errorf("a step that needs no lock: %v", err)
 	}
 }
+
+// member replace holds the lock while it waits for the new etcd, which member join starts.
+func TestOwnMemberStartsWithoutTheLock(t *testing.T) {
+	c := membershiptest.New(t, threeVoters+"\nm4 learner never-started")
+	lock, err := c.NewOperator().Lock(t.Context(), c.Endpoints(), "member replace")
+	if err != nil {
+		t.Fatal(err)
+	}
+	op := newOperator(c, c)
+	op.StartsOwnMember = true
+	op.OnStep = func(ctx context.Context, event membership.Event) error {
+		if event.Step != membership.EventStart {
+			return nil
+		}
+		c.Start("m4")
+		return lock.Release(ctx)
+	}
+	if _, err := op.Run(t.Context(), membership.Add("m4", []string{url(4)}, true)); err != nil {
+		t.Fatal(err)
+	}
+	clusterIs(t, c, "m1 voter leader, m2 voter, m3 voter, m4 voter")
+}

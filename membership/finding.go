@@ -82,7 +82,7 @@ func findQuorum(o *Observation) []Finding {
 		return []Finding{{Severity: Warning, Code: "quorum-at-limit", Text: o.atLimit(count), Remedy: o.oneMore(count)}}
 	case count.EvenCost() != "":
 		return []Finding{{Severity: Notice, Code: "even-voters", Text: count.EvenCost(),
-			Remedy: o.oneMore(count) + "\nor remove a voter: etcdha member remove NAME"}}
+			Remedy: o.oneMore(count) + "\nor remove a voter: etcdha member remove NAME --ssh"}}
 	}
 	return nil
 }
@@ -118,12 +118,11 @@ func (o *Observation) oneMore(count quorum.Count) string {
 	case o.has(func(m *Member) bool { return m.Learner }): // etcd would refuse another learner
 		return "when the learner has caught up: etcdha member promote NAME"
 	}
-	return "etcdha member add NAME --peer-urls=URL --wait 10m"
+	return "etcdha member add HOST --ssh"
 }
 
 // hadOthers comes before the advice to add a member to the only one, which may be in the wrong cluster.
-const hadOthers = "if the cluster had more members before, this etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
-	"and find the other members with etcdha audit\nif the cluster never had more members:\n"
+const hadOthers = "if you expected more members, first look for them: etcdha audit\n"
 
 // quorumLost lists the members that can still be read, the newest raft log first.
 func quorumLost(o *Observation) []Finding {

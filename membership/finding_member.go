@@ -88,7 +88,7 @@ func down(o *Observation, m *Member) Finding {
 	case o.HasQuorum:
 		name := shellQuote(m.Label())
 		f.Remedy = bringBack + "\n" +
-			fmt.Sprintf("if its host is gone: etcdha member replace %s NEW --peer-urls=URL, or etcdha member remove %[1]s", name)
+			fmt.Sprintf("if its host is gone: etcdha member replace %s HOST --ssh, or etcdha member remove %[1]s --ssh", name)
 	}
 	return f
 }
@@ -131,7 +131,7 @@ func findZones(o *Observation) []Finding {
 		}
 		f := Finding{Severity: Warning, Code: "zone-quorum",
 			Text:   fmt.Sprintf("if zone %s fails, quorum is lost: %s", z.Zone, z.Left),
-			Remedy: "spread the voters over three zones or more: etcdha member replace NAME NEW --peer-urls=URL"}
+			Remedy: "spread the voters over three zones or more: etcdha member replace NAME HOST --ssh"}
 		if len(zones) == 1 {
 			f.Text = fmt.Sprintf("all voters with a known zone are in zone %s", z.Zone)
 		}

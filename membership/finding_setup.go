@@ -54,12 +54,17 @@ func findVersions(o *Observation) []Finding {
 			newest = v
 		}
 	}
-	if oldest != nil && (newest.Major != oldest.Major || newest.Minor-oldest.Minor > 1) {
+	if oldest != nil && areFarApart(oldest, newest) {
 		found = append(found, Finding{Severity: Warning, Code: "version-skew",
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
 			Remedy: "upgrade the oldest members first, one minor version at a time"})
 	}
 	return found
+}
+
+// areFarApart reports whether two versions differ by more than the one minor release that etcd allows for upgrades.
+func areFarApart(a, b *semver.Version) bool {
+	return a.Major != b.Major || max(a.Minor-b.Minor, b.Minor-a.Minor) > 1
 }
 
 // isOldVersion reports whether a version of etcd is older than 3.5. Its list of members is never linearizable.

@@ -51,22 +51,20 @@ func TestFindings(t *testing.T) {
 	}{
 		{"all is well", "m1 leader\nm2\nm3", nil},
 		{"alone", "m1 leader", []string{
-			"warning quorum-at-limit: etcd has only one voter. If it fails, the cluster stops -> if the cluster had more members " +
-				"before, this " +
-				"etcd has lost its data and bootstrapped a cluster of its own. Stop it, " +
-				"and find the other members with etcdha audit\nif the cluster never had more members:\n" +
-				"etcdha member add NAME --peer-urls=URL --wait 10m",
+			"warning quorum-at-limit: etcd has only one voter. If it fails, the cluster stops -> " +
+				"if you expected more members, first look for them: etcdha audit\n" +
+				"etcdha member add HOST --ssh",
 		}},
 		{"four voters", "m1 leader\nm2\nm3\nm4", []string{
-			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> etcdha member add NAME --peer-urls=URL " +
-				"--wait 10m\nor remove a voter: etcdha member remove NAME",
+			"notice even-voters: 4 voters can lose 1, the same fault tolerance as 3 voters -> etcdha member add HOST --ssh\n" +
+				"or remove a voter: etcdha member remove NAME --ssh",
 		}},
 		{"a dead member", "m1 leader\nm2\nm3 stopped", []string{
 			"warning quorum-at-limit: etcd member m3 is down. One more failure will stop the cluster -> " +
 				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover",
 			"warning member-down m3: m3 does not answer: https://192.0.2.3:2379: connection refused -> " +
 				"never start a member on an empty disk; to start or replace it safely, run on a host of the cluster: etcdha recover\n" +
-				"if its host is gone: etcdha member replace m3 NEW --peer-urls=URL, or etcdha member remove m3",
+				"if its host is gone: etcdha member replace m3 HOST --ssh, or etcdha member remove m3 --ssh",
 		}},
 		{"a laggard among five", "m1 leader\nm2\nm3\nm4\nm5 learner behind=1234", []string{
 			"warning member-behind m5: m5 is behind by 1234 raft log entries -> check its disk and its load; *",
@@ -106,7 +104,7 @@ func TestFindings(t *testing.T) {
 		}},
 		{"two voters", "m1 leader\nm2", []string{
 			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +
-				"etcdha member add NAME --peer-urls=URL --wait 10m",
+				"etcdha member add HOST --ssh",
 		}},
 		{"two voters and one on its way", "m1 leader\nm2\nm3 learner never-started", []string{
 			"warning quorum-at-limit: etcd has 2 healthy voters. One failure will stop the cluster -> " +

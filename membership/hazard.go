@@ -6,6 +6,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -29,6 +30,11 @@ func (h *Hazard) Error() string { return fmt.Sprintf("%s: %s", h.Step, h.Text) }
 // CheckVersions returns a [*Hazard] if a step is not safe with the observed versions of etcd. The versions of members that do
 // not answer are unknown, and refuse nothing.
 func CheckVersions(o *Observation, step Step) error {
+	if m := o.member(step.ID); step.Kind == quorum.Promote && m != nil && m.Status != nil {
+		if err := o.CheckNewVersion(m.Status.Version); err != nil {
+			return &Hazard{Step: step, Member: m.ID, Text: err.Error(), Remedy: fail.Hint(err)}
+		}
+	}
 	for _, bug := range bugs {
 		for _, m := range o.Listed() {
 			if !bug.in(o, m) || !bug.hits(o, step) {
@@ -40,6 +46,18 @@ func CheckVersions(o *Observation, step Step) error {
 				Text:   fmt.Sprintf("%s runs etcd %s, %s", m.Label(), m.Status.Version, bug.text),
 				Remedy: bug.remedy,
 			}
+		}
+	}
+	return nil
+}
+
+// CheckNewVersion returns an error if etcd does not support a member of this version beside the voters. An unknown version passes.
+func (o *Observation) CheckNewVersion(version string) error {
+	own, _ := semver.NewVersion(version)
+	for _, m := range o.which(func(m *Member) bool { return !m.Learner && m.version() != nil }) {
+		if own != nil && areFarApart(own, m.version()) {
+			return fail.WithHint(fmt.Errorf("etcd %s is not supported beside etcd %s, which %s runs", version, m.Status.Version, m.Label()),
+				"install etcd %s for the new member", m.Status.Version)
 		}
 	}
 	return nil

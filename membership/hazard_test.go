@@ -79,3 +79,12 @@ func TestVoterMayBeUpdated(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestNewMemberDiffersByOneMinorRelease(t *testing.T) {
+	o := observe(t, membershiptest.New(t, "m1 leader version=3.5.21"))
+	for version, isAllowed := range map[string]bool{"3.5.9": true, "3.6.4": true, "": true, "3.7.0": false, "3.3.27": false} {
+		if err := o.CheckNewVersion(version); (err == nil) != isAllowed {
+			t.Errorf("%q: %v", version, err)
+		}
+	}
+}

@@ -89,6 +89,7 @@ type Status struct {
 	Latency     time.Duration  // of this answer
 	ClockAhead  *time.Duration // difference of the member's clock to ours, to within a second; nil if unknown
 	Flags       []string       // with which its etcd was started, such as --name=m1; nil if unknown
+	CommandLine []string       // nil unless Flags also has the settings from its environment or its configuration file
 	// CertificateExpires is when the server certificate of the connection expires. It is zero without TLS.
 	CertificateExpires time.Time
 }

@@ -38,6 +38,11 @@ type StartedMember struct {
 	unseen []string // flags that have to be as on the other members, and were not seen there
 
 	clientTLS, peerTLS []flag // as on the other members; nil: not seen
+	others             []flag // the rest of their flags
+
+	// Only a [Template] gives these.
+	inEnvironment         []flag
+	variables, directives []string
 }
 
 // NewMember returns how to start the etcd of the member with that id.
@@ -83,6 +88,9 @@ func startedMember(o *Observation, id quorum.ID, name string, peerURLs []string)
 		n.unseen = append(n.unseen, "--cert-file and the other TLS files")
 	}
 	n.WALDir = o.walDir()
+	if model := o.model(); model != nil {
+		n.others = n.otherFlags(model)
+	}
 	return n
 }
 
@@ -223,6 +231,13 @@ func (n StartedMember) unit() string {
 	for _, f := range n.flags() {
 		words = append(words, systemdQuote(f))
 	}
+	more := ""
+	for _, v := range n.variables {
+		more += "Environment=" + strings.ReplaceAll(systemdQuote(v), "$$", "$") + "\n" // it expands no variables
+	}
+	for _, directive := range n.directives {
+		more += directive + "\n"
+	}
 	return n.commented() + `
 [Unit]
 Description=etcd
@@ -236,7 +251,7 @@ ExecStart=` + strings.Join(words, " \\\n  ") + `
 Restart=always
 RestartSec=5s
 LimitNOFILE=65536
-
+` + more + `
 [Install]
 WantedBy=multi-user.target
 `

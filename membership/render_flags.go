@@ -3,6 +3,7 @@ package membership
 import (
 	"net"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -34,7 +35,7 @@ func (n StartedMember) flags() []string {
 	if secure(n.PeerURLs) {
 		flags = append(flags, forPeers.orKubeadm(n.peerTLS)...)
 	}
-	return append(written(flags), n.Flags...)
+	return slices.Concat(written(flags), n.Flags, written(n.others))
 }
 
 func written(flags []flag) []string {

@@ -74,7 +74,7 @@ func (n StartedMember) container() object {
 	command := []string{"etcd"}
 	flags := n.flags()
 	for _, f := range n.podFlags() {
-		if _, set := etcdflags.Value(flags, f.name); !set {
+		if _, set := etcdflags.Value(n.Settings(), f.name); !set {
 			flags = append(flags, f.String())
 		}
 	}
@@ -87,6 +87,12 @@ func (n StartedMember) container() object {
 		"image":           cmp.Or(n.Image, Image(n.Version)),
 		"imagePullPolicy": "IfNotPresent",
 		"resources":       object{"requests": object{"cpu": "100m", "memory": "100Mi"}},
+	}
+	var env []object
+	for _, v := range n.variables {
+		name, value, _ := strings.Cut(v, "=")
+		env = append(env, object{"name": name, "value": strings.ReplaceAll(value, "$(", "$$(")})
+		container["env"] = env
 	}
 	live, started := "/livez", "/readyz"
 	if n.before("3.5.11") { // 3.5.11 introduced these paths; before that, kubeadm had no readiness probe
@@ -121,7 +127,7 @@ func (n StartedMember) podFlags() []flag {
 // probe returns an HTTP probe of the address for metrics, which needs no certificate.
 func (n StartedMember) probe(path string, probe object) object {
 	host, port, scheme := n.loopback(), metricsPort, "http"
-	if urls, set := etcdflags.Value(n.runs, "listen-metrics-urls"); set {
+	if urls, set := etcdflags.Value(n.Settings(), "listen-metrics-urls"); set {
 		first, _, _ := strings.Cut(urls, ",")
 		if u, err := url.Parse(first); err == nil {
 			host, port, scheme = cmp.Or(u.Hostname(), host), cmp.Or(u.Port(), port), u.Scheme

@@ -162,5 +162,5 @@ func (o *Observation) spare(m *Member, does string) (warning string, err error) 
 			m.Label(), does), nil
 	}
 	return "", fail.WithHint(fail.Unsafef("the cluster would lose quorum without %s. The cluster's state would be: %s", m.Label(), left),
-		"add a voter first: etcdha member add NAME --peer-urls=URL --wait 10m")
+		"add a voter first: etcdha member add HOST --ssh")
 }

@@ -21,7 +21,7 @@ func (m *Member) setting(f etcdflags.Flag) string {
 }
 
 // common returns the value that all members should have for a flag: the one of most members, and else of the leader, but the
-// highest quota. It returns "" if no value was seen.
+// highest quota. A value that somebody has set wins over the default. It returns "" if no value was seen.
 func (o *Observation) common(f etcdflags.Flag) string {
 	best, most := "", uint64(0)
 	members := o.Listed()
@@ -38,6 +38,9 @@ func (o *Observation) common(f etcdflags.Flag) string {
 			if f.Same(value, other.setting(f)) {
 				weight += 2
 			}
+		}
+		if !f.Same(value, f.Unset) {
+			weight += 2 * uint64(len(members))
 		}
 		if f.Name == etcdflags.Quota {
 			quota, _ := strconv.ParseInt(value, 10, 64)

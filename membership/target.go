@@ -23,7 +23,7 @@ type TargetMember struct {
 	PeerURLs []string `json:"peerURLs"`
 	Zone     string   `json:"zone,omitempty"`
 	Learner  bool     `json:"learner,omitempty"` // stays one
-	SSH      string   `json:"ssh,omitempty"`     // destination of its host, for etcdha recover; "": the host in the peer URL
+	SSH      string   `json:"ssh,omitempty"`     // destination of its host, for etcdha recover and --ssh; "": the host in the peer URL
 }
 
 // ParseTarget reads a target from YAML (or JSON):
@@ -33,7 +33,7 @@ type TargetMember struct {
 //	  peerURLs: [https://10.0.0.1:2380]
 //	  zone: a          # optional: what fails together
 //	  learner: false   # optional
-//	  ssh: admin@m1    # optional: for etcdha recover
+//	  ssh: admin@m1    # optional: for etcdha recover and --ssh
 //
 // Fields that it does not know are errors, and so is a target that no cluster
 // could be: names and URLs that occur twice, no voter, more than the one learner

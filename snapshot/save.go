@@ -15,8 +15,8 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/mountpoint"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
@@ -243,7 +243,7 @@ func (s *save) verify(ctx context.Context) error {
 }
 
 func (s *save) compareLive(ctx context.Context) {
-	switch estimate, isShort := footprint.HashPause(s.verified.Report.SizeInUse, s.verified.Report.Records); {
+	switch estimate, isShort := etcdclient.HashPause(s.verified.Report.SizeInUse, s.verified.Report.Records); {
 	case s.Member.file != "":
 		s.live = liveResult{NotAsked, "the member is gone"}
 		return

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +19,7 @@ import (
 	"github.com/dustin/go-humanize"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/progress"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -148,6 +151,7 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 	var mu sync.Mutex
 	targets := s.remaining()
 	left := len(targets)
+	ctx = s.behindSpool(ctx)
 	for _, t := range targets {
 		t.ended = make(chan struct{})
 		uploads.Go(func() {
@@ -163,6 +167,15 @@ func (s *save) startUploads(ctx context.Context, cancel context.CancelCauseFunc)
 		})
 	}
 	return &uploads
+}
+
+// behindSpool lets a store on the disk of the spool run out of room first, because all other stores need the spool.
+func (s *save) behindSpool(ctx context.Context) context.Context {
+	dir, spool, size := cmp.Or(s.SpoolDir, os.TempDir()), s.spool, roomFor(s.Member.Status.DbSize)
+	if s.File != "" {
+		dir = filepath.Dir(s.File)
+	}
+	return diskspace.Behind(ctx, dir, func() int64 { return spool.missing(size) })
 }
 
 // endTimeout is how long a store may take to end a cancelled upload and remove its parts.

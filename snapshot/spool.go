@@ -100,6 +100,16 @@ func (s *Spool) hashed(ctx context.Context, size int64) *dbcopy.File {
 	return file
 }
 
+// missing returns how many of size bytes may still be written.
+func (s *Spool) missing(size int64) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ended {
+		return 0
+	}
+	return max(size-s.size, 0)
+}
+
 // explain adds a hint to an error of a write to the spool. It returns other errors unchanged.
 func (s *Spool) explain(err error) error {
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Op == "write" {

@@ -28,8 +28,8 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
-// apiserver starts an API server without nodes, and returns a kubeconfig for it.
-func apiserver(t *testing.T) string {
+// fakeAPIServer starts an API server without nodes, and returns a kubeconfig for it.
+func fakeAPIServer(t *testing.T) string {
 	var server *httptest.Server
 	server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		endpoint, _ := json.Marshal("controlPlaneEndpoint: " + server.Listener.Addr().String())
@@ -70,7 +70,7 @@ func TestAudit(t *testing.T) {
 		expected["backup-elsewhere"] = "warn"
 	}
 	w := newWorld(t, 1, "local")
-	w.config.Audit.Kubeconfig = apiserver(t)
+	w.config.Audit.Kubeconfig = fakeAPIServer(t)
 	w.config.Audit.Skip = make(map[string]string)
 	for _, check := range audit.Checks() {
 		if expected[check.ID] == "" {
@@ -134,7 +134,7 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
-	w.config.Audit.Kubeconfig = apiserver(t)
+	w.config.Audit.Kubeconfig = fakeAPIServer(t)
 	weekly, err := schedule.Parse("@every 168h", time.UTC)
 	w.must(err)
 	w.config.Jobs = []config.Job{{Name: jobname.Snapshot, Schedule: weekly}, {Name: jobname.Verify, Schedule: weekly}}

@@ -218,6 +218,9 @@ func (e *examination) all(ctx context.Context, backups []*snapshot.Backup) {
 		if err != nil {
 			e.failed = append(e.failed, fmt.Errorf("backup %s: %w", b.ID, err))
 		}
+		if lacksRoom(err) {
+			return
+		}
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -134,7 +135,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 	if stale, isAll := w.staleFindings(ctx, o); isAll { // a new node would not find the cluster
 		bad = append(bad, stale...)
 	}
-	if len(bad) == 0 {
+	if len(bad) == 0 || w.isPlanned(ctx, o, bad) {
 		return o.Summary(), nil
 	}
 	text := bad[0].Text
@@ -146,6 +147,20 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 		err = fail.WithHint(err, "%s", bad[0].Remedy)
 	}
 	return "", err
+}
+
+// isPlanned reports whether a running change of members explains all findings: it passes through two voters, and its learner lags.
+func (w *Worker) isPlanned(ctx context.Context, o *membership.Observation, found []membership.Finding) bool {
+	count := o.Reported().Count()
+	isOther := func(f membership.Finding) bool {
+		return !slices.Contains([]string{"quorum-at-limit", "zone-quorum", "member-down", "member-behind", "member-cut-off"}, f.Code)
+	}
+	if count.Able < count.Voters || slices.ContainsFunc(found, isOther) {
+		return false
+	}
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	return controlplane.IsChanging(ctx, client, o)
 }
 
 // worthDefrag is the share of its db that a member has to be able to free. A smaller gain is not worth the time in which

@@ -11,7 +11,9 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -134,7 +136,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
 	stale, _ := w.staleFindings(ctx, o)
-	for _, f := range append(findings(o), stale...) {
+	for _, f := range slices.Concat(findings(o), stale, w.findUnused(ctx, o)) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}
@@ -148,6 +150,17 @@ func (w *Worker) seeDaemons(ctx context.Context, o *membership.Observation) stat
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
 	return observed.Daemons(ctx, client, o, w.cluster.Name)
+}
+
+func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []membership.Finding {
+	leader := o.Member(o.Leader)
+	if leader == nil || leader.Status == nil {
+		return nil
+	}
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	registry := apiserver.NewRegistry(client.Conn, []string{leader.Endpoint}, apiserver.DefaultEtcdPrefix)
+	return controlplane.FindUnused(ctx, registry, o, host.FindAPIServer())
 }
 
 func seeMember(o *membership.Observation, m *membership.Member) status.Member {

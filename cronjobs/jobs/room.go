@@ -44,7 +44,7 @@ func (w *Worker) seeEtcdDisks(ctx context.Context, id string) (seen []status.Dis
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 	disks, _ := within(ctx, w.Log, 0, func() ([]diskspace.Disk, error) { // a disk that hangs shows in the health of its member
-		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != ""), nil
+		return diskspace.OfEtcd(cmp.Or(cluster, w.id.Load()), w.cluster.Local != "" || w.cluster.DataDir != ""), nil
 	})
 	for _, d := range disks {
 		seen = append(seen, diskStatus(d))

@@ -37,12 +37,13 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 		if w.calls.silence == 0 {
 			return w.Store.Put(ctx, key, r)
 		}
-		var source io.Reader = &movingReader{r, one, w.calls.silence}
+		moving := &movingReader{r, one, w.calls.silence}
+		var source io.Reader = moving
 		switch r.(type) {
 		case storage.Appended:
-			source = appended{source}
+			source = appended{moving}
 		case storage.Lasting:
-			source = lasting{source}
+			source = lasting{moving}
 		}
 		return w.Store.Put(ctx, key, source)
 	})
@@ -50,8 +51,8 @@ func (w *watched) Put(ctx context.Context, key string, r io.Reader) error {
 
 // These types declare their methods. An embedded interface would hide its method behind a field of the same name.
 type (
-	appended struct{ io.Reader }
-	lasting  struct{ io.Reader }
+	appended struct{ *movingReader }
+	lasting  struct{ *movingReader }
 )
 
 func (appended) Appended() {}
@@ -272,4 +273,12 @@ func (w *watched) Now(ctx context.Context) (time.Time, error) {
 		return w.calls.now(), nil
 	}
 	return during(ctx, w, func(ctx context.Context, _ *call) (time.Time, error) { return clock.Now(ctx) })
+}
+
+// MaxSize implements [storage.Sized]. It is 0 if the size is not known.
+func (r *movingReader) MaxSize() int64 {
+	if sized, ok := r.Reader.(storage.Sized); ok {
+		return sized.MaxSize()
+	}
+	return 0
 }

@@ -26,7 +26,8 @@ var serviceJobs = []string{"snapshot", "verify", "rehearse"}
 
 // measureService measures the configuration of etcdha init, with a directory as its store, beside a client that writes.
 func (t *tools) measureService(ctx context.Context, w io.Writer) error {
-	fmt.Fprint(w, "\n| database | one backup | temporary disk space | peak memory | slowest write | without etcdha |\n|---|---|---|---|---|---|\n")
+	fmt.Fprint(w, "\n| database | one backup | temporary disk space | peak memory | slowest write | without etcdha |\n"+
+		"|---|---|---|---|---|---|\n")
 	for _, keys := range []int{t.o.usual.keys / 15, t.o.usual.keys * 2 / 3} {
 		s := shape{keys: max(keys, sharePart), valueSize: t.o.usual.valueSize}
 		err := t.withMember(ctx, &s, func(m *member) error {
@@ -61,7 +62,8 @@ func (t *tools) initService(ctx context.Context, m *member) (config string, err 
 		return "", err
 	}
 	// The user of the service cannot read the member's file.
-	asOnNode := strings.NewReplacer("kubernetes: false", "kubernetes: true", "  stores: [main]\n", "  stores: [main]\n  snapshotFrom: stream\n")
+	asOnNode := strings.NewReplacer("kubernetes: false", "kubernetes: true",
+		"  stores: [main]\n", "  stores: [main]\n  snapshotFrom: stream\n")
 	return config, os.WriteFile(config, []byte(asOnNode.Replace(string(text))), 0o600)
 }
 

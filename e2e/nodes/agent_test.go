@@ -30,7 +30,7 @@ func (r *rewiring) byAgents() {
 	r.addService()
 
 	wanted := []*node{r.members[1], r.members[2], w4}
-	example := manual.Examples(r.t, "README.md")[0]
+	example := manual.Examples(r.t, "docs/apiserver.md")[0]
 	line := strings.Replace(example.Command, "192.0.2.14", w4.address, 1)
 	if r.lab.Version().ForgetsPromotions() {
 		cp1.prints(line, 11, "can forget a promotion", "upgrade every member")

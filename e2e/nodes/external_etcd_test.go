@@ -53,7 +53,8 @@ type move struct {
 // lines returns the commands of a step, for one external host.
 func (m *move) lines(heading string) string {
 	m.t.Helper()
-	oneHost := strings.NewReplacer("etcd1", m.external.name, ",https://192.0.2.12:2379,https://192.0.2.13:2379", "", "apiserver rewire", "apiserver rewire"+patiently)
+	oneHost := strings.NewReplacer("etcd1", m.external.name, " etcd2 etcd3", "",
+		",https://192.0.2.12:2379,https://192.0.2.13:2379", "", "apiserver rewire", "apiserver rewire"+patiently)
 	return oneHost.Replace(blocks(m.t, "external-etcd.md", heading)[0])
 }
 
@@ -69,20 +70,20 @@ func (m *move) on(heading string, nodes ...*node) {
 
 func (m *move) toExternal() {
 	t, cp1 := m.t, m.planes[0]
-	cp1.must(m.lines("1. Make certificates"))
+	cp1.must(m.lines("1. Add the new members"))
+	cp1.must(m.lines("Renew the certificates"))
 	m.external.must("test ! -e /etc/kubernetes/pki/etcd/ca.key")
-	manual.Shows(t, "docs/external-etcd.md", "etcdha member join", m.external.prints(m.lines("2. Add the new members"), 0))
-	if r := cp1.run(m.lines("4. Tell kubeadm")); r.code != 11 ||
+	if r := cp1.run(m.lines("3. Tell kubeadm")); r.code != 11 ||
 		!strings.Contains(r.stderr, "is still using etcd on this host") {
 		t.Errorf("kubeadm was told before the apiservers were changed: %+v", r)
 	}
-	m.on("3. Change the apiservers", m.planes...)
+	m.on("2. Change the apiservers", m.planes...)
 	cp1.must("etcdha apiserver kubeadm --topology external --dry-run")
 	if diff := cp1.must("kubeadm upgrade diff"); !strings.Contains(diff, "+    - --etcd-servers="+stackedServer) {
 		t.Errorf("kubeadm was not told yet, and does not want its stacked etcd back:\n%s", diff)
 	}
-	cp1.must(m.lines("4. Tell kubeadm"))
-	m.on("5. Remove the old members", m.planes...)
+	cp1.must(m.lines("3. Tell kubeadm"))
+	m.on("4. Remove the old members", m.planes...)
 
 	cp1.lists(memberNames, m.external.name)
 	for _, n := range m.planes {

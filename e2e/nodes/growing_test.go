@@ -30,7 +30,7 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 		t.Errorf("the endpoint was %q, and is %q", before, after)
 	}
 
-	add := blocks(t, nodesPage, "Add two nodes")
+	add := blocks(t, nodesPage, "Join by hand")
 	join := regexp.MustCompile(`(?m)^kubeadm join .*`).FindString(cp1.must(add[0]))
 	for _, n := range []*node{cp2, cp3} {
 		c.joinByLine(n, join)
@@ -45,10 +45,10 @@ func TestFromOneNodeToThreeAndBack(t *testing.T) {
 
 	cp3.destroy()
 	cp1.lists(apiserverAddresses, cp1.address, cp2.address)
-	cp1.must(strings.Replace(blocks(t, nodesPage, "Remove a lost node")[0], "member remove cp3", "member remove cp3 --unconfirmed cp3", 1))
+	cp1.must(strings.Replace(blocks(t, nodesPage, "A lost node")[0], "member remove cp3", "member remove cp3 --unconfirmed cp3", 1))
 	c.consistsOf(cp1, cp2)
 
-	remove := blocks(t, nodesPage, "Remove a node")
+	remove := blocks(t, nodesPage, "Leave by hand")
 	var printed string
 	for i, n := range []*node{cp1, cp2, cp1, cp2, cp1} {
 		printed += n.must(strings.ReplaceAll(remove[i], "cp3", "cp2"))

@@ -18,7 +18,7 @@ func (l *life) addNodes(count int) {
 	for range count {
 		added = append(added, l.newHost())
 	}
-	add := l.manual(nodesPage, "Add two nodes", "cp2,cp3", strings.Join(namesOf(added), ","))
+	add := l.manual(nodesPage, "Join by hand", "cp2,cp3", strings.Join(namesOf(added), ","))
 	join := find(l.t, `(?m)^kubeadm join .*`, at.eventually(add[0]))
 	for _, n := range added {
 		n.installPatches()
@@ -33,7 +33,7 @@ func (l *life) addNodes(count int) {
 
 func (l *life) removeNode() {
 	at, n := l.members[0], l.takeMember()
-	steps := l.manual(nodesPage, "Remove a node", "cp3", n.name)
+	steps := l.manual(nodesPage, "Leave by hand", "cp3", n.name)
 	for i, on := range []*node{at, n, at, n, at} {
 		on.types(steps[i])
 	}
@@ -47,7 +47,7 @@ func (l *life) replaceNode() {
 	n.destroy()
 	l.notice()
 	l.awaitWrite()
-	l.members[0].types(l.manual(nodesPage, "Remove a lost node", "cp3", n.name)...)
+	l.members[0].types(l.manual(nodesPage, "A lost node", "cp3", n.name)...)
 	l.addNode()
 }
 

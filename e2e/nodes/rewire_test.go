@@ -103,12 +103,15 @@ func (r *rewiring) isTakenBack() {
 
 // isKilled kills the command at each stage, and repeats it. TestKilledAnywhere of membership/apiserver kills it after every change of a file.
 func (r *rewiring) isKilled() {
+	r.cp1.must("sed 's,server: .*,server: https://127.0.0.1:1,' /etc/kubernetes/admin.conf >dead.conf") // as with a lost first node
 	for i, stages := range [][]string{{"check the etcd servers", "locked", "waiting: process"}, {"not ready"}, {"ready after"}} {
 		servers := r.members[:2+i%2]
 		for _, stage := range stages {
 			r.cp1.killAt(stage, rewireTo(servers...))
 		}
-		r.cp1.must(rewireTo(servers...))
+		r.cp1.must(rewireTo(servers...) + " --kubeconfig dead.conf")
+		r.cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379'",
+			strings.Split(clientURLs(servers...), ",")...)
 		r.cp1.usesServers("external", clientURLs(servers...))
 		r.cp1.serves(servers...)
 	}

@@ -45,6 +45,7 @@ var stories = map[string]struct {
 	"TestRandomDisasters":          {depends: onEtcd},
 	"TestRecoverFromHiddenBackups": {depends: onEtcd},
 	"TestUnitsStopAndStart":        {depends: onEtcd},
+	"TestMembersOverSSH":           {depends: onEtcd},
 	"TestSmallDisk":                {depends: onEtcd},
 	"TestEtcd34":                   {depends: onNeither},
 	"TestFrozenProcessesEnd":       {depends: onNeither},

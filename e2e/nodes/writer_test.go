@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"sigs.k8s.io/yaml"
@@ -35,7 +36,7 @@ type writer struct {
 	cancel  context.CancelFunc
 	ended   chan struct{}
 
-	failed int
+	failed atomic.Int64
 	gap    time.Duration // the longest time without an acknowledged write
 
 	mu           sync.Mutex
@@ -106,7 +107,7 @@ func (w *writer) run(ctx context.Context) {
 			w.acknowledged = append(w.acknowledged, write{name, revision, last})
 			w.mu.Unlock()
 		case ctx.Err() == nil:
-			w.failed++
+			w.failed.Add(1)
 			if !isFailing {
 				w.cluster.logf("writes begin to fail: %v", err)
 			}
@@ -147,7 +148,8 @@ func (w *writer) stop(nodes ...*node) {
 	t.Helper()
 	w.cancel()
 	<-w.ended
-	w.cluster.logf("%d writes were acknowledged, and %d have failed; the longest gap was %v", len(w.acknowledged), w.failed, w.gap.Round(time.Millisecond))
+	w.cluster.logf("%d writes were acknowledged, and %d have failed; the longest gap was %v",
+		len(w.acknowledged), w.failed.Load(), w.gap.Round(time.Millisecond))
 	if w.gap > longestGap || len(w.acknowledged) == 0 {
 		t.Errorf("no write was acknowledged for %v", w.gap)
 	}

@@ -14,7 +14,7 @@ type Disk struct {
 
 	Reserve    int64 // [EtcdReserve] if the disk has etcd's data or may have them, and otherwise 0
 	HasEtcd    bool  // etcd's data were found on it
-	HasKubelet bool  // kubelet watches it, or may do so
+	HasKubelet bool  // kubelet watches it
 
 	device, blocks uint64
 	kind           uint32
@@ -75,5 +75,6 @@ func (d Disk) Shares(other Disk) bool {
 
 // mayBeSystemDisk is false for memory, for a network share, and for a disk that is too small for etcd.
 func (d Disk) mayBeSystemDisk() bool {
-	return d.Size > EtcdReserve && slices.Contains([]uint32{btrfs, ext4, overlay, xfs, zfs}, d.kind)
+	const smallest = 4 << 30 // two copies of a db at the default quota
+	return d.Size > smallest && slices.Contains([]uint32{btrfs, ext4, overlay, xfs, zfs}, d.kind)
 }

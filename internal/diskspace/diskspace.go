@@ -40,6 +40,22 @@ func WithDefault(ctx context.Context, p Priority) context.Context {
 	return With(ctx, p)
 }
 
+type promiseKey struct{}
+
+type promise struct {
+	disk  Disk
+	bytes func() int64
+}
+
+// Behind returns a context for work that yields to another writer in dir, which still needs so many bytes.
+func Behind(ctx context.Context, dir string, bytes func() int64) context.Context {
+	d, err := measure(dir)
+	if err != nil { // that writer fails by itself
+		return ctx
+	}
+	return context.WithValue(ctx, promiseKey{}, promise{d, bytes})
+}
+
 const (
 	// WALSegment is the size in bytes of a file of etcd's WAL (wal.SegmentSizeBytes). etcd allocates the next file in advance.
 	// If that fails, it exits when it needs the file.
@@ -72,6 +88,9 @@ func Check(ctx context.Context, dir string, need int64, hint string) error {
 			return fail.WithHint(err, "create it, or choose an existing directory")
 		}
 		return fail.WithHint(err, "%s", hint)
+	}
+	if p, ok := ctx.Value(promiseKey{}).(promise); ok && d.Shares(p.disk) {
+		need += p.bytes()
 	}
 	priority, _ := ctx.Value(priorityKey{}).(Priority)
 	isPlenty := d.Free-need >= max(EtcdReserve, d.kubeletShare(priority))

@@ -17,7 +17,6 @@ import (
 type host struct {
 	etcd    []etcdDisk
 	kubelet []Disk
-	isPod   bool // it sees only its own volumes
 	// isEtcdHidden means that an etcd may run here whose data cannot be found.
 	isEtcdHidden bool
 }
@@ -36,7 +35,7 @@ func (h *host) describe(d Disk) Disk {
 	if d.HasEtcd || h.isEtcdHidden && d.mayBeSystemDisk() {
 		d.Reserve = EtcdReserve
 	}
-	d.HasKubelet = slices.ContainsFunc(h.kubelet, d.Shares) || h.isPod && d.mayBeSystemDisk()
+	d.HasKubelet = slices.ContainsFunc(h.kubelet, d.Shares)
 	return d
 }
 
@@ -93,12 +92,16 @@ func thisHost() *host {
 var (
 	kubeletDirs = []string{"/var/lib/kubelet", "/var/lib/k0s/kubelet"}
 	imageDirs   = []string{"/var/lib/containerd", "/var/lib/containers", "/var/lib/docker", "/var/lib/rancher"}
+	podPaths    = []string{"/", "/etc/hosts"} // in a pod, they lie beside the images and in kubelet's directory
 )
 
 func findHost(dataDirs []string) *host {
-	h := &host{kubelet: measureAll(kubeletDirs), isPod: os.Getenv("KUBERNETES_SERVICE_HOST") != ""}
+	h := &host{kubelet: measureAll(kubeletDirs)}
 	if len(h.kubelet) > 0 {
 		h.kubelet = append(h.kubelet, measureAll(imageDirs)...)
+	}
+	if os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+		h.kubelet = append(h.kubelet, measureAll(podPaths)...)
 	}
 	for _, dir := range dataDirs {
 		h.addDataDir(dir)
@@ -115,12 +118,15 @@ func findHost(dataDirs []string) *host {
 	if len(h.etcd) == 0 { // only root can read kubeadm's manifest, and see the files of its etcd
 		h.addDataDir(datadir.Default)
 	}
-	isNode := h.isPod || len(h.kubelet) > 0
+	isNode := len(h.kubelet) > 0
 	h.isEtcdHidden = len(h.etcd) == 0 && (isNode || main.Path != "")
 	return h
 }
 
 func (h *host) addDataDir(dir string) {
+	if _, err := os.Stat(filepath.Join(dir, "member")); os.IsNotExist(err) { // a mount may have created the directory
+		return
+	}
 	owner, _ := datadir.In(dir).Owner()
 	h.add(dir, dir, owner)
 }

@@ -15,8 +15,9 @@ func TestWhatIsLeftFree(t *testing.T) {
 	second.device = 2
 	share.device, share.kind = 3, nfs
 	container.device, container.kind = 4, overlay
+	claim := Disk{device: 5, kind: ext4, blocks: 2, Size: 1 << 30, Free: 1 << 29}
 	node := &host{etcd: []etcdDisk{{Disk: root}}, kubelet: []Disk{root}}
-	pod := &host{isPod: true, isEtcdHidden: true}
+	pod := &host{kubelet: []Disk{container}, isEtcdHidden: true}
 	for name, c := range map[string]struct {
 		host                *host
 		disk                Disk
@@ -28,6 +29,7 @@ func TestWhatIsLeftFree(t *testing.T) {
 		"a host without kubelet":         {&host{etcd: node.etcd}, root, EtcdReserve, EtcdReserve},
 		"a pod that does not mount etcd": {pod, root, EtcdReserve, 16 << 30},
 		"a share in that pod":            {pod, share, 0, 0},
+		"a small volume of that pod":     {pod, claim, 0, 0},
 		"a laptop":                       {&host{}, root, 0, 0},
 	} {
 		d := c.host.describe(c.disk)
@@ -61,5 +63,15 @@ func TestWritersShareTheRoom(t *testing.T) {
 		if left := d.Free - EtcdReserve; left < -(count-1)*meterStep || left > meterStep {
 			t.Fatalf("%d writers have stopped %d bytes before the reserve", count, left)
 		}
+	}
+}
+
+func TestWriterYieldsToAnother(t *testing.T) {
+	dir, promised := t.TempDir(), int64(1<<60)
+	ctx := Behind(t.Context(), dir, func() int64 { return promised })
+	before := Check(ctx, dir, 1, "")
+	promised = 0
+	if after := Check(ctx, dir, 1, ""); before == nil || after != nil {
+		t.Errorf("while the other writes: %v; afterwards: %v", before, after)
 	}
 }

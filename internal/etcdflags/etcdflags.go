@@ -3,11 +3,14 @@
 package etcdflags
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"iter"
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +37,33 @@ func Value(args []string, name string) (value string, ok bool) {
 	}
 	return value, ok
 }
+
+// Each yields the name and the value of each flag on a command line, sorted by name. The last one counts, and an empty one is
+// left out. A flag without a value has "true".
+func Each(args []string) iter.Seq2[string, string] {
+	values := make(map[string]string)
+	for i, arg := range args {
+		name, value, isJoined := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+		switch {
+		case !flagStart.MatchString(arg):
+		case isJoined:
+			values[name] = value
+		case i+1 < len(args) && !flagStart.MatchString(args[i+1]):
+			values[name] = args[i+1]
+		default:
+			values[name] = "true"
+		}
+	}
+	return func(yield func(string, string) bool) {
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			if values[name] != "" && !yield(name, values[name]) {
+				return
+			}
+		}
+	}
+}
+
+var flagStart = regexp.MustCompile(`^--?[a-z]`)
 
 // IsOn reports whether a command line sets a boolean flag to true.
 func IsOn(args []string, name string) (on bool) {
@@ -155,8 +185,25 @@ func inSection(settings map[string]json.RawMessage, prefix string) (flags []stri
 			value = strings.Trim(value, "[]")
 			fallthrough
 		default:
-			flags = append(flags, "--"+prefix+key+"="+strings.ReplaceAll(value, `"`, ""))
+			flags = append(flags, flagOfKey(prefix+key, strings.ReplaceAll(value, `"`, "")))
 		}
 	}
 	return flags, nil
+}
+
+// flagNames has the keys of a configuration file whose flags have other names (securityConfig in server/embed).
+var flagNames = map[string]string{
+	"allowed-hostname": "client-cert-allowed-hostname", "peer-allowed-hostname": "peer-cert-allowed-hostname",
+	"peer-allowed-cn": "peer-cert-allowed-cn",
+}
+
+// durationKey matches the settings that a file has in nanoseconds, and that a flag needs with a unit.
+var durationKey = regexp.MustCompile(`(keepalive-.*|-check-time|-duration|-(notify|batch|sleep)-interval|-(read|write|ready)-timeout)=\d+$`)
+
+func flagOfKey(key, value string) string {
+	flag := "--" + cmp.Or(flagNames[key], key) + "=" + value
+	if durationKey.MatchString(flag) {
+		return flag + "ns"
+	}
+	return flag
 }

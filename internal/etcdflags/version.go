@@ -21,6 +21,9 @@ func (s *Setup) Server() etcdversion.Server {
 	return etcdversion.Server{Version: s.builtVersion(s.command[0]), From: s.command[0]}
 }
 
+// ProgramVersion returns the version of an etcd binary on this host, or "".
+func ProgramVersion(program string) string { return Empty("/").builtVersion(program) }
+
 // builtVersion reads the version that Go has recorded in a program, or returns "". It does not run the file, because a script
 // in its place could start a member.
 func (s *Setup) builtVersion(program string) string {

@@ -1,5 +1,5 @@
-// Package footprint estimates what work on a db costs: memory, and the time for which a member applies no writes. Manifests
-// request that memory, and a rehearsal that would exceed the limit of the process or the available memory is refused.
+// Package footprint estimates how much memory work on a db needs. Manifests request that much, and a rehearsal
+// that would exceed the limit of the process or the available memory is refused.
 //
 // Only anonymous memory is estimated: the kernel drops pages of files first.
 package footprint

@@ -63,6 +63,8 @@ type Membership struct {
 	Members   []Member // in order of ids
 	// Revision of etcd at which the marks were read.
 	Revision int64
+	// IsChanging means that a command is changing the members, so that more changes may follow.
+	IsChanging bool
 }
 
 // Cluster observes an etcd and locks it.
@@ -91,6 +93,8 @@ type Server struct {
 	// Revision is the server's newest revision. If its cluster has a leader, it comes from a linearizable read, so that no
 	// member had a newer one before the request.
 	Revision int64
+	// IsEmpty means that it is known to have no key of the apiserver.
+	IsEmpty bool
 }
 
 // Dialer asks etcd servers as the apiserver would.

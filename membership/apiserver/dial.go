@@ -21,13 +21,13 @@ import (
 // request. The certificates are read again for each request.
 func NewDialer(f *etcdservers.File, timeout time.Duration) Dialer {
 	prefix, _ := f.Value("--etcd-prefix")
-	return &dialer{file: f, timeout: timeout, key: keysOf(prefix) + "health"}
+	return &dialer{file: f, timeout: timeout, prefix: keysOf(prefix)}
 }
 
 type dialer struct {
 	file    *etcdservers.File
 	timeout time.Duration
-	key     string // the key that the apiserver's own etcd check reads
+	prefix  string // of the apiserver's keys
 }
 
 // Ask implements [Dialer].
@@ -60,11 +60,21 @@ func (d *dialer) ask(ctx context.Context, client *clientv3.Client) (Server, erro
 	if answer.Learner || !answer.Leader {
 		return answer, nil // a read would fail, with a less useful error
 	}
-	read, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(d.key), CountOnly: true})
+	read, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(d.prefix + "health"), CountOnly: true}) // as the apiserver
 	if err == nil {
-		answer.Revision = read.Header.GetRevision()
+		answer.Revision, answer.IsEmpty = read.Header.GetRevision(), d.isEmpty(ctx, client)
 	}
 	return answer, err
+}
+
+// isEmpty counts the namespaces first, because they are few.
+func (d *dialer) isEmpty(ctx context.Context, client *clientv3.Client) bool {
+	for _, prefix := range []string{d.prefix + "namespaces/", d.prefix} {
+		if found, err := client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithCountOnly()); err != nil || found.Count > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // config returns the connection settings of the apiserver.

@@ -31,6 +31,8 @@ func TestAskRealMembers(t *testing.T) {
 	if err != nil || first.ClusterID == 0 || first.MemberID == 0 || first.Learner || !first.Leader {
 		t.Fatalf("%+v, %v", first, err)
 	}
+	empty := answers{clusterID: first.ClusterID, all: []answer{{server: one, Server: first}}}
+	wantError(t, empty.checkNotEmpty([]string{"https://127.0.0.1:1"}), "is empty")
 	second, err := ask(config.Endpoints[1], ca, cert, key)
 	if err != nil || second.ClusterID != first.ClusterID || second.MemberID == first.MemberID {
 		t.Errorf("%+v, %v", second, err)

@@ -25,7 +25,7 @@ const endpointRequests = 6
 // Certificates and objects cannot show which cluster answers, because a restore keeps them. The revision does: it has to lie
 // between two revisions of the own apiserver.
 func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string, _ error) {
-	direct, err := openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
+	direct, err := OpenOwnKube(kubeconfig, own)
 	if err != nil {
 		return "", err
 	}
@@ -54,6 +54,11 @@ func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string,
 		}
 	}
 	return address, nil
+}
+
+// OpenOwnKube is [OpenKube] for the apiserver at own, a result of [OwnAddress], in place of the server in the kubeconfig.
+func OpenOwnKube(kubeconfig, own string) (*KubeClient, error) {
+	return openKubeAt(kubeconfig, own, "kubernetes") // the certificate may lack the loopback address
 }
 
 // openKubeAt returns a client for another address than that of the kubeconfig. serverName may be "".

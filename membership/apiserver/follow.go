@@ -256,6 +256,9 @@ func (v *visit) act(ctx context.Context) error {
 	if refused != nil {
 		return errors.Join(during("choose the servers", refused), v.confirm(ctx))
 	}
+	if v.members.IsChanging && !v.pending.withdrawn { // the time counts from the end of that command
+		v.pending.since = v.Now()
+	}
 	if !v.pending.due(v.Now(), v.Settle) {
 		return errors.Join(v.confirm(ctx), v.updateConfig(ctx, choice))
 	}

@@ -112,7 +112,18 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 	if id == 0 {
 		return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("none of the etcd servers is responding: %w", all[0].err))
 	}
-	return answers{clusterID: id, all: all}, sameHistory(all)
+	found := answers{clusterID: id, all: all}
+	return found, cmp.Or(sameHistory(all), found.checkNotEmpty(c.file.Servers))
+}
+
+// checkNotEmpty refuses an empty etcd that cannot be compared with the present one. Kubernetes would end all pods.
+func (a answers) checkNotEmpty(present []string) error {
+	i := slices.IndexFunc(a.all, func(a answer) bool { return a.IsEmpty })
+	if i < 0 || a.unproven(present) == "" {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("the etcd at %s is empty: it has no Kubernetes objects", a.all[i].server),
+		"restore the data there first: docs/restore.md\nif you do want an empty cluster, run etcdha apiserver rewire with --offline")
 }
 
 // askAll asks all servers concurrently, each once. A quorum read returns every revision that the cluster had before it

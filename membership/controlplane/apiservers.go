@@ -151,10 +151,11 @@ func asAlarm(err error) error {
 // CheckExcused refuses an excused host that no apiserver has, once. The name may be mistyped, and
 // the removal would wait for the host that was meant.
 func (a *Apiservers) CheckExcused(ctx context.Context) error {
-	if a.excusedKnown || len(a.Excused) == 0 {
+	isKnown := a.excusedKnown || len(a.Excused) == 0
+	a.excusedKnown = true
+	if isKnown {
 		return nil
 	}
-	a.excusedKnown = true
 	endpoints, err := a.Registry.Endpoints(ctx)
 	if err != nil || len(endpoints) == 0 {
 		return nil // Withdraw reports that

@@ -59,7 +59,9 @@ func (e *Etcd) Observe(ctx context.Context) (*apiserver.Membership, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read which members are marked for removal: %w", err)
 	}
-	return membersFor(o, marks, revision), nil
+	m := membersFor(o, marks, revision)
+	m.IsChanging = IsChanging(ctx, e.client, o)
+	return m, nil
 }
 
 // SharedFlags returns the flags that a new member needs, to have the settings of the others.

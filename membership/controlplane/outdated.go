@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
@@ -36,14 +37,21 @@ func (a *Apiservers) TellOutdated(ctx context.Context, o *membership.Observation
 	}
 }
 
-// missingVoters compares URLs as well as ids, because a member that was replaced at its address has a new id.
 func missingVoters(r *apiserver.Report, o *membership.Observation) (names []string) {
-	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
 	for _, m := range o.Listed() {
-		isUsed := slices.Contains(r.Members, uint64(m.ID)) || slices.ContainsFunc(m.ClientURLs, isListed)
-		if !m.Learner && !isUsed {
+		if !m.Learner && !uses(r, m) {
 			names = append(names, m.Label())
 		}
 	}
 	return names
+}
+
+// uses compares URLs as well as ids, because a member that was replaced at its address has a new id.
+func uses(r *apiserver.Report, m *membership.Member) bool {
+	isListed := func(url string) bool { return apiserver.SameServers(r.Servers, append([]string{url}, r.Servers...)) }
+	isBeside := func(address string) bool {
+		return r.Topology == apiserver.Stacked && slices.Contains(r.Addresses, address)
+	}
+	return slices.Contains(r.Members, uint64(m.ID)) || slices.ContainsFunc(m.ClientURLs, isListed) ||
+		slices.ContainsFunc(etcdclient.Hosts(m.ClientURLs...), isBeside)
 }

@@ -114,3 +114,9 @@ func isPatched(dir, text string) bool {
 		return strings.HasPrefix(e.Name(), "kube-apiserver") && strings.Contains(string(content), text)
 	})
 }
+
+// KubeadmOmitsEncryption reports whether kubeadm would write a kube-apiserver without the encryption at rest that this one has.
+func KubeadmOmitsEncryption(f *etcdservers.File, clusterConfiguration, patches string) bool {
+	_, isEncrypting := f.Value("--" + encryptionFlag)
+	return isEncrypting && !strings.Contains(clusterConfiguration, encryptionFlag) && !isPatched(patches, encryptionFlag)
+}

@@ -62,8 +62,8 @@ func checkRoom(dir, user string, need uint64) error {
 	return nil
 }
 
-// checkPorts returns an error if an etcd with these flags could not listen now.
-func checkPorts(flags []string) error {
+// CheckPorts returns an error if an etcd with these flags could not listen now.
+func CheckPorts(flags []string) error {
 	for _, flag := range []string{"listen-peer-urls", "listen-client-urls", "listen-metrics-urls"} {
 		for _, value := range etcdflags.Values(flags, flag) {
 			u, err := url.Parse(value)
@@ -93,7 +93,7 @@ func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir
 	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may have the ports
 		return nil
 	}
-	if err := checkPorts(setup.Flags); !p.HasProcess(ctx) {
+	if err := CheckPorts(setup.Flags); !p.HasProcess(ctx) {
 		return err
 	}
 	return nil

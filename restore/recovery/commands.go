@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

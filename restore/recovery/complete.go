@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

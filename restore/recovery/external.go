@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // With etcd.external, as on Kubespray, kubeadm writes nothing for etcd, and gives each kube-apiserver the endpoints of its configuration.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )

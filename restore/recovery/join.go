@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // canRenew reports whether the host has invalid certificates, and kubeadm can renew them all.

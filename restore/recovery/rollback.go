@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 )
 
 // A Rollback replaces a cluster with its own past. It differs from other recoveries only until the data are restored: they then have the

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 )
 
 // An Executor holds the locks of the hosts, and acts on them.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

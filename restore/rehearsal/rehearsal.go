@@ -129,9 +129,8 @@ func RunVerified(ctx context.Context, v *snapshot.Verification, plain io.ReaderA
 	return append(v.Checks, checks...), logs, err
 }
 
-// walAllowance is the disk space for the WAL of a member: a segment of 64 MiB, and the
-// next one, which etcd creates in advance.
-const walAllowance = 2 * 64 << 20
+// walAllowance is the disk space for the WAL of a member: a segment, and the next one.
+const walAllowance = 2 * diskspace.WALSegment
 
 // Room returns the disk space in bytes that a rehearsal of a snapshot of size bytes needs.
 func (o Options) Room(size int64) int64 {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -29,10 +31,11 @@ var (
 
 // db is an open db file of etcd. It uses bbolt itself, because etcd's backend keeps a second copy of each record in memory.
 type db struct {
-	file *os.File
-	bolt *bolt.DB
-	tx   *bolt.Tx // nil between transactions
-	size int      // bytes of the records in it
+	file  *os.File
+	meter *diskspace.Meter
+	bolt  *bolt.DB
+	tx    *bolt.Tx // nil between transactions
+	size  int      // bytes of the records in it
 
 	state, committed State
 	newest           *dbfile.KeyMap // revision of each key at the finished compaction, or 0; nil before the first one
@@ -59,11 +62,15 @@ func fetch(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup, p
 		return state, err
 	}
 	defer f.Close()
-	if err := catalog.Fetch(ctx, b, f); err != nil {
+	if err := catalog.Fetch(ctx, b, meterFor(ctx, path).Writer(f)); err != nil {
 		return state, err
 	}
 	atomicfile.StartFlush(f, 0, 0) // so that little is left for the caller's sync
 	return state, f.Truncate(b.DB.Size)
+}
+
+func meterFor(ctx context.Context, path string) *diskspace.Meter {
+	return diskspace.NewMeter(ctx, filepath.Dir(path), "choose a directory with more free space")
 }
 
 // mapSize is enough for most dbs, so that bbolt need not map the file again while it grows. It takes no memory.
@@ -71,7 +78,7 @@ const mapSize = 10 << 30
 
 // open checks the db at path, because bbolt does not, and opens it. Nothing is synced until the caller turns that on.
 func open(ctx context.Context, path string, state State) (_ *db, err error) {
-	d := &db{state: state}
+	d := &db{state: state, meter: meterFor(ctx, path)}
 	if d.file, err = os.Open(path); err != nil {
 		return nil, err
 	}
@@ -126,9 +133,11 @@ func (d *db) commit() (err error) {
 	if d.tx == nil {
 		return nil
 	}
-	if d.around == nil {
+	switch err = d.meter.Allow(int64(d.size)); {
+	case err != nil:
+	case d.around == nil:
 		err = d.tx.Commit()
-	} else {
+	default:
 		err = d.around(d.tx, d.tx.Commit)
 	}
 	if err != nil {

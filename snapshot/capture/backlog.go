@@ -1,7 +1,6 @@
 package capture
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -42,9 +41,10 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 	saved := base.Period().Last
 	isLong := func() bool { return s.head-s.start.after > maxBacklog }
 	isLarge := func() bool {
-		before := cmp.Or(s.traffic.sizeInUse, base.SizeInUse)
-		if s.start.after == saved {
-			before = base.SizeInUse
+		before := s.traffic.sizeInUse
+		if before == 0 || s.start.after == saved { // a part of the growth since the backup is in the log
+			logged := float64(max(s.start.after-saved, 0)) / float64(max(s.head-saved, 1))
+			before = base.SizeInUse + int64(logged*float64(status.DbSizeInUse-base.SizeInUse))
 		}
 		size := s.traffic.backlogBytes(s.head-s.start.after, before, status.DbSizeInUse)
 		return size > maxBacklogBytes || s.traffic.oversized == s.start.after

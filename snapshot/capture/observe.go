@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 )
@@ -93,7 +93,7 @@ func (s *session) addHash(ctx context.Context, o *observation) {
 		return
 	}
 	records := s.base.Load().TotalKeys + o.revision - o.compacted
-	if _, isShort := footprint.HashPause(o.sizeInUse, records); !isShort {
+	if _, isShort := etcdclient.HashPause(o.sizeInUse, records); !isShort {
 		return
 	}
 	hash, err := s.member.hashKV(ctx, o.revision)

@@ -49,7 +49,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/restorecmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/snapshotcmd"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/snapshot"
 )
 

@@ -68,7 +68,9 @@ func withoutActions(except []string) *cli.App {
 func TestEveryCommandRefusesAStrayArgument(t *testing.T) {
 	rounds.FullOnly(t)
 	// Each of these checks every argument of its list itself, so it gets a dry run.
-	lists := []string{"restore", "snapshot restore", "restore salvage", "host stop", "host start", "host restart"}
+	lists := []string{
+		"restore", "snapshot restore", "restore salvage", "host stop", "host start", "host restart", "member add", "member remove",
+	}
 	eachPath(newApp("").Commands, nil, func(path []string, c *cli.Command) {
 		line := strings.Join(path, " ")
 		want := line + " takes no argument"

@@ -104,7 +104,7 @@ var Situations = []Situation{
 	{"one voter", status.Safe, "stops if its only voter fails", func(c *status.Cluster) {
 		c.Members, c.Margin = Members(1), 0
 		c.Findings = []status.Finding{{Severity: "notice", Code: "quorum-at-limit", Text: "there is one voter: nothing is left if it fails",
-			Remedy: "etcdha member add NAME --peer-urls=URL --wait 10m"}}
+			Remedy: "etcdha member add HOST --ssh"}}
 	}},
 	{"quorum lost", status.Danger, "saved an emergency backup from m1", func(c *status.Cluster) {
 		c.Quorum, c.Margin, c.Members[0].Leader = false, -1, false

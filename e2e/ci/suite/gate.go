@@ -25,9 +25,10 @@ var gateLong = []string{
 
 // gateNodes has the stories of the gate on real nodes.
 var gateNodes = []string{
-	"TestRewiring", // a change of members, beside the service
-	"TestOneNode",  // a save and recoveries, with etcd 3.5
-	"TestPods",     // CronJobs and the chart
+	"TestRewiring",       // a change of members, beside the service
+	"TestOneNode",        // a save and recoveries, with etcd 3.5
+	"TestMembersOverSSH", // without Kubernetes
+	"TestPods",           // CronJobs and the chart
 }
 
 // InGate reports whether .ci/run runs a test without the argument "all". pkg has the form ./snapshot.

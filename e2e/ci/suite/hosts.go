@@ -11,7 +11,8 @@ import (
 var longestOnHosts = []string{
 	"TestThreeDaemons", "TestCauses", "TestAudit", "TestRestoredTwice", "TestAuditOfKeysAndDisks",
 
-	lives, "TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
+	lives, "TestOneLineChanges", "TestOneLineNodes",
+	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
 	"TestFromOneNodeToThreeAndBack", "TestDistributions", "TestSecondSite", "TestHostsJoinByOneLine", "TestKubespray",
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // A login is an attempt to reach a host.

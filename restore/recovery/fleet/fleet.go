@@ -16,8 +16,8 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // A Fleet has the connections of one recovery. Close it after use.

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 func reached(v *recovery.View) (names []string) {

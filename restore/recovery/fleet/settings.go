@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // admit lets the hosts of the configured cluster get its settings. It reports whether there are new ones, which have to report again.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // storesOf returns the indexes of the stores that have answered a host. The first one has its backup, if possible the verified copy.

@@ -14,10 +14,10 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeobject"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.

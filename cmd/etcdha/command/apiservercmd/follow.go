@@ -102,7 +102,7 @@ func (o *followOptions) newAgent(c *cmdline.Call) (*apiserver.Follower, error) {
 		Open: func(ctx context.Context, f *etcdservers.File) (*apiserver.Local, error) {
 			return o.site.openLocal(ctx, c, f)
 		},
-		UpdateConfig: o.site.configUpdate(c, f.Form),
+		UpdateConfig: o.site.configUpdate(c, f),
 		Period:       o.period, Settle: o.settle,
 		Now: cmdline.Now, Sleep: cmdline.Sleep, Log: c.Log,
 	}), nil
@@ -137,7 +137,7 @@ func (o *siteOptions) openLocal(ctx context.Context, c *cmdline.Call, f *etcdser
 
 // configUpdate returns a function that writes a list to kubeadm's configuration in the cluster. It
 // logs each warning that needs an operator only once.
-func (o *siteOptions) configUpdate(c *cmdline.Call, form etcdservers.Form) func(context.Context, []string) error {
+func (o *siteOptions) configUpdate(c *cmdline.Call, f *etcdservers.File) func(context.Context, []string) error {
 	told := make(map[string]bool)
 	tell := func(what, hint string) {
 		if hint == "" {
@@ -147,7 +147,7 @@ func (o *siteOptions) configUpdate(c *cmdline.Call, form etcdservers.Form) func(
 		}
 		told[what] = true
 	}
-	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, form, servers, tell) }
+	return func(ctx context.Context, servers []string) error { return o.updateKubeadm(ctx, f, servers, tell) }
 }
 
 // installOptions are the flags of apiserver install.

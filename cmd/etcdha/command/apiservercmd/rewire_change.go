@@ -2,19 +2,15 @@ package apiservercmd
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/url"
 	"path/filepath"
-	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/staticpod"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
@@ -180,12 +176,6 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 			"cannot record the new server list in etcd, so etcdha member remove may keep waiting for this apiserver: %v\n", err)
 	}
 	err = r.updateConfig(ctx, f)
-	if isUnreachable(err) && !same {
-		console.Printf(r.Stderr, "   waiting up to %s for the Kubernetes API to become reachable: %v\n", balancerDelay, err)
-		for end := cmdline.Now().Add(balancerDelay); isUnreachable(err) && cmdline.Now().Before(end) && timer.Sleep(ctx, time.Second) == nil; {
-			err = r.updateConfig(ctx, f)
-		}
-	}
 	switch {
 	case err != nil && same:
 		console.Printf(r.Stderr, "cannot check kubeadm's configuration in the cluster: %v\n", err)
@@ -193,15 +183,6 @@ func (r *rewiring) report(ctx context.Context, site *apiserver.Site, same bool) 
 		return fmt.Errorf("the apiserver has the new etcd servers, but kubeadm's configuration was not updated: %w", err)
 	}
 	return nil
-}
-
-// balancerDelay is how long a load balancer may take to use an apiserver again after its restart. That is a few of its health checks.
-const balancerDelay = time.Minute
-
-func isUnreachable(err error) bool {
-	_, failed := errors.AsType[*url.Error](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return failed && !untrusted
 }
 
 // updateConfig updates kubeadm's configuration, or warns that kubeadm upgrade would undo the change.
@@ -212,9 +193,9 @@ func (r *rewiring) updateConfig(ctx context.Context, f *etcdservers.File) error 
 	}
 	switch {
 	case r.Choice.Topology == apiserver.External:
-		return r.site.updateKubeadm(ctx, f.Form, f.Servers, tell)
+		return r.site.updateKubeadm(ctx, f, f.Servers, tell)
 	case f.Form == etcdservers.StaticPod:
-		return r.site.checkKubeadmStacked(ctx, tell)
+		return r.site.checkKubeadmStacked(ctx, f, tell)
 	}
 	return nil
 }

@@ -2,28 +2,35 @@ package console
 
 import (
 	"io"
+	"sync"
 	"time"
 )
 
 // RepeatAfter is the interval at which the reason of a long wait is printed again.
 const RepeatAfter = 30 * time.Second
 
-// Stages prints the stages of a long change to stderr.
+// Stages prints the stages of a long change to stderr. It is safe for concurrent use.
 type Stages struct {
 	stderr io.Writer
 	now    func() time.Time
-	why    string    // last reason for waiting
-	at     time.Time // when it was printed
+
+	mu  sync.Mutex
+	why string    // last reason for waiting
+	at  time.Time // when it was printed
 }
 
 // Doing prints the stage that begins.
 func (r *Stages) Doing(stage string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.why = ""
 	Printf(r.stderr, "-> %s\n", stage)
 }
 
 // Waiting prints a reason once, and repeats it from time to time.
 func (r *Stages) Waiting(why string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	t := r.now()
 	if why == r.why && t.Sub(r.at) < RepeatAfter {
 		return

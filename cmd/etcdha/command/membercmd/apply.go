@@ -1,9 +1,8 @@
 package membercmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,32 +10,28 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
-	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/membership/rollout"
 )
 
 // applyOptions are the flags of member apply.
 type applyOptions struct {
-	target   string // a file, or -
-	noBackup bool
-	spoolDir string
-	wait     time.Duration
-	start    startOptions
-	removal  removalOptions
-	seal     option.Seal
-	store    option.Store
-	step     stepOptions
+	target  string // a file, or -
+	wait    time.Duration
+	start   startOptions
+	removal removalOptions
+	ssh     sshOptions
+	step    stepOptions
 }
 
 func memberApplyCommand() *cli.Command {
-	o := &applyOptions{store: option.Store{Need: option.Optional}}
+	o := new(applyOptions)
+	o.ssh.backup.store.Need = option.Optional
 	return &cli.Command{
 		Name:  "apply",
 		Usage: "change the cluster's members to match a file, one step at a time",
 		UsageText: `etcdha member apply --target cluster.yaml --dry-run
-etcdha member apply --target cluster.yaml`,
+etcdha member apply --target cluster.yaml --ssh`,
 		Description: `The YAML file contains a list named members. Each entry has name and peerURLs, and
 optionally zone and learner. If a store is configured, a verified backup is taken before the
 first step. After a crash, a timeout or a change by another operator, repeat the command: it
@@ -47,115 +42,28 @@ resumes from the current state.`,
 				Destination: &o.target,
 				Usage:       "`FILE` with the members that the cluster should have; use - for stdin",
 			},
-			&cli.BoolFlag{Name: "no-backup", Destination: &o.noBackup, Usage: "do not take a backup before changing the members"},
-			option.SpoolFlag(&o.spoolDir), waitFlag(&o.wait, membership.DefaultWait, waitForAll),
-		}, o.start.flags(), o.removal.flags(), o.seal.Flags(), o.store.FlagsFor("`URL` or directory for the backup; may be repeated"))...),
+			waitFlag(&o.wait, membership.DefaultWait, waitForAll),
+		}, o.start.flags(), o.removal.flags(), o.ssh.flags())...),
 		Action: cmdline.Action(applyTarget, o),
 	}
 }
 
 func applyTarget(ctx context.Context, c *cmdline.Call, o *applyOptions) error {
 	target, err := option.ReadTarget(o.target, c.Stdin)
-	if err != nil {
+	if err := cmp.Or(o.ssh.check(c), err); err != nil {
 		return err
 	}
 	ch := &memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait,
 		goal: membership.Reach(target), shows: allKinds, zones: target.Zones(), target: true,
 	}
+	if o.ssh.isOn {
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Reach(target), nil })
+	}
 	if !o.step.dryRun {
-		if ch.backup, err = o.prepareBackup(ctx, c); err != nil {
+		if ch.backup, err = o.ssh.backup.prepare(ctx, c); err != nil {
 			return err
 		}
 	}
 	return ch.run(ctx)
-}
-
-// prepareBackup returns the function that takes a verified backup before the first step, or
-// nil if none is taken. It opens the stores and reads the keys, so that their errors come before the plan.
-func (o *applyOptions) prepareBackup(ctx context.Context, c *cmdline.Call) (func(context.Context) error, error) {
-	if o.noBackup {
-		if o.store.IsTyped(c) {
-			return nil, fail.Usagef("--store and --no-backup contradict each other")
-		}
-		return nil, nil
-	}
-	if len(o.store.URLs.Value()) == 0 {
-		return func(context.Context) error {
-			fmt.Fprintln(c.Stderr, "continuing without a backup: no store is configured (--store or ETCDHA_STORE)")
-			return nil
-		}, nil
-	}
-	backup, err := o.openBackup(ctx, c)
-	if err != nil {
-		return nil, o.tolerate(ctx, c, "continuing without a backup", err)
-	}
-	return func(ctx context.Context) error { return o.tolerate(ctx, c, "the backup has failed", backup(ctx)) }, nil
-}
-
-// tolerate turns an error into a warning if the user has not asked for a backup.
-func (o *applyOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
-	if err == nil || ctx.Err() != nil || !o.store.IsImplied() {
-		return err
-	}
-	c.Log.Warn(warning, "error", err)
-	return nil
-}
-
-func (o *applyOptions) openBackup(ctx context.Context, c *cmdline.Call) (func(context.Context) error, error) {
-	s := snapshot.SaveOptions{
-		SpoolDir: o.spoolDir, LiveHash: snapshot.LiveAuto,
-		Now: cmdline.Now, Random: cmdline.Random, Log: c.Log, Version: c.Version, Progress: c.Progress("backup"),
-	}
-	if err := o.seal.Apply(&s); err != nil {
-		return nil, err
-	}
-	opened, lost, err := option.OpenToSave(ctx, c, &o.store, &s)
-	if len(opened) > 0 {
-		lost = o.tolerate(ctx, c, "the backup will not be saved to one of the stores", lost)
-	}
-	if err != nil || lost != nil {
-		return nil, errors.Join(err, lost)
-	}
-	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.store.Settings.KeptFiles(c, nil)); err != nil {
-		c.Log.Warn("the backup will not include the control-plane files", "error", err)
-	}
-	config, err := o.step.cluster.Etcd.Config(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return func(ctx context.Context) error {
-		fmt.Fprintln(c.Stderr, "-> take a backup")
-		kept, err := TakeBackup(ctx, config, s)
-		for _, backup := range kept {
-			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)
-		}
-		return fail.WithHint(err, "--no-backup skips the backup")
-	}, nil
-}
-
-// TakeBackup saves a backup, and returns what is now in which store. Tests have no real member.
-var TakeBackup = func(ctx context.Context, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
-	cluster, err := snapshot.Connect(ctx, config, o.Log)
-	if err != nil {
-		return nil, err
-	}
-	defer cluster.Close()
-	if o.Member, err = cluster.Choose(ctx, false); err != nil {
-		return nil, err
-	}
-	saved, err := snapshot.Save(ctx, o)
-	var kept []string
-	if saved != nil {
-		for _, stored := range saved.Stores {
-			if stored.Err == nil {
-				text := fmt.Sprintf("%s in %s", stored.Backup.ID, stored.Catalog.Store)
-				if !stored.Backup.Trusted() {
-					text += ": SUSPICIOUS, it " + stored.Backup.Suspicious
-				}
-				kept = append(kept, text)
-			}
-		}
-	}
-	return kept, err
 }

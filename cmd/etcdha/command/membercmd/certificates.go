@@ -8,11 +8,12 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// checkCertificates refuses a plan that starts a new member on this host with certificates that would not work.
-func (ch *memberChange) checkCertificates(ctx context.Context, o *membership.Observation, plan []membership.Planned) error {
+// checkNewMember refuses a plan that starts a new member on this host with an etcd or with certificates that would not work.
+func (ch *memberChange) checkNewMember(ctx context.Context, o *membership.Observation, plan []membership.Planned) error {
 	leader := o.Member(o.Leader)
 	if ch.service == nil || leader == nil || ch.start.onStep != "" { // the hook may install them
 		return nil
@@ -28,6 +29,13 @@ func (ch *memberChange) checkCertificates(ctx context.Context, o *membership.Obs
 			setup.Flags = membership.NewMemberFlags(o, p.Step.Name, p.Step.PeerURLs)
 			otherPaths = "\nif the certificates are elsewhere, create a systemd unit or manifest for etcd with their paths, " +
 				"as on the other hosts; etcdha member join will use that file"
+		}
+		version := setup.Server().Version
+		if ch.start.out == host.UnitFile {
+			version = etcdflags.ProgramVersion(provision.Program)
+		}
+		if err := o.CheckNewVersion(version); err != nil && ch.forceUnsafe == "" {
+			return fmt.Errorf("%s was not added: %w", p.Step.Name, err)
 		}
 		if err := host.CheckNewMember(ctx, setup, leader.PeerURLs[0]); err != nil {
 			return fail.ReplaceHint(fmt.Errorf("%s was not added: %w", p.Step.Name, err), "%s%s", fail.Hint(err), otherPaths)

@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/rollout"
 )
 
 // Commands that change one member. What they share is in [memberChange].
@@ -51,6 +52,7 @@ func promoteMember(ctx context.Context, c *cmdline.Call, o *stepOptions) error {
 type removeOptions struct {
 	wait    time.Duration
 	removal removalOptions
+	ssh     sshOptions
 	step    stepOptions
 }
 
@@ -60,15 +62,23 @@ func removeCommand() *cli.Command {
 		Name:  "remove",
 		Usage: "remove a member; if it is the leader, transfer leadership first",
 		UsageText: `etcdha member remove m3 --dry-run
-etcdha member remove m3`,
-		ArgsUsage: idOrName,
-		Flags: o.step.flags(append(o.removal.flags(),
+etcdha member remove m3
+etcdha member remove m4 m5 --ssh`,
+		ArgsUsage: idOrName + "...",
+		Flags: o.step.flags(append(slices.Concat(o.ssh.flags(), o.removal.flags()),
 			waitFlag(&o.wait, membership.DefaultWait, "`TIME` to wait for each kube-apiserver to stop using the member"))...),
 		Action: cmdline.Action(removeMember, o),
 	}
 }
 
 func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error {
+	if err := o.ssh.check(c, "store"); err != nil {
+		return err
+	}
+	if o.ssh.isOn && areHosts(c.Args) {
+		ch := &memberChange{Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait}
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Remove(c.Args), nil })
+	}
 	name, err := c.OneArg(idOrName)
 	if err != nil {
 		return err
@@ -148,6 +158,8 @@ type addOptions struct {
 	learner  bool
 	wait     time.Duration // 0: the member stays a learner
 	start    startOptions
+	removal  removalOptions // only for --ssh
+	ssh      sshOptions
 	step     stepOptions
 }
 
@@ -156,31 +168,40 @@ func memberAddCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "add",
 		Usage: "add a member as a learner; with --wait, promote it when it has caught up",
-		UsageText: `etcdha member add m4 --peer-urls https://10.0.0.4:2380
+		UsageText: `etcdha member add etcd2 admin@etcd3 --ssh
+etcdha member add m4 --peer-urls https://10.0.0.4:2380
 etcdha member add m4 --peer-urls https://10.0.0.4:2380 --wait 10m`,
-		ArgsUsage: "NAME",
+		ArgsUsage: "NAME...",
 		Description: `Like etcdctl, the command prints the settings for the new etcd and exits. With --wait, it
 waits until the new member has caught up, and promotes it. If the time runs out, a learner
 that never started is removed, but one that has started is kept. In both cases the exit code
-is 1.`,
-		Flags: o.step.flags(append([]cli.Flag{
+is 1. With --ssh, each NAME is a host, [USER@]HOST[:PORT], and etcdha sets it up as a voter.`,
+		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "peer `URL`s of the new member, comma separated"),
 			&cli.BoolFlag{Name: "learner", Destination: &o.learner,
 				Usage: "accepted for compatibility with etcdctl; every new member starts as a learner"},
 			waitFlag(&o.wait, 0, "wait up to `TIME` for the new member to catch up, then promote it"),
-		}, o.start.flags()...)...),
+		}, o.ssh.flags(), o.start.flags(), o.removal.flags())...),
 		Action: cmdline.Action(addMember, o),
 	}
 }
 
 func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
+	if err := o.ssh.check(c, "store", "apiservers", "unconfirmed"); err != nil {
+		return err
+	}
+	urls := cmdline.SplitLists(o.peerURLs)
+	if isClear := len(urls) == 0 || len(c.Args) == 1; o.ssh.isOn && areHosts(c.Args) && isClear {
+		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Add(ctx, c.Args, urls) })
+	}
 	name, err := c.OneArg("NAME")
 	if err != nil {
 		return err
 	}
-	urls := cmdline.SplitLists(o.peerURLs)
 	if len(urls) == 0 {
-		return fail.WithHint(fail.Usagef("member add needs --peer-urls"), "for example --peer-urls=https://10.0.0.4:2380")
+		return fail.WithHint(fail.Usagef("member add needs --peer-urls"),
+			"for example --peer-urls=https://10.0.0.4:2380; or name a host, and add --ssh")
 	}
 	promotes := o.wait > 0
 	if promotes && o.learner {
@@ -205,20 +226,23 @@ type replaceOptions struct {
 	wait            time.Duration
 	start           startOptions
 	removal         removalOptions
+	ssh             sshOptions
 	step            stepOptions
 }
 
 func replaceCommand() *cli.Command {
 	o := new(replaceOptions)
 	return &cli.Command{
-		Name:      "replace",
-		Usage:     "replace a member with a new one",
-		UsageText: "etcdha member replace m3 m4 --peer-urls https://10.0.0.4:2380",
+		Name:  "replace",
+		Usage: "replace a member with a new one",
+		UsageText: `etcdha member replace etcd2 etcd4 --ssh
+etcdha member replace m3 m4 --peer-urls https://10.0.0.4:2380`,
 		ArgsUsage: "OLD NEW",
 		Description: `OLD is the name or id of the old member. NEW is the name of the new member, and may equal
 OLD. If the old member is dead, it is removed before the new member is added. If it is
 alive, it is removed afterwards. While the command waits for the new etcd, it prints how to
-start it. After an interruption, repeat the command: it resumes from the current state.`,
+start it. After an interruption, repeat the command: it resumes from the current state.
+With --ssh, NEW is a host, [USER@]HOST[:PORT], and etcdha does the work on all hosts.`,
 		Flags: o.step.flags(slices.Concat([]cli.Flag{
 			peerURLsFlag(&o.peerURLs, "peer `URL`s of the new member, comma separated (default: the old member's URLs)"),
 			&cli.StringFlag{Name: "data-dir", Destination: &o.dataDir, Action: cmdline.NotEmpty("data-dir"),
@@ -230,7 +254,7 @@ start it. After an interruption, repeat the command: it resumes from the current
 				Usage:       "`DIR` of the member's WAL, if it is outside --data-dir (default: as on the other members)",
 			},
 			waitFlag(&o.wait, membership.DefaultWait, waitForAll),
-		}, o.start.flags(), o.removal.flags())...),
+		}, o.ssh.flags(), o.start.flags(), o.removal.flags())...),
 		Action: cmdline.Action(replaceMember, o),
 	}
 }
@@ -238,6 +262,15 @@ start it. After an interruption, repeat the command: it resumes from the current
 func replaceMember(ctx context.Context, c *cmdline.Call, o *replaceOptions) error {
 	if len(c.Args) != 2 || slices.ContainsFunc(c.Args, cmdline.IsBlank) {
 		return fail.WithHint(fail.Usagef("member replace takes two arguments: OLD NEW"), "%s --help", c.Name)
+	}
+	if err := o.ssh.check(c, "store"); err != nil {
+		return err
+	}
+	if o.ssh.isOn {
+		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
+			return r.Replace(ctx, c.Args[0], c.Args[1], cmdline.SplitLists(o.peerURLs))
+		})
 	}
 	return (&memberChange{
 		Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait, dataDir: o.dataDir, walDir: o.walDir,

@@ -37,7 +37,8 @@ type stepReporter struct {
 	at      time.Time          // when it was printed
 	toDo    map[string]bool    // printed lines of what the user has to do
 
-	promoted bool // the cluster has a new voter
+	left     []string // what --ssh leaves to the user
+	promoted bool     // the cluster has a new voter
 }
 
 func newStepReporter(ch *memberChange) *stepReporter {
@@ -252,7 +253,7 @@ func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 func (r *stepReporter) finishDryRun(ctx context.Context, o *membership.Observation, err error) error {
 	if errors.Is(err, errDryRun) {
 		err = r.refused()
-		if r.apiservers != nil && err == nil {
+		if r.apiservers != nil && r.rollout == nil && err == nil {
 			err = r.foresee(ctx, o)
 		}
 	}

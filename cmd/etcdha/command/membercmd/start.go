@@ -37,6 +37,9 @@ func (o *startOptions) flags() []cli.Flag {
 // printStart prints what the host of a new member needs, once: etcdctl's lines, or the form of
 // --render. With JSON on stdout, it goes to stderr, because a person has to start the etcd.
 func (r *stepReporter) printStart(o *membership.Observation, s membership.Step) {
+	if r.rollout != nil {
+		return
+	}
 	m := o.Member(s.ID)
 	if r.start.out != "" || r.service != nil && r.start.render == "" || m == nil || m.Started() || r.started[s.ID] {
 		return
@@ -91,6 +94,10 @@ func (r *stepReporter) install(o *membership.Observation, id quorum.ID, name str
 		return err
 	}
 	console.Printf(r.Stderr, "   %s contains the configuration for starting member %s\n", r.start.out, name)
+	if r.service != nil {
+		console.Printf(r.Stderr, "   only the command line of the other members can be read from here, and not their environment files,\n"+
+			"   configuration files or User=. Add these yourself; etcdha member add HOST --ssh copies them\n")
+	}
 	return nil
 }
 

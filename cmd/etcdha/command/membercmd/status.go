@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -75,7 +76,9 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if o.hash || seen.Alarmed(membership.Corrupt) {
 		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
-	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, m.Client.Registry(m.Endpoints), seen), differing, findLost(seen, before))
+	registry := m.Client.Registry(m.Endpoints)
+	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
+		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, findLost(seen, before))
 	membership.SortFindings(findings)
 	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)
 	for i, f := range findings {

@@ -21,6 +21,7 @@ import (
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/rollout"
 )
 
 // stepOptions are for every command that changes the membership.
@@ -107,9 +108,9 @@ type memberChange struct {
 	wait    time.Duration
 
 	goal   membership.Goal
-	shows  []quorum.Kind               // steps for which stdout gets etcdctl's line
-	zones  map[string]string           // known without --zone
-	backup func(context.Context) error // before the first step; may be nil
+	shows  []quorum.Kind     // steps for which stdout gets etcdctl's line
+	zones  map[string]string // known without --zone
+	backup backupFunc        // before the first step; may be nil
 
 	name    string           // of the new member; "" if there can be several
 	dataDir string           // of the old member on this host; may be ""
@@ -122,6 +123,10 @@ type memberChange struct {
 
 	replaced   quorum.ID                // the old member with the peer URLs of the new one, once it is known
 	apiservers *controlplane.Apiservers // that a removal waits for; may be nil
+
+	ssh     *sshOptions // nil without --ssh
+	sshGoal sshGoal
+	rollout *rollout.Rollout
 }
 
 // run takes the steps to the goal, or with --dry-run shows them.
@@ -142,7 +147,8 @@ func (ch *memberChange) run(ctx context.Context) error {
 	report := newStepReporter(ch)
 	e := membership.Executor{
 		Client: m.Client, Endpoints: m.Endpoints, Zones: m.AllZones(), Who: cmdline.Operator(), Now: cmdline.Now, Sleep: cmdline.Sleep,
-		Wait: ch.wait, Backup: ch.backup, ForceUnsafe: ch.forceUnsafe, PromotesOnOldEtcd: ch.service != nil,
+		Wait: ch.wait, ForceUnsafe: ch.forceUnsafe,
+		PromotesOnOldEtcd: ch.service != nil, StartsOwnMember: ch.service != nil,
 		Approve: func(plan []membership.Planned) error { return report.prepare(ctx, m, plan) },
 		OnStep:  report.callOnStep, Reporter: report,
 	}
@@ -153,6 +159,12 @@ func (ch *memberChange) run(ctx context.Context) error {
 	}
 	if ch.apiservers != nil {
 		e.Apiservers = ch.apiservers
+	}
+	if ch.ssh != nil {
+		return report.runWithHosts(ctx, m, e)
+	}
+	if ch.backup != nil {
+		e.Backup = func(ctx context.Context) error { return ch.backup(ctx, m.Config) }
 	}
 	o, err := e.Run(ctx, ch.goal)
 	if o != nil {
@@ -180,10 +192,13 @@ func (ch *memberChange) run(ctx context.Context) error {
 
 // prepare finds and checks what a plan needs, and has it approved.
 func (r *stepReporter) prepare(ctx context.Context, m *option.Cluster, plan []membership.Planned) error {
+	if r.rollout != nil {
+		return r.approveHosts(ctx, r.seen, plan)
+	}
 	if err := r.findWAL(r.seen); err != nil {
 		return err
 	}
-	if err := r.checkCertificates(ctx, r.seen, plan); err != nil {
+	if err := r.checkNewMember(ctx, r.seen, plan); err != nil {
 		return err
 	}
 	r.findImage(ctx, m, r.seen)
@@ -218,7 +233,11 @@ func (ch *memberChange) approvePlan(ctx context.Context, plan []membership.Plann
 
 // callOnStep tells the operator's automation what was done, or has to be done.
 func (r *stepReporter) callOnStep(ctx context.Context, event membership.Event) error {
-	if event.Step == membership.EventStart {
+	if event.Step == membership.EventStart && r.rollout != nil {
+		if err := r.rollout.Start(ctx, event); err != nil {
+			return err
+		}
+	} else if event.Step == membership.EventStart {
 		if r.dataDir != "" {
 			if err := r.moveOldAside(event); err != nil {
 				return err

@@ -14,6 +14,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -53,7 +55,15 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 	if ask.zones, err = option.ParseZones(o.cluster.Zones.Value()); err != nil {
 		return err
 	}
-	seen, err := o.cluster.Observe(ctx, c, ask.add...)
+	m, err := o.cluster.Open(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer m.Client.Close()
+	seen, err := m.Observe(ctx)
+	if err == nil {
+		err = option.CheckZones(seen, m.Zones, ask.add)
+	}
 	if err != nil {
 		return err
 	}
@@ -65,6 +75,9 @@ func whatIf(ctx context.Context, c *cmdline.Call, o *whatIfOptions) error {
 		return err
 	}
 	printMoments(c.Stdout, seen, moments)
+	for _, f := range controlplane.FindUnused(ctx, m.Client.Registry(m.Endpoints), seen, host.FindAPIServer()) {
+		console.Printf(c.Stdout, "\n  %s  %s\n", console.Paint(c.Stdout, console.Yellow, "warn"), f.Text)
+	}
 	return nil
 }
 

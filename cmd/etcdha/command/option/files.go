@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -91,8 +92,12 @@ func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Fil
 	if len(names) == 0 {
 		return nil, nil
 	}
+	level := slog.LevelInfo
+	if !c.IsSet("with-files") { // init has shown them
+		level = slog.LevelDebug
+	}
 	for _, name := range names {
-		c.Log.Info("adding a file to the backup", "file", name)
+		c.Log.Log(context.Background(), level, "adding a file to the backup", "file", name)
 	}
 	for _, name := range omitted {
 		c.Log.Warn("the control plane uses a file that the backup does not include", "file", name)

@@ -71,8 +71,8 @@ func (o *Members) Open(ctx context.Context, c *cmdline.Call) (*Cluster, error) {
 	return &Cluster{Client: ConnectMembers(config), Config: config, Endpoints: config.Endpoints, Zones: zones, configured: o.Etcd.zones}, nil
 }
 
-// Observe looks at the cluster once. It refuses zones of unknown members, except for the names of new ones.
-func (o *Members) Observe(ctx context.Context, c *cmdline.Call, new ...string) (*membership.Observation, error) {
+// Observe looks at the cluster once. It refuses zones of unknown members.
+func (o *Members) Observe(ctx context.Context, c *cmdline.Call) (*membership.Observation, error) {
 	m, err := o.Open(ctx, c)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (o *Members) Observe(ctx context.Context, c *cmdline.Call, new ...string) (
 	if err != nil {
 		return nil, err
 	}
-	return seen, CheckZones(seen, m.Zones, new)
+	return seen, CheckZones(seen, m.Zones, nil)
 }
 
 // Cluster is the connection of a command to a cluster.

@@ -14,7 +14,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
+	"github.com/etcdha/etcdha/internal/remote"
 )
 
 // Settings say what the configuration contributes to one command. They are resolved once, before the command runs: flags come

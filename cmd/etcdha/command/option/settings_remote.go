@@ -11,8 +11,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // receive completes the options of a step that recover runs on this host. The configuration of this host does not count.

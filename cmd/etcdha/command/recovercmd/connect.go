@@ -6,10 +6,10 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 )
 
 // newFleet returns the executor of a recovery, without connections.

@@ -14,11 +14,11 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
-	"github.com/etcdha/etcdha/restore/recovery/remote"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage/kinds"
 )

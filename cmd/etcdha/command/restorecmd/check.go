@@ -36,7 +36,7 @@ func restoreCheckCommand() *cli.Command {
 		Description: `Run this command once the restored cluster is up. It reads the cluster and changes nothing.
 The exit code is 10 if something is missing.`,
 		Flags:  slices.Concat([]cli.Flag{option.SpoolFlag(&o.spoolDir), o.format.ResultFlag()}, o.moment.Flags(), o.source.Flags()),
-		Action: cmdline.Action(checkWithResult, o),
+		Action: cmdline.UrgentAction(checkWithResult, o),
 	}
 }
 

@@ -47,6 +47,9 @@ func getCommand() *cli.Command {
 }
 
 func get(ctx context.Context, c *cmdline.Call, o *getOptions) error {
+	if o.kubernetes { // an installer will restore the file
+		ctx = diskspace.With(ctx, diskspace.Urgent)
+	}
 	if o.moment.IsGiven(c) && len(c.Args) == 1 {
 		if fi, err := os.Lstat(c.Args[0]); err == nil && fi.Mode().IsRegular() {
 			return fail.WithHint(fail.Usagef("the output file %s already exists (a single argument is treated as the output file)",

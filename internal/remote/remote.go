@@ -2,8 +2,6 @@
 //
 // One connection to each host stays open, and this program serves its other end. Commands run without a shell. Commands, the lock of the host and
 // temporary files end with the connection.
-//
-// It is not offered to other programs: see docs/testing.md.
 package remote
 
 import (

@@ -169,7 +169,7 @@ func (d Destination) explain(status, said string) error {
 	}
 	return fail.WithHint(errors.New(cmp.Or(said, "the login session ended without an error message")),
 		"if the host is off, start it\ncheck that you can log in without a prompt: ssh %s true\n"+
-			"for another user or port: --hosts USER@%s:PORT",
+			"for another user or port, name the host as USER@%s:PORT (in recover and init, with --hosts)",
 		strings.Join(d.arguments(), " "), d.Host)
 }
 

@@ -1,0 +1,254 @@
+package membercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/tied"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/rollout"
+)
+
+// sshOptions are for a command that can also do the work on the hosts.
+type sshOptions struct {
+	isOn, controlPlane bool
+	gone               cli.StringSlice
+	backup             backupOptions
+}
+
+func (o *sshOptions) flags() []cli.Flag {
+	if o.backup.store.Need == nil {
+		o.backup.store.Need = func(*cmdline.Call) option.Need {
+			if o.isOn {
+				return option.MayUseStore
+			}
+			return option.WantsNoStore
+		}
+	}
+	return append([]cli.Flag{
+		&cli.BoolFlag{Name: "ssh", Destination: &o.isOn,
+			Usage: "log in to the hosts, to set up or stop their etcd and to rewire the apiservers"},
+		&cli.BoolFlag{Name: "control-plane", Destination: &o.controlPlane,
+			Usage: "with --ssh, add or remove whole control-plane nodes of kubeadm"},
+		&cli.StringSliceFlag{Name: "gone", Destination: &o.gone, Action: cmdline.NoneEmpty("gone"),
+			Usage: "with --ssh, `HOST`s that are permanently lost, comma separated"},
+	}, o.backup.flags()...)
+}
+
+// check refuses flags that would have no effect. more are further flags that need --ssh in this command.
+func (o *sshOptions) check(c *cmdline.Call, more ...string) error {
+	for _, flag := range append(more, "control-plane", "gone") {
+		if !o.isOn && c.IsTyped(flag) {
+			return fail.Usagef("--%s needs --ssh", flag)
+		}
+	}
+	for _, flag := range []string{"render", "out", "learner", "data-dir", "wal-dir"} {
+		if o.isOn && c.IsTyped(flag) {
+			return fail.Usagef("--%s cannot be used with --ssh", flag)
+		}
+	}
+	return nil
+}
+
+func areHosts(args []string) bool {
+	return len(args) > 0 && !slices.ContainsFunc(args, cmdline.IsBlank)
+}
+
+// runOverSSH is [memberChange.run] with the work on the hosts. goal returns the goal for the arguments of the command.
+func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshGoal) (err error) {
+	ch.ssh, ch.sshGoal, ch.shows, ch.wait = o, goal, allKinds, cmp.Or(ch.wait, membership.DefaultWait)
+	if !ch.dryRun {
+		if ch.backup, err = o.backup.prepare(ctx, ch.Call); err != nil {
+			return err
+		}
+	}
+	return ch.run(ctx)
+}
+
+type sshGoal func(*rollout.Rollout) (membership.Goal, error)
+
+// runWithHosts lets an executor call a rollout, and prints the result.
+func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e membership.Executor) (err error) {
+	if err := r.beginRollout(ctx, m); err != nil {
+		return err
+	}
+	defer r.rollout.Close()
+	if r.goal, err = r.sshGoal(r.rollout); err != nil {
+		return err
+	}
+	e.Apiservers = r.rollout
+	e.PromotesOnOldEtcd = r.ssh.controlPlane // kubeadm promotes its member anyway
+	o, err := e.Run(ctx, r.goal)
+	if err == nil {
+		err = r.finishHosts(ctx, o)
+	}
+	switch {
+	case r.dryRun:
+		return r.finishDryRun(ctx, o, err)
+	case err != nil && r.last.Kind != "":
+		return fail.WithHint(err, "fix the error, and repeat the command: it continues where it has stopped")
+	case err != nil:
+		return err
+	}
+	if len(r.left) > 0 {
+		console.Printf(r.Stderr, "\nLeft to do:\n")
+		console.PrintIndented(r.Stderr, "  - ", strings.Join(r.left, "\n"))
+	}
+	return r.finish(o)
+}
+
+func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	seen, _, err := m.ObserveLeader(ctx)
+	if err != nil {
+		return err
+	}
+	m.ID = seen.ClusterID
+	login := ch.ssh.backup.store.Settings.Login()
+	if m.Config.User != "" {
+		login = cmp.Or(login, new(remote.Login))
+		login.User, login.Password = m.Config.User, m.Config.Password
+	}
+	ch.rollout, err = rollout.Begin(ctx, rollout.Options{
+		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + ch.Version},
+		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
+		Login:   login, Etcd: m.Config, Apiservers: ch.apiservers,
+		Observe: func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
+			m.Endpoints = endpoints
+			return m.Observe(ctx)
+		},
+		WholeNodes: ch.ssh.controlPlane, Gone: cmdline.SplitLists(ch.ssh.gone.Value()...), Wait: ch.wait,
+		InstallService: func(ctx context.Context, hosts []string) error { return ch.initHosts(ctx, self, hosts) },
+		Progress:       ch.NewStages(), Now: cmdline.Now,
+	}, seen)
+	return err
+}
+
+// initHosts runs etcdha init --hosts, which uses the user's ssh as this process does. Only a failure shows its output.
+func (ch *memberChange) initHosts(ctx context.Context, self string, hosts []string) error {
+	defer ch.Waiting(func() string { return "etcdha init --hosts" })()
+	var printed strings.Builder
+	cmd := exec.CommandContext(ctx, self, "init", "--config="+option.DefaultConfig, "--hosts="+strings.Join(hosts, ","))
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &printed, &printed, time.Second
+	ended, err := tied.Start(cmd)
+	if err != nil {
+		return err
+	}
+	if <-ended; !cmd.ProcessState.Success() {
+		console.PrintIndented(ch.Stderr, "   ", printed.String())
+		return errors.New("the etcdha service could not be set up")
+	}
+	return nil
+}
+
+// approveHosts checks the hosts of a plan, shows the work on them, asks, takes the backup, and prepares the new hosts.
+func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Observation, plan []membership.Planned) error {
+	if ch.apiservers != nil {
+		if err := ch.apiservers.CheckExcused(ctx); err != nil {
+			return err
+		}
+	}
+	work, err := ch.rollout.Check(ctx, seen, plan)
+	if err != nil {
+		return err
+	}
+	ch.printWork(work)
+	if ch.dryRun {
+		return errDryRun
+	}
+	question := "Make this change?"
+	if hosts := strings.Join(work.Unreachable, ","); hosts != "" {
+		if ch.yes || !console.CanAsk() {
+			return fail.WithHint(fail.Unsafef("cannot log in to %s, so its etcd cannot be stopped", hosts),
+				"repair the login; if the host is permanently lost, add --gone %s", text.Quote(hosts))
+		}
+		question = "Give up " + hosts + " for good, and make this change?"
+	}
+	if err := console.Approve(ctx, ch.yes, question); err != nil {
+		return err
+	}
+	if len(plan) > 0 && ch.backup != nil {
+		if err := ch.backup(ctx, ch.rollout.Etcd); err != nil {
+			return fmt.Errorf("cannot take a backup before the first step: %w", err)
+		}
+	}
+	return ch.rollout.Prepare(ctx)
+}
+
+func (ch *memberChange) printWork(work *rollout.Work) {
+	w := ch.Stderr
+	if ch.dryRun && ch.format.ForPeople() {
+		w = ch.Stdout
+		fmt.Fprintln(w)
+	}
+	slices.SortStableFunc(work.Lines, func(a, b rollout.Line) int { return strings.Compare(a.Host, b.Host) })
+	tab := console.NewColumns(w)
+	for _, line := range work.Lines {
+		console.PrintRow(tab, "  on "+line.Host, line.What)
+	}
+	_ = tab.Flush() // as with all text for people
+	for _, warning := range work.Warnings {
+		console.Printf(w, "  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
+	}
+	if !ch.dryRun {
+		fmt.Fprintln(w)
+	}
+}
+
+// finishHosts does the work on the hosts after the last step. If an earlier command has taken that step, it asks first.
+func (r *stepReporter) finishHosts(ctx context.Context, o *membership.Observation) (err error) {
+	if r.plan == nil && !r.rollout.IsUnfinished() {
+		return nil
+	}
+	if r.plan == nil {
+		console.Printf(r.Stderr, "An interrupted command has changed the members, and has left work on the hosts.\n\n")
+		r.plan = []membership.Planned{}
+		if err := r.approveHosts(ctx, o, nil); err != nil {
+			return err
+		}
+	}
+	r.left, err = r.rollout.Finish(ctx, o)
+	if err == nil && r.apiservers != nil {
+		r.apiservers.Forget(ctx)
+	}
+	return err
+}
+
+// stepCommand returns what --ssh runs on a host.
+func stepCommand() *cli.Command {
+	return &cli.Command{
+		Name: "step", Hidden: true, ArgsUsage: "NAME", Usage: "run one step on this host (used by --ssh)",
+		Action: cmdline.Action(runStep, struct{}{}),
+	}
+}
+
+func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
+	service := provision.Service{Config: option.DefaultConfig, SetEndpoints: func(removed, current []string) (bool, error) {
+		return endpoints.Follow(option.DefaultConfig, removed, current)
+	}}
+	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
+		service.Clusters = len(f.Clusters)
+	}
+	local := provision.Local{Control: option.HostControl(c, membership.DefaultWait), Service: service}
+	return local.Serve(ctx, strings.Join(c.Args, ""), console.DataWriter(c.Stdout))
+}

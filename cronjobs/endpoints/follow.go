@@ -1,0 +1,89 @@
+package endpoints
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	yaml "go.yaml.in/yaml/v4"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// Follow changes the endpoints in a configuration file after a change of members. A list that has one of the removed or the current
+// URLs loses the former and gets the latter. The rest of the file stays byte for byte. Follow reports whether the file has changed.
+func Follow(file string, removed, current []string) (bool, error) {
+	data, err := textfile.Read(file)
+	if err != nil {
+		return false, err
+	}
+	list, err := listOf(data, slices.Concat(removed, current))
+	if list == nil {
+		return false, err
+	}
+	old := valuesOf(list)
+	wanted := slices.DeleteFunc(slices.Clone(old), func(url string) bool { return slices.Contains(removed, url) })
+	for _, url := range current {
+		if !slices.Contains(wanted, url) {
+			wanted = append(wanted, url)
+		}
+	}
+	if slices.Equal(slices.Sorted(slices.Values(old)), slices.Sorted(slices.Values(wanted))) {
+		return false, nil
+	}
+	text := withList(string(data), list, wanted)
+	if written, _ := listOf([]byte(text), current); written == nil || !slices.Equal(valuesOf(written), wanted) {
+		return false, fmt.Errorf("%s, line %d: this form of a list cannot be edited", file, list.Line)
+	}
+	return true, host.WriteFile(file, text)
+}
+
+// listOf returns the first list of endpoints that has one of some URLs, or nil. A URL on loopback can belong to any cluster.
+func listOf(data []byte, urls []string) (*yaml.Node, error) {
+	var file struct {
+		Clusters []struct{ Endpoints yaml.Node }
+	}
+	if err := yaml.Unmarshal(data, &file); err != nil {
+		return nil, err
+	}
+	urls = slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
+	for _, c := range file.Clusters {
+		if firstCommon(valuesOf(&c.Endpoints), urls) != "" {
+			return &c.Endpoints, nil
+		}
+	}
+	return nil, nil
+}
+
+func valuesOf(list *yaml.Node) (values []string) {
+	for _, item := range list.Content {
+		values = append(values, item.Value)
+	}
+	return values
+}
+
+// withList replaces the text from the first item of a list to its last one. It returns "" if it cannot find them.
+func withList(text string, list *yaml.Node, urls []string) string {
+	lines := strings.SplitAfter(text, "\n")
+	first, last := list.Content[0], list.Content[len(list.Content)-1]
+	if last.Line > len(lines) {
+		return ""
+	}
+	before, _, hasFirst := strings.Cut(lines[first.Line-1], first.Value)
+	_, after, hasLast := strings.Cut(lines[last.Line-1], last.Value)
+	if !hasFirst || !hasLast {
+		return ""
+	}
+	before, after = strings.TrimRight(before, `"'`), strings.TrimLeft(after, `"'`)
+	between := ", "
+	if list.Style&yaml.FlowStyle == 0 {
+		between = "\n" + before
+		if strings.Contains(text, "\r\n") {
+			between = "\r" + between
+		}
+	}
+	items := `"` + strings.Join(urls, `"`+between+`"`) + `"`
+	return strings.Join(slices.Replace(lines, first.Line-1, last.Line, before+items+after), "")
+}

@@ -1,0 +1,32 @@
+package endpoints
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+)
+
+func TestFollowChangesOnlyTheList(t *testing.T) {
+	urls := strings.NewReplacer("A", "https://a:2379", "B", "https://b:2379", "C", "https://c:2379", "L", "https://127.0.0.1:2379")
+	for before, after := range map[string]string{
+		"- endpoints: [A, B] # ours\n":                `- endpoints: ["B", "C"] # ours` + "\n",
+		"- endpoints: ['A',\n    'B']\n  name: x\n":   `- endpoints: ["B", "C"]` + "\n  name: x\n",
+		"- endpoints:\n  - L\n  - A\n  name: x":       "- endpoints:\n  - \"L\"\n  - \"B\"\n  - \"C\"\n  name: x",
+		"- endpoints: [other]\n- endpoints:\n    - B": "- endpoints: [other]\n- endpoints:\n    - \"B\"\n    - \"C\"",
+		"- endpoints: [C, B]\n":                       "- endpoints: [C, B]\n",
+		"- endpoints: [L]\n- name: x\n":               "- endpoints: [L]\n- name: x\n",
+	} {
+		for mark, end := range map[string]string{"": "\n", "\ufeff": "\r\n"} {
+			saved := func(text string) string { return strings.ReplaceAll(mark+"clusters:\n"+urls.Replace(text), "\n", end) }
+			file := filepath.Join(t.TempDir(), "config.yaml")
+			expect.NoError(t, os.WriteFile(file, []byte(saved(before)), 0o600))
+			hasChanged, err := Follow(file, []string{urls.Replace("A")}, strings.Fields(urls.Replace("B C")))
+			if got, _ := os.ReadFile(file); err != nil || string(got) != saved(after) || hasChanged != (before != after) {
+				t.Errorf("%q became %q (%t, %v)", saved(before), got, hasChanged, err)
+			}
+		}
+	}
+}

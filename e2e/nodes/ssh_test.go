@@ -1,0 +1,99 @@
+//go:build linux
+
+package nodes
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// bootBare boots a host that has only ssh and systemd.
+func (c *cluster) bootBare(name string) *node {
+	c.t.Helper()
+	n := c.boot(name)
+	n.must("systemctl disable --now kubelet containerd; rm -r /etc/kubernetes /usr/bin/etcd /usr/local/bin/etcd")
+	return n
+}
+
+// startOwnEtcd starts one member as people write it: with a user, metrics, and settings in an environment file.
+func (c *cluster) startOwnEtcd(name string, ca *node) *node {
+	c.t.Helper()
+	ca.kubeadmPhases("", "certs etcd-ca", "certs apiserver-etcd-client")
+	n := c.bootEtcdHost(name, ca)
+	n.write("/etc/default/etcd", "ETCD_AUTO_COMPACTION_RETENTION=3h\nETCD_NO_SUCH_SETTING=1\nGOMAXPROCS=2\n"+
+		"ETCD_LISTEN_METRICS_URLS=http://"+n.address+":2381\n")
+	n.write(etcdUnitFile+".d/own.conf", "[Service]\nUser=etcd\nEnvironmentFile=/etc/default/etcd\nNice=-5\nExecStartPre=/bin/true\n")
+	n.must("rm " + etcdPKI + "/ca.key; useradd --system etcd; install -d -o etcd -m 700 /var/lib/etcd; chown etcd " + etcdPKI + "/*.key")
+	asUnit(n, "new", n)
+	n.eventually("etcdha endpoint health")
+	return n
+}
+
+// hasOwnEtcd checks that a host runs what [cluster.startOwnEtcd] has started, with the guard and without the key of the CA.
+func (n *node) hasOwnEtcd() {
+	n.t.Helper()
+	n.must(fmt.Sprintf(`pid=$(systemctl show etcd --property=MainPID --value); ps -o user=,ni= -p $pid | grep -x 'etcd  *-5'
+grep -zx ETCD_AUTO_COMPACTION_RETENTION=3h /proc/$pid/environ; grep -zx GOMAXPROCS=2 /proc/$pid/environ
+curl -fsS http://%s:2381/health; test ! -e %s/ca.key; grep -e '--initial-cluster=%s=[^,]*$' %s; systemctl is-enabled etcd`,
+		n.address, etcdPKI, n.name, etcdUnitFile))
+}
+
+func (n *node) hasRetired() {
+	n.t.Helper()
+	n.must(`test -z "$(pgrep -x etcd)"; test ! -e ` + etcdUnitFile + "; test ! -e /var/lib/etcd/member; ls -d /var/lib/etcd/member.*")
+}
+
+// An etcd without Kubernetes, whose members run the service, changes its hosts. Each fault of a host is found before anything changes.
+func TestMembersOverSSH(t *testing.T) {
+	t.Parallel()
+	c := newLab(t)
+	outside := c.boot("cp1")
+	w1, w2, w3 := c.startOwnEtcd("w1", outside), c.bootBare("w2"), c.bootBare("w3")
+	w1.must("etcdctl --endpoints=" + stackedServer + asMember + " put kept value")
+	w1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'; systemctl enable --now etcdha",
+		siteWriter, siteWriterSecret, startSiteStore(outside)))
+	w3.must("rm /usr/bin/etcdha /usr/local/bin/etcdha")
+
+	const add = "etcdha member add w2 root@w3 --ssh"
+	w1.prints(add, 1, "w2 needs "+etcdPKI+"/server.crt", "w3 needs "+etcdPKI+"/peer.crt")
+	w1.must("scp cp1:" + etcdPKI + "/ca.key " + etcdPKI)
+	w2.must("systemd-run --unit=other systemd-socket-activate --listen=2380 true")
+	w3.must("install -D /etc/hostname /var/lib/etcd/member/snap/db")
+	w1.prints(add, 11, "w2: another program listens", "w3: /var/lib/etcd has the data of another etcd")
+	w2.must("systemctl stop other; mount --mkdir -t tmpfs -o size=100m tmpfs /var/lib/etcd")
+	w3.must("rm -r /var/lib/etcd")
+	w1.prints(add, 1, "w2: no room")
+	w2.must("umount /var/lib/etcd")
+	w1.prints(add+" --dry-run", 0, "signed on w1", "ExecStartPre=", "set up the etcdha service")
+	w2.must("test ! -e /etc/kubernetes; test ! -e /usr/local/bin/etcd")
+	w1.lists(memberNames, "w1")
+
+	w1.killAt("-> wait until w3", add)
+	w1.prints(add, 0, "backup 2", "3 voters, 3 healthy")
+	for _, n := range []*node{w2, w3} {
+		n.hasOwnEtcd()
+		n.must("systemctl is-active etcdha")
+	}
+	w1.prints(add, 0, "Nothing to do")
+	if status := w1.must("etcdha member status"); strings.Contains(status, "is running with") {
+		t.Errorf("the settings differ:\n%s", status)
+	}
+
+	// Without the key of the CA, the certificates on a host are used.
+	w1.must("rm " + etcdPKI + "/ca.key")
+	w3.must("systemctl stop etcd; rm -r /var/lib/etcd/member")
+	w1.prints("etcdha member replace w3 w3 --ssh", 0, "3 voters, 3 healthy")
+	w3.hasOwnEtcd()
+
+	// The command removes its own host. After the kill, the list of members no longer has that.
+	const remove = "etcdha member remove w1 w3 --ssh"
+	w3.powerOff()
+	w1.prints(remove, 11, "--gone w3")
+	w1.killAt("-> stop etcd on w1", remove+" --gone w3")
+	w2.prints(remove+" --gone w3", 0, "1 voter, 1 healthy", "if the host of w3 returns")
+	w1.hasRetired()
+	w1.must("test ! -e /etc/etcdha")
+	w2.must("etcdctl --endpoints=" + stackedServer + asMember + " get kept | grep value")
+	w2.eventually("etcdha status")
+}

@@ -1,0 +1,100 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
+const RolloutKey = "etcdha/rollout"
+
+// IsChanging reports whether such a change is running. Backups and defragmentations also take its lock.
+// It is false if that cannot be read.
+func IsChanging(ctx context.Context, client *membership.EtcdClient, o *membership.Observation) bool {
+	leader := o.Member(o.Leader)
+	if leader == nil || leader.Status == nil {
+		return false
+	}
+	conn, err := client.Conn(leader.Endpoint)
+	if err != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	exists := func(key string) bool {
+		found, _ := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})
+		return found.GetCount() > 0
+	}
+	return exists(RolloutKey) && exists(membership.LockKey)
+}
+
+// usedMembers returns the members that the running apiservers list. It returns nil unless all their lists are known: from their reports
+// or pods, or from own, the file of the apiserver on this host, which may be nil.
+func usedMembers(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) (used []quorum.ID) {
+	if !o.HasQuorum {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	endpoints, _ := registry.Endpoints(ctx) // the user may lack the right to read them
+	local := reportOfFile(own, o)
+	for _, e := range endpoints {
+		report := e.Report
+		switch {
+		case e.Address == "":
+			continue
+		case slices.Contains(local.Addresses, e.Address):
+			report = &local
+		case report == nil, report.ClusterID != o.ClusterID:
+			return nil
+		}
+		for _, m := range o.Listed() {
+			if !m.Learner && uses(report, m) && !slices.Contains(used, m.ID) {
+				used = append(used, m.ID)
+			}
+		}
+	}
+	return used
+}
+
+// reportOfFile returns an empty report unless each server of the file is a member.
+func reportOfFile(f *etcdservers.File, o *membership.Observation) (r apiserver.Report) {
+	if f == nil {
+		return r
+	}
+	if own, announced, err := Addresses(f); err == nil {
+		m := membersFor(o, nil, 0)
+		r, _ = apiserver.NewReport(f, m, apiserver.Wish{Current: f.Servers, Members: m.Members, Addresses: own}, announced)
+	}
+	return r
+}
+
+// FindUnused returns a finding if the API survives the loss of fewer members than etcd does. See usedMembers for the arguments.
+func FindUnused(ctx context.Context, registry apiserver.Registry, o *membership.Observation, own *etcdservers.File) []membership.Finding {
+	margin := o.Reported().Count().Tolerates()
+	if margin < 1 {
+		return nil
+	}
+	var names []string
+	for _, id := range usedMembers(ctx, registry, o, own) {
+		names = append(names, o.Label(id))
+	}
+	if len(names) == 0 || len(names) > margin {
+		return nil
+	}
+	return []membership.Finding{{
+		Severity: membership.Warning, Code: "apiservers-use-few",
+		Text: fmt.Sprintf("the running kube-apiservers use only %s: without %[1]s, the API stops although etcd has quorum",
+			strings.Join(names, " and ")),
+		Remedy: "start the other apiservers, or run on the host of each one: etcdha apiserver rewire --topology external",
+	}}
+}

@@ -1,0 +1,31 @@
+package membership
+
+// All returns the goal that several goals of this package are reached, one after the other.
+func All(goals ...Goal) Goal {
+	var all sequence
+	for _, g := range goals {
+		all = append(all, g.(goal).decider)
+	}
+	return goal{all}
+}
+
+type sequence []decider
+
+func (all sequence) settle(o *Observation) (_ decider, err error) {
+	settled := make(sequence, len(all))
+	for i, d := range all {
+		if settled[i], err = d.settle(o); err != nil {
+			return nil, err
+		}
+	}
+	return settled, nil
+}
+
+func (all sequence) next(o *Observation) (Step, bool, error) {
+	for _, d := range all {
+		if s, found, err := d.next(o); found || err != nil {
+			return s, found, err
+		}
+	}
+	return Step{}, false, nil
+}

@@ -1,0 +1,56 @@
+package provision
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+)
+
+// suffix is appended to the name of a file that is set aside now.
+func (l *Local) suffix() string {
+	return ".removed-" + l.Control.Now().UTC().Format("20060102T150405Z")
+}
+
+// setAside renames the files that exist.
+func setAside(suffix string, names ...string) error {
+	for _, name := range names {
+		err := os.Rename(name, name+suffix)
+		if err == nil {
+			err = atomicfile.SyncDir(filepath.Dir(name))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+// makeParents makes the directories above a file, so that etcd's user can pass them whatever the umask of root is.
+func makeParents(name string) error {
+	dir := filepath.Dir(name)
+	if exists(dir) {
+		return nil
+	}
+	return cmp.Or(makeParents(dir), os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755))
+}
+
+// writeFile writes a file whole or not at all.
+func writeFile(name string, data []byte, mode fs.FileMode) error {
+	if err := makeParents(name); err != nil {
+		return err
+	}
+	f, err := atomicfile.Create(name)
+	if err != nil {
+		return err
+	}
+	defer f.Abort()
+	_, err = f.Write(data)
+	if err := cmp.Or(err, f.Chmod(mode)); err != nil {
+		return err
+	}
+	return f.Commit()
+}

@@ -1,0 +1,100 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// Report is the state of a host.
+type Report struct {
+	Name, NodeName string
+	Arch, Kernel   string
+	Time           time.Time
+	Addresses      []string
+	PeerURLs       []string // that a new member would get; nil if the host has no route to the cluster
+
+	HasSystemd     bool
+	RunsStaticPods bool
+	Kubeadm        string // its version; "" if it is not installed
+	IsNode         bool   // kubeadm has made it a node
+	JoinFailed     bool   // in [JoinNode]
+
+	Etcd Etcd
+
+	Servers   []string // of its kube-apiserver; nil without one
+	IsStacked bool     // that uses only the static pod of this host
+
+	Clusters   int      // in the configuration of the service
+	Secrets    []string // the SHA-256 of its other files
+	HasService bool     // it is enabled
+}
+
+// Etcd is the main etcd of a host.
+type Etcd struct {
+	File       string // its unit or manifest; "" without one
+	Flags      []string
+	Version    string        // with which it will start; "": not known
+	Owner      datadir.Owner // of its data; zero without any
+	NeedsGuard bool
+
+	Refusal *remote.Failure // why etcdha may not change it
+	Warning string          // about an installer whose next run can undo a change
+}
+
+// look takes the peer URL of a member. It first waits for a kubeadm join that an interrupted command has started.
+func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
+	if r.JoinFailed, err = l.awaitJoin(ctx); err != nil {
+		return r, err
+	}
+	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()
+	r.Kernel, _ = output(ctx, "uname", "-r")
+	r.Kubeadm, _ = output(ctx, "kubeadm", "version", "--output=short")
+	r.PeerURLs, _ = host.PeerURLLike(near)
+	r.Name, _ = os.Hostname()
+	r.NodeName, _ = host.NodeName()
+	r.HasSystemd, r.IsNode = exists("/run/systemd/system"), exists(host.KubeletKubeconfig)
+	r.RunsStaticPods = exists(staticpod.Dir) && exists(host.KubeletSettings) && !host.IsStopped(ctx, "kubelet")
+	if f := host.FindAPIServer(); f != nil {
+		r.Servers, r.IsStacked = f.Servers, host.IsStacked(f) && !strings.HasSuffix(r.Etcd.File, ".service")
+	}
+	r.Clusters, r.Secrets = l.Service.Clusters, slices.Collect(maps.Values(l.Service.secrets()))
+	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
+	r.Addresses, err = host.Addresses()
+	r.Time = l.Control.Now()
+	return r, err
+}
+
+func lookAtEtcd() Etcd {
+	setup := etcdflags.OfHost("/")
+	e := Etcd{
+		File: setup.Path, Flags: onHost(setup, setup.Flags), Version: setup.Server().Version, Owner: setup.Owner(),
+		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err),
+	}
+	if setup.Installer != nil {
+		e.Warning = setup.Installer.Members
+	}
+	return e
+}
+
+// onHost returns each setting once, with the paths that its files have outside of a container.
+func onHost(setup *etcdflags.Setup, flags []string) (settings []string) {
+	for name, value := range etcdflags.Each(flags) {
+		if strings.HasSuffix(name, "-file") || strings.HasSuffix(name, "-dir") {
+			value = cmp.Or(setup.OnHost(value), value)
+		}
+		settings = append(settings, "--"+name+"="+value)
+	}
+	return settings
+}

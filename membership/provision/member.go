@@ -1,0 +1,201 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+const (
+	// Program is the etcd of a unit that etcdha writes.
+	Program = "/usr/local/bin/etcd"
+	// PendingProgram is where [Install] expects a binary that the host lacks.
+	PendingProgram = "/usr/local/bin/.etcd.new"
+)
+
+// Needs are what a host lacks for a member.
+type Needs struct {
+	Program      bool
+	Certificates map[string]string // why each file cannot be used
+	HasOldData   bool              // of a member in [Member.Replaces]
+}
+
+func (m Member) directories() (data, wal string) {
+	data, _ = etcdflags.Value(m.Flags, "data-dir")
+	wal, _ = etcdflags.Value(m.Flags, "wal-dir")
+	return cmp.Or(data, etcdflags.OfHost("/").DataDir(), datadir.Default), wal
+}
+
+// check refuses a host on which the member could not start.
+func (*Local) check(ctx context.Context, m Member) (Needs, error) {
+	sum, _ := sumOf(Program) // it may be missing
+	needs := Needs{Program: m.ProgramSum != "" && sum != m.ProgramSum, Certificates: make(map[string]string)}
+	data, wal := m.directories()
+	files := datadir.In(data)
+	files.WAL = cmp.Or(wal, files.WAL)
+	owner, _ := files.Owner()
+	needs.HasOldData = exists(files.DB)
+	isUnfinished := owner == datadir.Owner{} && m.File == "" && len(m.Replaces) > 0
+	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
+		return needs, fail.WithHint(fail.Unsafef("%s has the data of another etcd", data),
+			"if that etcd is no longer needed, stop it, and rename %s/member on that host", data)
+	}
+	err := cmp.Or(host.CheckDisk(data), host.CheckDisk(wal), checkRoom(ctx, data, m.DBSize), m.checkFiles())
+	if !host.Etcd().HasProcess(ctx) {
+		err = cmp.Or(err, host.CheckPorts(m.Flags))
+	}
+	for _, c := range m.Certificates {
+		if err := c.checkHere(); err != nil {
+			needs.Certificates[c.CertFile] = err.Error()
+		}
+	}
+	return needs, err
+}
+
+// checkRoom takes a directory that may not exist yet.
+func checkRoom(ctx context.Context, dir string, dbSize int64) error {
+	for !exists(dir) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	need := dbSize + 2*diskspace.WALSegment + diskspace.EtcdReserve
+	return diskspace.Check(diskspace.With(ctx, diskspace.Urgent), dir, need, "free up space on that host")
+}
+
+// checkFiles refuses the CA of another cluster, and the lack of a secret that etcdha does not copy.
+func (m Member) checkFiles() error {
+	for name, wanted := range m.Shared {
+		there, _ := publicPart(name) // a missing file is written later
+		found := parseAll(there)
+		isWanted := func(ca *x509.Certificate) bool { return slices.ContainsFunc(parseAll(wanted), ca.Equal) }
+		if len(found) > 0 && !slices.ContainsFunc(found, isWanted) {
+			return fail.WithHint(fail.Unsafef("%s is the CA of another cluster", name), "if it is no longer needed, remove it from that host")
+		}
+	}
+	for _, option := range etcdflags.Values(m.Flags, "auth-token") {
+		if _, file, isKey := strings.Cut(option, "-key="); isKey && !exists(file) {
+			return fail.WithHint(fmt.Errorf("%s is missing, which --auth-token needs", file), "copy it from the host of another member")
+		}
+	}
+	return nil
+}
+
+// install starts nothing. It writes the unit or the manifest last, so that a host which has one is complete.
+func (l *Local) install(ctx context.Context, m Member) (None, error) {
+	if m.File == "" {
+		m.User, m.Group = host.Etcd().User(ctx), ""
+	}
+	owned, err := m.writeFiles(l.suffix())
+	if err == nil {
+		err = cmp.Or(m.giveToUser(ctx, owned), m.installProgram())
+	}
+	if err == nil && m.File != "" {
+		err = writeFile(m.File, []byte(m.Text), 0o600)
+	}
+	if err != nil {
+		return None{}, err
+	}
+	if etcdflags.OfHost("/").Image == "" {
+		return None{}, host.ReloadUnits(ctx)
+	}
+	return None{}, host.Etcd().Prepare(ctx)
+}
+
+// writeFiles returns the keys and the directories that have to belong to etcd's user.
+func (m Member) writeFiles(suffix string) (owned []string, err error) {
+	for name, content := range m.Shared {
+		if !exists(name) {
+			err = cmp.Or(err, writeFile(name, content, 0o644))
+		}
+	}
+	for _, c := range m.Certificates {
+		if c.Issued != nil {
+			err = cmp.Or(err, c.install(suffix))
+		}
+		if !c.IsOptional {
+			owned = append(owned, c.KeyFile)
+		}
+	}
+	data, wal := m.directories()
+	dirs := []string{data}
+	for _, name := range append(etcdflags.Values(m.Flags, "log-outputs"), wal) { // etcd makes its WAL beside that name
+		if dir := filepath.Dir(name); filepath.IsAbs(dir) && !exists(dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	for _, dir := range dirs {
+		err = cmp.Or(err, makeParents(dir), os.MkdirAll(dir, 0o700))
+	}
+	return append(owned, dirs...), err
+}
+
+// giveToUser creates the user and the group of etcd, unless they exist or are numbers.
+func (m Member) giveToUser(ctx context.Context, names []string) error {
+	if m.User == "" || m.User == "root" {
+		return nil
+	}
+	isMissing := func(database, name string) bool {
+		return strings.Trim(name, "0123456789") != "" && run(ctx, "getent", database, name) != nil
+	}
+	group := cmp.Or(m.Group, m.User)
+	needsUser := isMissing("passwd", m.User)
+	if (needsUser || m.Group != "") && isMissing("group", group) {
+		if err := run(ctx, "groupadd", "--system", group); err != nil {
+			return err
+		}
+	}
+	if needsUser {
+		if err := run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+group, m.User); err != nil {
+			return err
+		}
+	}
+	return run(ctx, "chown", append([]string{m.User}, names...)...)
+}
+
+func (m Member) installProgram() error {
+	if sum, _ := sumOf(Program); m.ProgramSum == "" || sum == m.ProgramSum {
+		return nil
+	}
+	if sum, err := sumOf(PendingProgram); sum != m.ProgramSum {
+		return cmp.Or(err, errors.New("the copy of etcd differs from the original"))
+	}
+	data, err := os.ReadFile(PendingProgram) //nolint:forbidigo // a binary of a known sum
+	if err == nil {
+		err = writeFile(Program, data, 0o755)
+	}
+	return cmp.Or(err, os.Remove(PendingProgram))
+}
+
+// start starts the etcd of a member that was added, as etcdha member join does. It takes the value of --initial-cluster.
+func (l *Local) start(ctx context.Context, cluster string) (None, error) {
+	setup := etcdflags.OfHost("/")
+	data, wal, err := host.Directories(setup)
+	if err != nil {
+		return None{}, err
+	}
+	s := host.Service{Control: *l.Control, Setup: setup, IsUnit: setup.Image == "", DataDir: data, WALDir: wal}
+	return None{}, s.StartNew(ctx, cluster)
+}
+
+// retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package stays disabled.
+func (l *Local) retire(ctx context.Context, _ None) (None, error) {
+	setup := etcdflags.OfHost("/")
+	if !strings.HasPrefix(setup.Path, "/etc/") {
+		return None{}, nil
+	}
+	if err := setAside(l.suffix(), setup.Path+".d", setup.Path); err != nil || setup.Image != "" {
+		return None{}, err
+	}
+	return None{}, host.ReloadUnits(ctx)
+}

@@ -1,0 +1,206 @@
+package provision
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+const (
+	// AdminConfig is the kubeconfig that each control-plane node of kubeadm has.
+	AdminConfig = "/etc/kubernetes/admin.conf"
+	// JoinUnit runs kubeadm join, so that the end of a connection does not interrupt it. kubeadm cannot resume a join.
+	JoinUnit = "etcdha-kubeadm-join"
+
+	joinConfig = "/run/etcdha-kubeadm-join.yaml"
+)
+
+// Node has what a further control-plane node takes from an existing one.
+type Node struct {
+	API      string // the apiVersion of kubeadm's configuration
+	Endpoint string // the controlPlaneEndpoint as HOST:PORT; "" without one
+	Port     int    // of kube-apiserver
+	// Files are kubeadm's patches, and the files of kube-apiserver that kubeadm does not make. They can be secret.
+	Files map[string][]byte
+	// OmitsEncryption means that the apiserver of a new node could not read the Secrets.
+	OmitsEncryption bool
+}
+
+// byKubeadm matches the flags of kube-apiserver whose files kubeadm makes or copies, and that of a log.
+var byKubeadm = regexp.MustCompile(`^(etcd-|tls-(cert|private-key)-|kubelet-client-|proxy-client-|service-account-|` +
+	`(requestheader-)?client-ca-file|audit-log-path)`)
+
+func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
+	f := host.FindAPIServer()
+	if f == nil {
+		return n, errors.New("it has no kube-apiserver")
+	}
+	text, err := clusterConfiguration(ctx)
+	if err != nil {
+		return n, err
+	}
+	var header struct {
+		APIVersion string `json:"apiVersion"`
+	}
+	_, port, _ := net.SplitHostPort(apiserver.OwnAddress(f))
+	n.Endpoint, err = kubeadm.Endpoint(text, port)
+	if err := cmp.Or(err, yaml.Unmarshal([]byte(text), &header)); err != nil {
+		return n, err
+	}
+	n.API, n.Files = header.APIVersion, make(map[string][]byte)
+	n.OmitsEncryption = host.KubeadmOmitsEncryption(f, text, kubeadm.Patches)
+	n.Port, _ = strconv.Atoi(port)
+	names, _ := filepath.Glob(kubeadm.Patches + "/*")
+	for flag, value := range etcdflags.Each(f.Args) {
+		if filepath.IsAbs(value) && !byKubeadm.MatchString(flag) {
+			names = append(names, f.HostPath(value))
+		}
+	}
+	for _, name := range names {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
+			if n.Files[name], err = textfile.Read(name); err != nil {
+				return n, err
+			}
+		}
+	}
+	return n, nil
+}
+
+func clusterConfiguration(ctx context.Context) (string, error) {
+	return output(ctx, "kubectl", "get", "--kubeconfig="+AdminConfig, "--request-timeout=20s", "--namespace=kube-system",
+		"configmap/kubeadm-config", "--output=jsonpath={.data.ClusterConfiguration}")
+}
+
+// An Invitation lets a host join the control plane for an hour.
+type Invitation struct{ Token, CAHash, CertificateKey string }
+
+func (*Local) invite(ctx context.Context, _ None) (i Invitation, _ error) {
+	// Without the configuration, kubeadm would look for the certificates in its default directory.
+	const config = "cluster.yaml" // in the directory of the request
+	text, err := clusterConfiguration(ctx)
+	if err := cmp.Or(err, os.WriteFile(config, []byte(text), 0o600)); err != nil {
+		return i, err
+	}
+	uploaded, err := output(ctx, "kubeadm", "init", "phase", "upload-certs", "--upload-certs", "--config="+config)
+	if err != nil {
+		return i, err
+	}
+	line, err := output(ctx, "kubeadm", "token", "create", "--kubeconfig="+AdminConfig, "--ttl=1h", "--print-join-command")
+	i.CertificateKey = uploaded[strings.LastIndexByte(uploaded, '\n')+1:]
+	i.Token, _ = etcdflags.Value(strings.Fields(line), "token")
+	i.CAHash, _ = etcdflags.Value(strings.Fields(line), "discovery-token-ca-cert-hash")
+	return i, err
+}
+
+// Join is the request of a host that becomes a control-plane node.
+type Join struct {
+	Node
+	Invitation
+	Name, Address, DataDir string
+	// HasSameKernel means that a node already runs on this kernel, whatever kubeadm thinks of it.
+	HasSameKernel bool
+}
+
+func (j Join) configuration() ([]byte, error) {
+	type object = map[string]any
+	ignored := []string{"DirAvailable-" + strings.ReplaceAll(j.DataDir, "/", "-")} // data that were set aside may be there
+	if j.HasSameKernel {
+		ignored = append(ignored, "SystemVerification")
+	}
+	token := object{"apiServerEndpoint": j.Endpoint, "token": j.Token, "caCertHashes": []string{j.CAHash}}
+	endpoint := object{"advertiseAddress": j.Address, "bindPort": j.Port}
+	config := object{
+		"apiVersion": j.API, "kind": "JoinConfiguration",
+		"discovery":        object{"bootstrapToken": token},
+		"controlPlane":     object{"certificateKey": j.CertificateKey, "localAPIEndpoint": endpoint},
+		"nodeRegistration": object{"name": j.Name, "ignorePreflightErrors": ignored},
+	}
+	if exists(kubeadm.Patches) {
+		config["patches"] = object{"directory": kubeadm.Patches}
+	}
+	return yaml.Marshal(config)
+}
+
+// prepareNode writes the files, and lets kubeadm check the host and pull the images. A host keeps its own patches, but no old keys.
+func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
+	for name, content := range j.Files {
+		there, err := textfile.Read(name)
+		if isPatch := filepath.Dir(name) == kubeadm.Patches; err == nil && (isPatch || bytes.Equal(there, content)) {
+			continue
+		}
+		if err := cmp.Or(setAside(l.suffix(), name), writeFile(name, content, 0o600)); err != nil {
+			return None{}, err
+		}
+	}
+	const name = "join.yaml" // in the directory of the request
+	config, err := j.configuration()
+	if err := cmp.Or(err, os.WriteFile(name, config, 0o600)); err != nil {
+		return None{}, err
+	}
+	return None{}, run(ctx, "kubeadm", "join", "phase", "preflight", "--config="+name)
+}
+
+// joinNode runs kubeadm join, which takes over the learner with the peer URL of this host, and promotes it.
+func (l *Local) joinNode(ctx context.Context, j Join) (None, error) {
+	config, err := j.configuration()
+	if err := cmp.Or(err, writeFile(joinConfig, config, 0o600)); err != nil {
+		return None{}, err
+	}
+	err = run(ctx, "systemd-run", "--unit="+JoinUnit, "--setenv=PATH="+os.Getenv("PATH"), "--property=ExecStopPost=/bin/rm -f "+joinConfig,
+		"kubeadm", "join", "--config="+joinConfig)
+	if err != nil {
+		return None{}, errors.Join(err, os.Remove(joinConfig))
+	}
+	hasFailed, err := l.awaitJoin(ctx)
+	if hasFailed {
+		log, _ := output(ctx, "journalctl", "--unit="+JoinUnit, "--output=cat", "--lines=12") // only for people
+		err = fmt.Errorf("kubeadm join has failed:\n%s", log)
+	}
+	return None{}, err
+}
+
+func (l *Local) awaitJoin(ctx context.Context) (hasFailed bool, _ error) {
+	for {
+		state, _ := output(ctx, "systemctl", "is-active", JoinUnit) // its exit code repeats the state
+		if !slices.Contains([]string{"active", "activating", "deactivating"}, state) {
+			return state == "failed", ctx.Err()
+		}
+		l.Control.Waiting("kubeadm join; to follow it there: journalctl -fu " + JoinUnit)
+		if err := timer.Sleep(ctx, 2*time.Second); err != nil {
+			return false, err
+		}
+	}
+}
+
+// resetNode runs kubeadm reset without the phase that would remove a member, and delete the data that were set aside.
+func (l *Local) resetNode(ctx context.Context, _ None) (None, error) {
+	if err := run(ctx, "kubeadm", "reset", "--force", "--skip-phases=remove-etcd-member"); err != nil {
+		return None{}, err
+	}
+	_ = run(ctx, "systemctl", "reset-failed", JoinUnit) // it fails unless a join has failed
+	var stopped []string
+	for _, program := range []string{"kube-scheduler", "kube-controller-manager", "kube-apiserver", "etcd"} {
+		stopped = append(stopped, staticpod.Aside(program))
+	}
+	return None{}, setAside(l.suffix(), stopped...)
+}

@@ -1,0 +1,139 @@
+// Package provision has the steps that prepare a host for a new member, and that clean up after a removed one. Each [Step] runs as
+// root on its host, takes a request, and returns a result. It can be repeated after an interruption.
+//
+// The private keys of etcd never leave their hosts: a new member's key is made there, and signed where the CA's key is.
+//
+// It is not offered to other programs: see docs/testing.md.
+package provision
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// A Step runs on a host, through the hidden command etcdha member step.
+type Step[Request, Result any] struct{ name string }
+
+// None is the result of a step that only succeeds or fails.
+type None struct{}
+
+// The steps that change nothing.
+var (
+	Look         = declare("look", (*Local).look)
+	Describe     = declare("describe", (*Local).describe)
+	Check        = declare("check", (*Local).check)
+	CanSign      = declare("can-sign", (*Local).canSign)
+	Sign         = declare("sign", (*Local).sign)
+	DescribeNode = declare("describe-node", (*Local).describeNode)
+)
+
+// The steps that change their host.
+var (
+	MakeKey       = declare("make-key", (*Local).makeKey)
+	Install       = declare("install", (*Local).install)
+	Start         = declare("start", (*Local).start)
+	Retire        = declare("retire", (*Local).retire)
+	SetEndpoints  = declare("set-endpoints", (*Local).setEndpoints)
+	StopService   = declare("stop-service", (*Local).stopService)
+	DeleteSecrets = declare("delete-secrets", (*Local).deleteSecrets)
+	Invite        = declare("invite", (*Local).invite)
+	PrepareNode   = declare("prepare-node", (*Local).prepareNode)
+	JoinNode      = declare("join-node", (*Local).joinNode)
+	ResetNode     = declare("reset-node", (*Local).resetNode)
+)
+
+// requestVariable names the file with the request, in JSON.
+const requestVariable = "ETCDHA_STEP_REQUEST"
+
+// A Runner runs a request on a host, and returns its standard output.
+type Runner interface {
+	Run(context.Context, remote.Request) (string, error)
+}
+
+// On runs the step on a host.
+func (s Step[Request, Result]) On(ctx context.Context, h Runner, request Request) (result Result, _ error) {
+	data, err := json.Marshal(request)
+	if err != nil {
+		return result, err
+	}
+	out, err := h.Run(ctx, remote.Request{
+		Commands:    []remote.Command{{Args: []string{"etcdha", "member", "step", s.name}}},
+		Environment: remote.Environment{Files: map[string][]byte{requestVariable: data}},
+	})
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &result)
+	}
+	return result, err
+}
+
+// Local is this host.
+type Local struct {
+	Control *host.Control
+	Service Service
+}
+
+// Service is the service of etcdha on this host.
+type Service struct {
+	Config   string // its secrets are below the directory of this file
+	Clusters int    // in the configuration; 0 without one
+	// SetEndpoints changes the configuration, and reports whether that was necessary.
+	SetEndpoints func(removed, current []string) (bool, error)
+}
+
+var steps = make(map[string]func(*Local, context.Context, []byte) (any, error))
+
+func declare[Request, Result any](name string, run func(*Local, context.Context, Request) (Result, error)) Step[Request, Result] {
+	steps[name] = func(l *Local, ctx context.Context, data []byte) (any, error) {
+		var request Request
+		if err := json.Unmarshal(data, &request); err != nil {
+			return nil, err
+		}
+		return run(l, ctx, request)
+	}
+	return Step[Request, Result]{name}
+}
+
+// Serve runs the step that [Step.On] has requested, and writes its result.
+func (l *Local) Serve(ctx context.Context, name string, w io.Writer) error {
+	data, err := textfile.Read(os.Getenv(requestVariable))
+	if err != nil || steps[name] == nil {
+		return fail.Usagef("this command is only for etcdha itself: use --ssh with member add, replace, remove or apply")
+	}
+	result, err := steps[name](l, ctx, data)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(result)
+}
+
+// output runs a program. Its error has the end of what the program has printed.
+func output(ctx context.Context, program string, args ...string) (string, error) {
+	out, err := exec.CommandContext(ctx, program, args...).Output()
+	if exit, is := errors.AsType[*exec.ExitError](err); is {
+		const shown = 8
+		lines := strings.Split(strings.TrimSpace(string(exit.Stderr)), "\n")
+		err = fmt.Errorf("%s %s: %w: %s", program, args[0], err, strings.Join(lines[max(0, len(lines)-shown):], "\n  "))
+	}
+	return strings.TrimSpace(string(out)), err
+}
+
+func run(ctx context.Context, program string, args ...string) error {
+	_, err := output(ctx, program, args...)
+	return err
+}
+
+func exists(name string) bool {
+	_, err := os.Stat(name)
+	return err == nil
+}

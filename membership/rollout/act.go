@@ -1,0 +1,239 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// Prepare gives the new hosts all that they need, and starts nothing. It follows the approval of what [Rollout.Check] has returned.
+func (r *Rollout) Prepare(ctx context.Context) error {
+	if err := r.writeJournal(ctx); err != nil {
+		return err
+	}
+	r.excuseLeavers()
+	for _, a := range r.journal.Arrivals {
+		if !a.isPending {
+			continue
+		}
+		r.Progress.Doing("prepare " + a.host.String())
+		prepare := r.prepareMember
+		if a.IsNode {
+			prepare = r.prepareNode
+		}
+		if err := prepare(ctx, a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
+	if a.needs.Program {
+		if err := remote.Copy(ctx, a.host.conn, provision.PendingProgram, r.model.host.conn, r.model.Program); err != nil {
+			return fmt.Errorf("copy etcd from %s to %s: %w", r.model.host, a.host, err)
+		}
+	}
+	for i := range a.member.Certificates {
+		c := &a.member.Certificates[i]
+		signer := a.signers[c.CertFile]
+		if signer == nil {
+			continue
+		}
+		if c.PublicKey, err = provision.MakeKey.On(ctx, a.host, *c); err != nil {
+			return err
+		}
+		if c.Issued, err = provision.Sign.On(ctx, signer, *c); err != nil {
+			return err
+		}
+	}
+	_, err = provision.Install.On(ctx, a.host, a.member)
+	return err
+}
+
+// Start starts the etcd of a [membership.EventStart].
+func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
+	i := slices.IndexFunc(r.journal.Arrivals, func(a *arrival) bool { return slices.Contains(event.Member.PeerURLs, a.PeerURLs[0]) })
+	if i < 0 || !r.journal.Arrivals[i].isPending {
+		return nil // it has run a moment ago
+	}
+	a := r.journal.Arrivals[i]
+	a.isPending = false
+	if a.IsNode {
+		_, err := provision.JoinNode.On(ctx, a.host, r.joinOf(a))
+		return failedJoin(a, err)
+	}
+	if err := a.host.look(ctx); err != nil {
+		return err
+	}
+	hasOwnData := quorum.ID(a.host.Etcd.Owner.Member).String() == event.Member.ID
+	if isUsed := a.needs.HasOldData || r.departureFrom(a.host) != nil; isUsed && !hasOwnData {
+		if _, err := a.host.command(ctx, "etcdha", "host", "set-aside"); err != nil {
+			return err
+		}
+	}
+	_, err := provision.Start.On(ctx, a.host, event.Start.InitialCluster)
+	return err
+}
+
+// Lost is called by the executor with the members that are down. Nothing misses them, so the hosts follow only at the end.
+func (r *Rollout) Lost(members []quorum.ID) { r.lost = members }
+
+// Withdraw implements [membership.Apiservers]. A plan removes its healthy members last, so the hosts get their final settings now.
+func (r *Rollout) Withdraw(ctx context.Context, clusterID uint64, members []membership.Listed) error {
+	confirmed := func() error {
+		if r.Apiservers == nil {
+			return nil
+		}
+		r.Apiservers.Lost(r.lost)
+		return r.Apiservers.Withdraw(ctx, clusterID, members)
+	}
+	isLive := func(m membership.Listed) bool { return !slices.Contains(r.lost, m.ID) }
+	if !slices.ContainsFunc(members, isLive) {
+		return nil
+	}
+	err := confirmed()
+	_, isUsed := errors.AsType[*membership.StillUsed](err)
+	isNew := func(m membership.Listed) bool { return !slices.Contains(r.withdrawn, m.ID) }
+	if err != nil && !isUsed || !slices.ContainsFunc(members, isNew) {
+		return err
+	}
+	endpoints := r.voters()
+	for _, m := range members {
+		endpoints = append(endpoints, m.ClientURLs...)
+	}
+	seen, err := r.Observe(ctx, endpoints)
+	if err != nil {
+		return err
+	}
+	r.seen = seen
+	for _, m := range members {
+		r.withdrawn = append(r.withdrawn, m.ID)
+	}
+	if err := r.follow(ctx, isUsed); err != nil {
+		return fail.As(fail.ErrUnsafe, err) // so that the executor does not try again
+	}
+	return confirmed()
+}
+
+// Readmit implements [membership.Apiservers].
+func (r *Rollout) Readmit(ctx context.Context, ids []quorum.ID) error {
+	if r.Apiservers == nil {
+		return nil
+	}
+	return r.Apiservers.Readmit(ctx, ids)
+}
+
+// follow lets the apiservers and the service use the voters that stay. With all, stacked apiservers confirm their lists, too.
+func (r *Rollout) follow(ctx context.Context, all bool) error {
+	if err := r.rewire(ctx, all); err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{r.setEndpoints, r.installService, r.drainNodes, r.stopServices} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// isDue reports whether a member is removed, or is about to be.
+func (r *Rollout) isDue(d *departure) bool {
+	return slices.Contains(r.withdrawn, d.ID) || r.seen.Member(d.ID) == nil
+}
+
+// voters returns a client URL of each voter that stays.
+func (r *Rollout) voters() (urls []string) {
+	for _, m := range r.seen.Listed() {
+		i := slices.IndexFunc(m.ClientURLs, func(url string) bool { return !etcdclient.OnLoopback(url) })
+		if !m.Learner && !r.leaves(m.ID) && i >= 0 {
+			urls = append(urls, m.ClientURLs[i])
+		}
+	}
+	slices.Sort(urls)
+	return urls
+}
+
+// Finish does the rest after the last step, and returns what is left for the user to do.
+func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (left []string, _ error) {
+	r.seen = seen
+	if err := r.follow(ctx, false); err != nil {
+		return nil, err
+	}
+	for _, a := range r.journal.Arrivals {
+		if err := r.settle(ctx, a); err != nil {
+			return nil, err
+		}
+	}
+	r.revokeInvitation(ctx)
+	for _, isLast := range []bool{false, true} { // without its data, this host would no longer find the cluster
+		for _, d := range r.journal.Departures {
+			if isLast != (d.host == r.here) {
+				continue
+			}
+			if err := r.retire(ctx, d); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if err := r.deleteSecrets(ctx); err != nil {
+		return nil, err
+	}
+	r.journal = journal{}
+	return r.left, r.writeJournal(ctx)
+}
+
+// settle guards a new member, unless its start has done so.
+func (r *Rollout) settle(ctx context.Context, a *arrival) error {
+	if a.IsNode {
+		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.address())
+	}
+	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard {
+		return err
+	}
+	r.Progress.Doing("guard " + a.Name + " against an empty disk")
+	if _, err := a.host.command(ctx, "etcdha", "member", "guard", "--yes"); err != nil { // for example, two voters cannot spare one
+		r.Progress.Done(err.Error())
+		r.leaveToUser("on %s: etcdha member guard", a.host)
+	}
+	return ctx.Err()
+}
+
+func (r *Rollout) retire(ctx context.Context, d *departure) error {
+	switch h := d.host; {
+	case r.seen.Member(d.ID) != nil, h != nil && r.arrivalAt(h) != nil:
+		return nil
+	case h == nil:
+		r.leaveToUser("if the host of %s returns, run there: etcdha host set-aside; if it had the service, see docs/keys.md", d.Name)
+	case !r.isStillOf(d):
+		r.leaveToUser("make sure that nothing starts %s on %s again", d.Name, h)
+	default:
+		r.Progress.Doing("stop etcd on " + h.String() + " for good")
+		out, err := h.command(ctx, "etcdha", "host", "set-aside")
+		if err != nil {
+			return err
+		}
+		r.Progress.Done(strings.TrimSpace(out))
+		step := provision.Retire
+		if d.IsNode {
+			step = provision.ResetNode
+		}
+		if _, err := step.On(ctx, h, provision.None{}); err != nil {
+			return err
+		}
+		r.leaveToUser("the data that were set aside on %s hold every Secret: delete them when you no longer need them", h)
+	}
+	if d.IsNode {
+		return r.deleteNode(ctx, d)
+	}
+	return nil
+}

@@ -1,0 +1,133 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/apiserver"
+)
+
+// balancerPause is a few health checks of a load balancer. It has to use an apiserver again before the next one restarts.
+const balancerPause = 10 * time.Second
+
+// checkApiservers logs in to the hosts of the apiservers that stay.
+func (r *Rollout) checkApiservers(ctx context.Context, w *Work) error {
+	r.apiservers = nil
+	if r.Apiservers == nil {
+		return nil
+	}
+	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
+	if err != nil {
+		return fail.WithHint(err, "to leave the apiservers alone, pass --apiservers none")
+	}
+	for _, address := range r.journal.Apiservers {
+		if !slices.ContainsFunc(endpoints, func(e apiserver.Endpoint) bool { return e.Called(address) }) {
+			endpoints = append(endpoints, apiserver.Endpoint{Address: address})
+		}
+	}
+	r.journal.Apiservers = nil
+	for _, e := range endpoints {
+		if slices.ContainsFunc(slices.Concat(r.Apiservers.Excused, r.leavingHosts()), e.Called) {
+			continue
+		}
+		if err := r.reachApiserver(ctx, e, w); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(r.apiservers, func(a, b *machine) int { return strings.Compare(a.Name, b.Name) })
+	r.apiservers = slices.Compact(r.apiservers)
+	restarts := slices.DeleteFunc(slices.Clone(r.apiservers), (*machine).keepsOwnMember)
+	for _, h := range restarts {
+		w.add(h, "give kube-apiserver the new list of servers, which restarts it once")
+	}
+	if len(restarts) == 1 && len(r.apiservers) == 1 {
+		w.warn("the API is down while its only apiserver restarts")
+	}
+	return nil
+}
+
+func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *Work) error {
+	address, name := e.Address, e.Address
+	if e.Report != nil {
+		address, name = cmp.Or(address, append(e.Report.Addresses, e.Report.Host)[0]), e.Report.Host
+	}
+	h, err := r.reachAt(ctx, address, name, "")
+	if err != nil && !errors.Is(err, errLocked) && slices.ContainsFunc(r.Gone, e.Called) {
+		w.add(name, "give up its apiserver (%v)", err)
+		r.Apiservers.Excused = append(r.Apiservers.Excused, name)
+		return nil
+	}
+	if err == nil && h.Servers == nil {
+		err = fmt.Errorf("%s has no manifest or unit of kube-apiserver that etcdha can change", h)
+	}
+	if err != nil {
+		hint := strings.TrimSpace(fail.Hint(err) + "\nto leave that apiserver alone, add --unconfirmed " + text.Quote(name))
+		return fail.ReplaceHint(fmt.Errorf("the apiserver on %s: %w", e.Label(), err), "%s", hint)
+	}
+	r.apiservers, r.journal.Apiservers = append(r.apiservers, h), append(r.journal.Apiservers, address)
+	return nil
+}
+
+// leavingHosts returns the names and the addresses of the hosts whose apiservers end with this change, or have ended.
+func (r *Rollout) leavingHosts() (hosts []string) {
+	for _, d := range r.journal.Departures {
+		if d.IsNode || d.host == nil {
+			hosts = append(hosts, d.Name, d.address())
+		}
+	}
+	return hosts
+}
+
+func (r *Rollout) excuseLeavers() {
+	if r.Apiservers != nil {
+		r.Apiservers.Excused = append(r.Apiservers.Excused, r.leavingHosts()...)
+	}
+}
+
+// keepsOwnMember reports whether the apiserver uses only the member on its host, as each upgrade by kubeadm would restore it.
+func (h *machine) keepsOwnMember() bool { return h.IsStacked && h.IsNode }
+
+// rewire runs etcdha apiserver rewire on one host after the other. That changes nothing where the list is right.
+func (r *Rollout) rewire(ctx context.Context, all bool) error {
+	voters, hasRestarted := r.voters(), false
+	for _, h := range r.apiservers {
+		line := []string{"etcdha", "apiserver", "rewire", "--from-members", "--yes", "--write-out=json"}
+		switch {
+		case !h.keepsOwnMember():
+			line = append(line, "--topology=external", "--endpoints="+strings.Join(voters, ","))
+		case !all:
+			continue
+		}
+		if slices.Equal(h.rewiredTo, voters) && !all {
+			continue
+		}
+		r.Progress.Doing("rewire kube-apiserver on " + h.String())
+		if hasRestarted {
+			r.Progress.Waiting("the load balancer has to notice that the last apiserver is back")
+			_ = timer.Sleep(ctx, balancerPause) // the command reports an interrupt
+		}
+		var result struct {
+			Changed bool     `json:"changed"`
+			Servers []string `json:"servers"`
+		}
+		out, err := h.insist(ctx, line...)
+		if err := cmp.Or(err, json.Unmarshal([]byte(out), &result)); err != nil {
+			return err
+		}
+		r.Progress.Done("it uses " + strings.Join(result.Servers, ","))
+		h.rewiredTo, hasRestarted = voters, result.Changed
+		if !h.keepsOwnMember() && len(result.Servers) < len(voters) {
+			r.leaveToUser("the apiserver on %s does not use every voter; to see why, run there: etcdha apiserver show", h)
+		}
+	}
+	return nil
+}

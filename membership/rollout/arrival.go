@@ -1,0 +1,211 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// maxSkew is the difference of two clocks at which etcd warns (rafthttp/probing_status.go).
+const maxSkew = time.Second
+
+// A model is the member from which the new ones are made.
+type model struct {
+	provision.Model
+	host   *machine
+	member *membership.Member
+	node   *provision.Node // nil until a control-plane node needs it
+}
+
+// findModel prefers the highest quota, then a voter that stays, and then the leader.
+func (r *Rollout) findModel(ctx context.Context) (err error) {
+	var candidates []*model
+	for _, m := range r.seen.Listed() {
+		for _, h := range r.hosts {
+			if isVoter := !m.Learner && m.Status != nil; isVoter && host.IsAt(ctx, m.PeerURLs[0], h.Addresses) {
+				candidates = append(candidates, &model{host: h, member: m})
+			}
+		}
+	}
+	if len(candidates) == 0 {
+		return fail.WithHint(errors.New("cannot log in to the host of any member, whose settings a new one needs"),
+			"check that ssh reaches the members without a prompt")
+	}
+	rank := func(m *model) (n int) {
+		if !r.leaves(m.member.ID) {
+			n += 2
+		}
+		if m.member.ID == r.seen.Leader {
+			n++
+		}
+		return n
+	}
+	r.model = slices.MaxFunc(candidates, func(a, b *model) int {
+		return cmp.Or(cmp.Compare(a.member.Status.DBSizeQuota, b.member.Status.DBSizeQuota), rank(a)-rank(b))
+	})
+	r.model.Model, err = provision.Describe.On(ctx, r.model.host, r.owner(r.model.member.ID))
+	return err
+}
+
+func (r *Rollout) owner(id quorum.ID) datadir.Owner {
+	return datadir.Owner{Cluster: r.seen.ClusterID, Member: uint64(id)}
+}
+
+// checkArrivals reports the faults of all new hosts at once.
+func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
+	for _, a := range r.journal.Arrivals {
+		if a.host.JoinFailed {
+			return failedJoin(a, fmt.Errorf("kubeadm join has failed on %s", a.host))
+		}
+		if !a.isPending {
+			continue
+		}
+		if r.model == nil {
+			if err := r.findModel(ctx); err != nil {
+				return err
+			}
+		}
+		failed = errors.Join(failed, r.checkArrival(ctx, a, w))
+	}
+	return failed
+}
+
+func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err error) {
+	h := a.host
+	switch {
+	case slices.Contains(r.staying, h), r.arrivalAt(h) != a:
+		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
+	case (h.ahead - r.model.host.ahead).Abs() > maxSkew:
+		return fail.WithHint(fmt.Errorf("the clocks of %s and %s differ by %s", h, r.model.host,
+			(h.ahead-r.model.host.ahead).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
+	case a.IsNode:
+		err = r.planNode(ctx, a, w)
+	case h.Etcd.File != "":
+		err = r.planOwnSetup(a, w)
+	default:
+		err = r.planSetup(a, w)
+	}
+	if err != nil {
+		return err
+	}
+	a.member.DBSize = r.model.member.Status.DBSize
+	if m := r.memberAt(a.PeerURLs); m != nil {
+		a.member.Replaces = append(a.member.Replaces, r.owner(m.ID))
+	}
+	if d := r.departureFrom(h); d != nil {
+		a.member.Replaces = append(a.member.Replaces, r.owner(d.ID))
+		w.add(h, "stop the old etcd, and set its data aside")
+	}
+	if a.needs, err = provision.Check.On(ctx, h, a.member); a.needs.Program {
+		w.add(h, "copy the etcd of %s to %s", r.model.host, provision.Program)
+	}
+	return err
+}
+
+// planOwnSetup uses the unit or the manifest that the host has, as etcdha member join does.
+func (r *Rollout) planOwnSetup(a *arrival, w *Work) error {
+	e := a.host.Etcd
+	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", a.host)
+	if a.host.setting("name") != a.Name || !slices.Equal(etcdflags.Values(e.Flags, "initial-advertise-peer-urls"), a.PeerURLs) {
+		return fail.WithHint(fail.Usagef("%s: %s does not run etcd as %s at %s", a.host, e.File, a.Name, a.PeerURLs[0]), "%s", hint)
+	}
+	if err := r.seen.CheckNewVersion(e.Version); err != nil {
+		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", a.host, e.File, err), "%s", hint)
+	}
+	a.member = r.memberWith(a, e.Flags)
+	w.add(a.host, "start etcd from its own %s", e.File)
+	return nil
+}
+
+// planSetup gives the host a static pod if the model has one and kubelet runs, and otherwise a unit.
+func (r *Rollout) planSetup(a *arrival, w *Work) (err error) {
+	h, m := a.host, r.model
+	n := m.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs)
+	a.member = r.memberWith(a, n.Settings())
+	switch {
+	case m.Image != "" && h.RunsStaticPods:
+		n.Image, a.member.File = m.Image, staticpod.Aside("etcd")
+		a.member.Text, err = n.Render(membership.RenderStaticPod)
+		w.add(h, "run %s as a static pod, with the settings of %s", m.Image, m.member.Name)
+	case !h.HasSystemd:
+		return fail.Usagef("%s does not run systemd", h)
+	case h.Arch != m.host.Arch:
+		return fail.WithHint(fail.Usagef("%s is an %s host, so it cannot run the %s etcd of %s", h, h.Arch, m.host.Arch, m.host),
+			"install etcd %s and a unit for it on %s, and repeat the command", n.Version, h)
+	default:
+		a.member.File, a.member.ProgramSum = host.UnitFile, m.ProgramSum
+		a.member.Text, err = n.Render(membership.RenderSystemd)
+		w.add(h, "run etcd %s as a unit of the user %s, with the settings of %s", n.Version, cmp.Or(m.User, "root"), m.member.Name)
+	}
+	if len(m.Omitted) > 0 {
+		w.warn(fmt.Sprintf("not copied from %s: %s", m.host, strings.Join(m.Omitted, " ")))
+	}
+	if m.host.keepsOwnMember() {
+		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
+	}
+	return err
+}
+
+func (r *Rollout) memberWith(a *arrival, flags []string) provision.Member {
+	others := []string{r.model.host.Name}
+	for _, m := range r.seen.Listed() {
+		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...))
+	}
+	return r.model.MemberWith(flags, []string{a.Name, a.host.Name, a.address()}, others)
+}
+
+// checkCertificates finds a host with the CA's key for each certificate that a new host lacks.
+func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
+	var missing []string
+	for _, a := range r.journal.Arrivals {
+		a.signers = make(map[string]*machine)
+		var files, signers []string
+		for _, c := range a.member.Certificates {
+			why, isNeeded := a.needs.Certificates[c.CertFile]
+			if !isNeeded {
+				continue
+			}
+			switch signer, err := r.findSigner(ctx, c); {
+			case err != nil:
+				return err
+			case signer != nil:
+				a.signers[c.CertFile] = signer
+				files, signers = append(files, path.Base(c.CertFile)), append(signers, signer.String())
+			case !c.IsOptional:
+				missing = append(missing, fmt.Sprintf("%s needs %s and %s for %s (%s)", a.host, c.CertFile, c.KeyFile, a.address(), why))
+			}
+		}
+		if len(files) > 0 {
+			w.add(a.host, "make keys for %s, signed on %s", strings.Join(files, ", "), strings.Join(slices.Compact(signers), ", "))
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return fail.WithHint(fmt.Errorf("none of the hosts has the key of etcd's CA:\n  %s", strings.Join(missing, "\n  ")),
+		"install these certificates with the same CA and usages as on %s, or run the command on the host with the CA's key", r.model.host)
+}
+
+func (r *Rollout) findSigner(ctx context.Context, c provision.Certificate) (*machine, error) {
+	for _, h := range r.hosts {
+		if can, err := provision.CanSign.On(ctx, h, c); can || err != nil {
+			return h, err
+		}
+	}
+	return nil, nil
+}

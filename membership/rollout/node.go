@@ -1,0 +1,173 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdversion"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// describeNode reads the settings of the control plane on the host of the model.
+func (r *Rollout) describeNode(ctx context.Context) (*provision.Node, error) {
+	if r.model == nil {
+		if err := r.findModel(ctx); err != nil {
+			return nil, err
+		}
+	}
+	m := r.model
+	if !m.host.IsNode || m.host.Servers == nil || m.Image == "" {
+		return nil, fail.WithHint(fail.Usagef("%s is not a control-plane node of kubeadm with a stacked etcd", m.host), "omit --control-plane")
+	}
+	if m.node == nil {
+		node, err := provision.DescribeNode.On(ctx, m.host, provision.None{})
+		if err != nil {
+			return nil, err
+		}
+		m.node = &node
+	}
+	return m.node, nil
+}
+
+func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
+	node, err := r.describeNode(ctx)
+	h, m := a.host, r.model
+	switch own, wanted := strings.TrimPrefix(h.Kubeadm, "v"), strings.TrimPrefix(m.host.Kubeadm, "v"); {
+	case err != nil:
+		return err
+	case node.Endpoint == "":
+		return fail.WithHint(fail.Usagef("kubeadm needs a controlPlaneEndpoint to add a node, and the cluster has none"),
+			"to add one, see docs/control-plane-nodes.md")
+	case node.OmitsEncryption:
+		return fail.WithHint(fail.Unsafef("only the manifest on %s turns on encryption at rest, so %s could not read the Secrets", m.host, h),
+			"add encryption-provider-config and its volume to apiServer in: kubectl -n kube-system edit configmap kubeadm-config")
+	case r.departureFrom(h) != nil:
+		return fail.WithHint(fail.Usagef("a node cannot be replaced on its own host in one step"), "remove %s first, and then add it", a.Name)
+	case h.IsNode, h.Etcd.File != "":
+		return fail.WithHint(fail.Unsafef("%s is already a node, or has an etcd", h), "if it is no longer in use, run there: kubeadm reset")
+	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
+		return fail.WithHint(fmt.Errorf("%s does not have kubeadm %s", h, m.host.Kubeadm),
+			"install a container runtime, kubelet, kubeadm and kubectl there, in the versions of %s", m.host)
+	case net.ParseIP(a.address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.address(), "2380")}):
+		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
+	}
+	a.member = provision.Member{Flags: m.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()}
+	if len(node.Files) > 0 {
+		w.add(h, "copy from %s: %s", m.host, strings.Join(slices.Sorted(maps.Keys(node.Files)), " "))
+	}
+	w.add(h, "run kubeadm join as a control-plane node, and guard its etcd")
+	return nil
+}
+
+func (r *Rollout) joinOf(a *arrival) provision.Join {
+	return provision.Join{
+		Node: *r.model.node, Invitation: r.invitation, Name: a.Name, Address: a.address(),
+		DataDir: r.model.host.setting("data-dir"), HasSameKernel: a.host.Kernel == r.model.host.Kernel,
+	}
+}
+
+func (r *Rollout) prepareNode(ctx context.Context, a *arrival) (err error) {
+	if r.invitation.Token == "" {
+		if r.invitation, err = provision.Invite.On(ctx, r.model.host, provision.None{}); err != nil {
+			return err
+		}
+	}
+	_, err = provision.PrepareNode.On(ctx, a.host, r.joinOf(a))
+	return err
+}
+
+func (r *Rollout) revokeInvitation(ctx context.Context) {
+	if id, _, _ := strings.Cut(r.invitation.Token, "."); id != "" {
+		_ = r.kubectl(ctx, "delete", "--namespace=kube-system", "--ignore-not-found", "secret/bootstrap-token-"+id) // otherwise it expires
+	}
+}
+
+// failedJoin adds the way back to an error, which may be nil.
+func failedJoin(a *arrival, err error) error {
+	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
+		"to take the node out, so that it can be added again: etcdha member remove %s --ssh --control-plane",
+		a.host, provision.JoinUnit, a.address())
+}
+
+// checkLeavingNode refuses to remove the node through which all others reach the API.
+func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
+	node, err := r.describeNode(ctx)
+	if err != nil {
+		return err
+	}
+	addresses, _ := host.LookupHost(ctx, append(etcdclient.Hosts("https://"+node.Endpoint), "")[0])
+	if slices.Equal(addresses, []string{d.address()}) {
+		return fail.WithHint(fail.Unsafef("the controlPlaneEndpoint %s leads only to %s", node.Endpoint, d.Name),
+			"first put a load balancer in front of the nodes: docs/loadbalancer.md")
+	}
+	return nil
+}
+
+// kubectl runs on a node that stays.
+func (r *Rollout) kubectl(ctx context.Context, args ...string) error {
+	nodes := slices.DeleteFunc(slices.Clone(r.staying), func(h *machine) bool { return h.Servers == nil })
+	for _, a := range r.journal.Arrivals {
+		nodes = append(nodes, a.host)
+	}
+	if len(nodes) == 0 {
+		return errors.New("no control-plane node would be left")
+	}
+	_, err := nodes[0].insist(ctx, append([]string{"kubectl", "--kubeconfig=" + provision.AdminConfig}, args...)...)
+	return err
+}
+
+// drainNodes empties the nodes whose members are about to be removed, and stops their apiservers.
+func (r *Rollout) drainNodes(ctx context.Context) error {
+	for _, d := range r.journal.Departures {
+		switch {
+		case !d.IsNode, !r.isDue(d), d.host == nil, d.host.Servers == nil, d.host.JoinFailed, !r.isStillOf(d):
+			continue
+		}
+		r.Progress.Doing("drain " + d.Name + ", and stop its apiserver")
+		if d.host.IsNode && r.seen.Member(d.ID) != nil { // the kubelet beside a dead member may not end its pods
+			if err := r.kubectl(ctx, "drain", d.Name, "--ignore-daemonsets", "--delete-emptydir-data", "--timeout="+r.Wait.String()); err != nil {
+				return err
+			}
+		}
+		if _, err := d.host.command(ctx, "etcdha", "host", "stop", "apiserver"); err != nil {
+			return err
+		}
+		d.host.Servers = nil
+	}
+	return nil
+}
+
+// deleteNode also deletes the report of its apiserver, for which each later removal would wait.
+func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
+	isNewNode := d.host != nil && d.host.IsNode && !r.isStillOf(d)
+	if r.memberAt(d.PeerURLs) != nil || isNewNode {
+		return nil // it has joined again
+	}
+	r.leaveToUser("remove %s (%s) from the load balancer", d.Name, d.address())
+	if d.host != nil {
+		r.leaveToUser("to clear the network rules of %s, delete /etc/cni/net.d there and reboot", d.host)
+	}
+	if _, err := r.seen.Named(d.Name); err == nil {
+		return nil // a new host has its name
+	}
+	r.Progress.Doing("delete the Node " + d.Name)
+	if err := r.kubectl(ctx, "delete", "node", d.Name, "--ignore-not-found"); err != nil || r.Apiservers == nil {
+		return err
+	}
+	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
+	for _, e := range endpoints {
+		if e.Report != nil && e.Called(d.address()) {
+			err = cmp.Or(err, r.Apiservers.Registry.Forget(ctx, *e.Report))
+		}
+	}
+	return err
+}

@@ -1,0 +1,149 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// hasMemberService reports whether the service of a host is there because of its member. Beside an apiserver, it belongs to the node.
+func (r *Rollout) hasMemberService(h *machine, isNode bool) bool {
+	return h != nil && h.HasService && r.isOfMember(h, isNode)
+}
+
+func (r *Rollout) isOfMember(h *machine, isNode bool) bool {
+	hasMember := slices.Contains(r.staying, h) || r.departureFrom(h) != nil
+	return hasMember && (isNode || h.Servers == nil)
+}
+
+// serviceArrivals returns the new members whose hosts get the service of this host.
+func (r *Rollout) serviceArrivals() (all []*arrival) {
+	for _, a := range r.journal.Arrivals {
+		i := slices.IndexFunc(r.hosts, func(h *machine) bool { return r.hasMemberService(h, a.IsNode) })
+		switch {
+		case a.host.HasService, i < 0:
+		case r.hasMemberService(r.here, a.IsNode):
+			all = append(all, a)
+		default: // only that host can pack its installation
+			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.address())
+		}
+	}
+	return all
+}
+
+// heirs returns the hosts of the cluster that keep a service.
+func (r *Rollout) heirs() []*machine {
+	return slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool {
+		isOfCluster := slices.Contains(r.staying, h) || slices.Contains(r.apiservers, h) || r.arrivalAt(h) != nil
+		return !isOfCluster || !h.HasService
+	})
+}
+
+// serviceDepartures returns the members whose hosts lose their service. The last service stays: its key may be the only one.
+func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
+	hasHeir = hasHeir || len(r.heirs()) > 0
+	for _, d := range r.journal.Departures {
+		switch h := d.host; {
+		case h == nil, h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
+		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // it was set up anew
+		case h.Clusters > 1:
+			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
+		case hasHeir:
+			all = append(all, d)
+		default:
+			r.leaveToUser("only %s has the etcdha service. Move it, or backups stop: docs/keys.md", h)
+		}
+	}
+	return all
+}
+
+func (r *Rollout) planService(w *Work) {
+	arrivals := r.serviceArrivals()
+	for _, a := range arrivals {
+		w.add(a.host, "set up the etcdha service")
+	}
+	for _, d := range r.serviceDepartures(len(arrivals) > 0) {
+		w.add(d.host, "stop the etcdha service, and delete its secrets")
+	}
+	for _, line := range r.left {
+		w.warn("left to you: " + line)
+	}
+}
+
+// stopServices comes before the removal of their members, which they would report as a failure.
+func (r *Rollout) stopServices(ctx context.Context) error {
+	for _, d := range r.serviceDepartures(false) {
+		if !r.isDue(d) {
+			continue
+		}
+		if d.host.HasService {
+			r.Progress.Doing("stop the etcdha service on " + d.host.String())
+		}
+		if _, err := provision.StopService.On(ctx, d.host, provision.None{}); err != nil {
+			return err
+		}
+		d.host.HasService = false
+	}
+	return nil
+}
+
+// deleteSecrets comes last, because a repeated command needs the configuration.
+func (r *Rollout) deleteSecrets(ctx context.Context) error {
+	var elsewhere []string
+	for _, h := range r.heirs() {
+		elsewhere = append(elsewhere, h.Secrets...)
+	}
+	for _, d := range r.serviceDepartures(false) {
+		kept, err := provision.DeleteSecrets.On(ctx, d.host, elsewhere)
+		if err != nil {
+			return err
+		}
+		if len(kept) > 0 {
+			r.leaveToUser("only %s has these files of the service; save or delete them: %s", d.host, strings.Join(kept, " "))
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) setEndpoints(ctx context.Context) error {
+	e := provision.Endpoints{Current: r.voters()}
+	for _, d := range r.journal.Departures {
+		e.Removed = append(e.Removed, d.ClientURLs...)
+	}
+	for _, h := range r.hosts {
+		if h.Clusters == 0 || len(e.Current) == 0 {
+			continue
+		}
+		if hasChanged, err := provision.SetEndpoints.On(ctx, h, e); err != nil {
+			r.leaveToUser("set the endpoints of the etcdha service to %s (%v)", strings.Join(e.Current, ", "), err)
+		} else if hasChanged {
+			r.Progress.Done("the etcdha service on " + h.String() + " has the new endpoints")
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *Rollout) installService(ctx context.Context) error {
+	var destinations []string
+	for _, a := range r.serviceArrivals() {
+		if m := r.memberAt(a.PeerURLs); m != nil && !m.Learner {
+			a.host.HasService = true
+			destinations = append(destinations, r.withUser(a.Destination))
+		}
+	}
+	if len(destinations) == 0 {
+		return nil
+	}
+	r.Progress.Doing("set up the etcdha service on " + strings.Join(destinations, ", "))
+	return r.InstallService(ctx, destinations)
+}
+
+func (r *Rollout) withUser(destination string) string {
+	if r.user == "" || remote.ParseDestination(destination).User != "" {
+		return destination
+	}
+	return r.user + "@" + destination
+}
