@@ -153,7 +153,10 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 func (w *Worker) isPlanned(ctx context.Context, o *membership.Observation, found []membership.Finding) bool {
 	count := o.Reported().Count()
 	isOther := func(f membership.Finding) bool {
-		return !slices.Contains([]string{"quorum-at-limit", "zone-quorum", "member-down", "member-behind", "member-cut-off"}, f.Code)
+		return !slices.Contains([]string{
+			"quorum-at-limit", "zone-quorum", "member-down", "member-behind", "member-cut-off",
+			"lists-differ", "ghost", // a step was taken during the observation
+		}, f.Code)
 	}
 	if count.Able < count.Voters || slices.ContainsFunc(found, isOther) {
 		return false

@@ -73,7 +73,7 @@ func (j *judgement) disks() {
 		what, hint := "etcd's disk", "free up space on the disk of "+d.Dir+": etcd exits when it is full"
 		if d.Store != "" {
 			what = "the disk of the store " + d.Store
-			hint = "free up space on the disk of " + d.Dir + ", or keep fewer backups and run: etcdha snapshot prune"
+			hint = "free up space on the disk of " + d.Dir + ", or keep fewer backups and run: etcdha snapshot prune --apply"
 		}
 		figures := fmt.Sprintf("%s of %s are free", humanize.IBytes(uint64(d.Free)), humanize.IBytes(uint64(d.Size)))
 		if d.Store != "" && d.Reserve > 0 {

@@ -40,7 +40,7 @@ func TestEveryLineOfTheReadmeIsRun(t *testing.T) {
 			onNodes[b.Test] += len(b.Examples())
 		}
 	}
-	if want := map[string]int{"TestPods": 1, "TestRewiring": 1}; !maps.Equal(onNodes, want) {
+	if want := map[string]int{"TestPods": 1, "TestOneLineChanges": 1}; !maps.Equal(onNodes, want) {
 		t.Errorf("the README has examples for %v, but the stories type %v", onNodes, want)
 	}
 }

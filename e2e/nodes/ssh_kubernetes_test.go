@@ -123,7 +123,8 @@ func (o *oneLiners) hasMembers(names ...string) {
 	o.at.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml"+listed, urls...)
 	for _, n := range []*node{o.node("cp1"), o.node("cp2")} {
 		n.lists("pgrep -ax kube-apiserver"+listed, urls...)
-		if pids := n.must("pgrep -x kube-apiserver | sort -u - apiservers; : >apiservers"); len(strings.Fields(pids)) != 2 {
+		pids := n.must("pgrep -x kube-apiserver | sort -u - apiservers; : >apiservers")
+		if isLeftToAgent := *killSeed != 0 && n != o.at; !isLeftToAgent && len(strings.Fields(pids)) != 2 {
 			o.t.Errorf("want one restart on %s, got the processes\n%s", n.name, pids)
 		}
 		n.lists("cat /etc/etcdha/config.yaml"+listed, urls...)

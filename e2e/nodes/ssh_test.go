@@ -88,12 +88,13 @@ func TestMembersOverSSH(t *testing.T) {
 
 	// The command removes its own host. After the kill, the list of members no longer has that.
 	const remove = "etcdha member remove w1 w3 --ssh"
+	w1.must("mv " + etcdUnitFile + " /usr/lib/systemd/system; systemctl reenable etcd") // as from a package
 	w3.powerOff()
 	w1.prints(remove, 11, "--gone w3")
 	w1.killAt("-> stop etcd on w1", remove+" --gone w3")
 	w2.prints(remove+" --gone w3", 0, "1 voter, 1 healthy", "if the host of w3 returns")
 	w1.hasRetired()
-	w1.must("test ! -e /etc/etcdha")
+	w1.must("test ! -e /etc/etcdha; systemctl cat etcd | grep -e --initial-cluster-state=existing")
 	w2.must("etcdctl --endpoints=" + stackedServer + asMember + " get kept | grep value")
 	w2.eventually("etcdha status")
 }

@@ -13,7 +13,7 @@ func TestWhatIsLeftFree(t *testing.T) {
 	root := Disk{device: 1, kind: ext4, blocks: 1, Size: size, Free: size / 2}
 	second, share, container := root, root, root
 	second.device = 2
-	share.device, share.kind = 3, nfs
+	share.device, share.kind, share.blocks = 3, nfs, 3
 	container.device, container.kind = 4, overlay
 	claim := Disk{device: 5, kind: ext4, blocks: 2, Size: 1 << 30, Free: 1 << 29}
 	node := &host{etcd: []etcdDisk{{Disk: root}}, kubelet: []Disk{root}}

@@ -108,10 +108,16 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// issuer returns the CA that has signed the model's certificate, if this host has its key under a name of kubeadm or cfssl.
+// keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it.
+func keysOfCA(caFile string) []string {
+	stem := strings.TrimSuffix(caFile, filepath.Ext(caFile))
+	names := []string{stem + ".key", stem + "-key.pem", filepath.Join(host.CertificatesDir(), "etcd/ca.key")}
+	return slices.DeleteFunc(names, func(name string) bool { return !exists(name) })
+}
+
+// issuer returns the CA that has signed the model's certificate, if this host has its key.
 func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
-	stem := strings.TrimSuffix(c.CAFile, filepath.Ext(c.CAFile))
-	for _, name := range []string{stem + ".key", stem + "-key.pem", filepath.Join(host.CertificatesDir(), "etcd/ca.key")} {
+	for _, name := range keysOfCA(c.CAFile) {
 		data, _ := textfile.Read(name)
 		parsed, _ := keyutil.ParsePrivateKeyPEM(textfile.Decode(data))
 		key, isKey := parsed.(crypto.Signer)

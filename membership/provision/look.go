@@ -31,7 +31,8 @@ type Report struct {
 	IsNode         bool   // kubeadm has made it a node
 	JoinFailed     bool   // in [JoinNode]
 
-	Etcd Etcd
+	Etcd   Etcd
+	CAKeys []string // files that may have the key of its CA
 
 	Servers   []string // of its kube-apiserver; nil without one
 	IsStacked bool     // that uses only the static pod of this host
@@ -39,6 +40,7 @@ type Report struct {
 	Clusters   int      // in the configuration of the service
 	Secrets    []string // the SHA-256 of its other files
 	HasService bool     // it is enabled
+	StoreDirs  []string // as in [Service]
 }
 
 // Etcd is the main etcd of a host.
@@ -71,6 +73,8 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	}
 	r.Clusters, r.Secrets = l.Service.Clusters, slices.Collect(maps.Values(l.Service.secrets()))
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
+	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
+	r.CAKeys, r.StoreDirs = keysOfCA(ca), l.Service.StoreDirs
 	r.Addresses, err = host.Addresses()
 	r.Time = l.Control.Now()
 	return r, err

@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 )
 
@@ -188,14 +189,30 @@ func (l *Local) start(ctx context.Context, cluster string) (None, error) {
 	return None{}, s.StartNew(ctx, cluster)
 }
 
-// retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package stays disabled.
+// retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package is guarded.
 func (l *Local) retire(ctx context.Context, _ None) (None, error) {
 	setup := etcdflags.OfHost("/")
 	if !strings.HasPrefix(setup.Path, "/etc/") {
-		return None{}, nil
+		return None{}, guard(ctx, setup)
 	}
 	if err := setAside(l.suffix(), setup.Path+".d", setup.Path); err != nil || setup.Image != "" {
 		return None{}, err
 	}
 	return None{}, host.ReloadUnits(ctx)
+}
+
+// guard keeps a start of an etcd without data from bootstrapping a cluster at the address that its clients know.
+func guard(ctx context.Context, setup *etcdflags.Setup) error {
+	if !host.NeedsGuard(setup) {
+		return nil
+	}
+	own := membership.Listed{
+		Name:     cmp.Or(setup.Value("name"), host.DefaultName),
+		PeerURLs: strings.Split(cmp.Or(setup.Value("initial-advertise-peer-urls"), host.DefaultPeerURL), ","),
+	}
+	name, text, err := host.Guarded(setup, &membership.Member{Listed: own})
+	if err != nil || name == "" {
+		return err
+	}
+	return cmp.Or(host.WriteFile(name, text), host.ReloadUnits(ctx))
 }

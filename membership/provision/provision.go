@@ -85,8 +85,9 @@ type Local struct {
 
 // Service is the service of etcdha on this host.
 type Service struct {
-	Config   string // its secrets are below the directory of this file
-	Clusters int    // in the configuration; 0 without one
+	Config    string   // its secrets are below the directory of this file
+	Clusters  int      // in the configuration; 0 without one
+	StoreDirs []string // its stores that are directories
 	// SetEndpoints changes the configuration, and reports whether that was necessary.
 	SetEndpoints func(removed, current []string) (bool, error)
 }

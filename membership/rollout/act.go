@@ -188,6 +188,10 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	if err := r.deleteSecrets(ctx); err != nil {
 		return nil, err
 	}
+	isGone := func(d *departure) bool { return r.memberAt(d.PeerURLs) == nil }
+	if slices.ContainsFunc(r.journal.Departures, isGone) {
+		r.leaveToUser("point other clients of etcd, such as cron jobs, at %s", strings.Join(r.voters(), ","))
+	}
 	r.journal = journal{}
 	return r.left, r.writeJournal(ctx)
 }

@@ -47,6 +47,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 			return nil, err
 		}
 	}
+	r.checkCAKey()
 	r.planService(w)
 	if len(seen.Alarms) > 0 {
 		w.warn("during an alarm, etcd cannot note the hosts: if the command is interrupted, run etcdha host set-aside on removed ones")
@@ -121,7 +122,7 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 			w.add(h, "stop etcd for good, and set its data aside")
 		}
 		if isOwn := d.host != nil && d.host == r.here; isOwn && r.arrivalAt(d.host) == nil {
-			w.warn("this host leaves: if the command is interrupted after its removal, repeat it on a host that stays")
+			w.warn("if the command is interrupted after it has removed this host, install etcdha on a host that stays, and repeat it there")
 		}
 		if d.IsNode {
 			if err := r.checkLeavingNode(ctx, d); err != nil {
@@ -130,6 +131,15 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 		}
 	}
 	return nil
+}
+
+// checkCAKey names the key of the CA, if only hosts that leave have it.
+func (r *Rollout) checkCAKey() {
+	holders := slices.DeleteFunc(slices.Clone(r.hosts), func(h *machine) bool { return len(h.CAKeys) == 0 })
+	stays := func(h *machine) bool { return r.departureFrom(h) == nil || r.arrivalAt(h) != nil }
+	if len(holders) > 0 && !r.WholeNodes && !slices.ContainsFunc(holders, stays) { // kubeadm copies it to each node
+		r.leaveToUser("keep %s of %s: no other member has the key of the CA", holders[0].CAKeys[0], holders[0])
+	}
 }
 
 // isGivenUp reports whether the user has declared the host of a member lost, and the member does not prove the opposite.

@@ -64,9 +64,15 @@ func (r *Rollout) planService(w *Work) {
 	arrivals := r.serviceArrivals()
 	for _, a := range arrivals {
 		w.add(a.host, "set up the etcdha service")
+		for _, dir := range r.here.StoreDirs {
+			w.warn("unless " + dir + " is on shared storage, each host will see only its own backups and change log")
+		}
 	}
 	for _, d := range r.serviceDepartures(len(arrivals) > 0) {
-		w.add(d.host, "stop the etcdha service, and delete its secrets")
+		w.add(d.host, "stop the etcdha service, and delete its configuration and secrets")
+		for _, dir := range d.host.StoreDirs {
+			r.leaveToUser("unless %s is on shared storage, its backups stay on %s: see etcdha snapshot copy --help", dir, d.host)
+		}
 	}
 	for _, line := range r.left {
 		w.warn("left to you: " + line)

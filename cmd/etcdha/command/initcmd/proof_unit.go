@@ -145,7 +145,7 @@ func (s *setup) printOutcome(ctx context.Context) error {
 	o.Failure = remote.NewFailure(err)
 	o.Kind = slices.IndexFunc(errorKinds, func(kind error) bool { return errors.Is(err, kind) })
 	if f, err := option.ReadConfig(s.config); err == nil {
-		o.Unwritable = slices.DeleteFunc(storeDirs(f), func(dir string) bool { return unix.Access(dir, unix.W_OK) == nil })
+		o.Unwritable = slices.DeleteFunc(option.StoreDirs(f), func(dir string) bool { return unix.Access(dir, unix.W_OK) == nil })
 	}
 	return json.NewEncoder(console.DataWriter(s.Stdout)).Encode(o)
 }

@@ -73,7 +73,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 			return err
 		}
 	}
-	dirs := storeDirs(f)
+	dirs := option.StoreDirs(f)
 	for _, dir := range dirs {
 		if err := giveToService(dir); err != nil {
 			return err
@@ -92,16 +92,6 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 		return err
 	}
 	return cmdline.RunShell(ctx, applyUnit, nil, s.Stderr)
-}
-
-// storeDirs returns the directories of the stores, as far as this process has their variables.
-func storeDirs(f *config.File) (dirs []string) {
-	for _, store := range f.Stores {
-		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() && !strings.Contains(store.URL, config.Placeholder) {
-			dirs = append(dirs, u.Path)
-		}
-	}
-	return dirs
 }
 
 // restartService enables the service, and lets it run as it was proved. A reload would miss its variables and its server.

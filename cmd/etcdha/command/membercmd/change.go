@@ -77,7 +77,9 @@ func removeMember(ctx context.Context, c *cmdline.Call, o *removeOptions) error 
 	}
 	if o.ssh.isOn && areHosts(c.Args) {
 		ch := &memberChange{Call: c, stepOptions: &o.step, removal: &o.removal, wait: o.wait}
-		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Remove(c.Args), nil })
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
+			return r.Remove(cmdline.SplitLists(c.Args...)), nil
+		})
 	}
 	name, err := c.OneArg(idOrName)
 	if err != nil {
@@ -193,7 +195,9 @@ func addMember(ctx context.Context, c *cmdline.Call, o *addOptions) error {
 	urls := cmdline.SplitLists(o.peerURLs)
 	if isClear := len(urls) == 0 || len(c.Args) == 1; o.ssh.isOn && areHosts(c.Args) && isClear {
 		ch := &memberChange{Call: c, stepOptions: &o.step, start: o.start, removal: &o.removal, wait: o.wait}
-		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) { return r.Add(ctx, c.Args, urls) })
+		return ch.runOverSSH(ctx, &o.ssh, func(r *rollout.Rollout) (membership.Goal, error) {
+			return r.Add(ctx, cmdline.SplitLists(c.Args...), urls)
+		})
 	}
 	name, err := c.OneArg("NAME")
 	if err != nil {

@@ -102,6 +102,9 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	switch {
 	case r.dryRun:
 		return r.finishDryRun(ctx, o, err)
+	case ctx.Err() != nil && r.plan != nil:
+		console.Printf(r.Stderr, "\nTo continue, repeat the command.\n")
+		return ctx.Err()
 	case err != nil && r.last.Kind != "":
 		return fail.WithHint(err, "fix the error, and repeat the command: it continues where it has stopped")
 	case err != nil:
@@ -111,7 +114,17 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		console.Printf(r.Stderr, "\nLeft to do:\n")
 		console.PrintIndented(r.Stderr, "  - ", strings.Join(r.left, "\n"))
 	}
+	r.repointNext(o)
 	return r.finish(o)
+}
+
+// repointNext lets the next command connect to the leader after a removal. This one may have connected to the removed member.
+func (r *stepReporter) repointNext(o *membership.Observation) {
+	leader := o.Member(o.Leader)
+	if leader == nil || !slices.ContainsFunc(r.plan, membership.Planned.Destructive) {
+		return
+	}
+	r.Typed["endpoints"] = leader.ClientURLs
 }
 
 func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) error {
@@ -247,7 +260,7 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 		return endpoints.Follow(option.DefaultConfig, removed, current)
 	}}
 	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
-		service.Clusters = len(f.Clusters)
+		service.Clusters, service.StoreDirs = len(f.Clusters), option.StoreDirs(f)
 	}
 	local := provision.Local{Control: option.HostControl(c, membership.DefaultWait), Service: service}
 	return local.Serve(ctx, strings.Join(c.Args, ""), console.DataWriter(c.Stdout))

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/storage/kinds"
 )
 
 // Settings say what the configuration contributes to one command. They are resolved once, before the command runs: flags come
@@ -202,4 +204,14 @@ func (s Settings) configured() (c cmdline.Configured) {
 		c.Endpoints = s.Live.Endpoints
 	}
 	return c
+}
+
+// StoreDirs returns the paths of the stores that are directories.
+func StoreDirs(f *config.File) (dirs []string) {
+	for _, store := range f.Stores {
+		if _, u, _ := kinds.Find(store.URL); store.IsDirectory() && !strings.Contains(store.URL, config.Placeholder) {
+			dirs = append(dirs, u.Path)
+		}
+	}
+	return dirs
 }
