@@ -94,7 +94,7 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		return err
 	}
 	e.Apiservers = r.rollout
-	e.PromotesOnOldEtcd = r.ssh.controlPlane // kubeadm promotes its member anyway
+	e.PromotesOnOldEtcd = true // as member join and kubeadm do; the plan warns
 	o, err := e.Run(ctx, r.goal)
 	if err == nil {
 		err = r.finishHosts(ctx, o)
