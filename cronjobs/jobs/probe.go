@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/probe"
 )
@@ -13,7 +15,7 @@ import (
 // Probe opens a store and checks it with [probe.Run]. It returns soon after ctx has ended, even if the store hangs on a
 // mount and cannot be interrupted. found is never called concurrently, and not after Probe has returned.
 func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Finding)) error {
-	store, err := o.Stores.open(ctx, c, o)
+	store, err := openAnswering(ctx, c, o)
 	if err != nil {
 		return err
 	}
@@ -36,4 +38,23 @@ func Probe(ctx context.Context, c config.Store, o Options, found func(storage.Fi
 		return fmt.Errorf("check the store: %w", err)
 	}
 	return nil
+}
+
+// firstAnswer limits the first request of a probe. Each of its checks would wait for all retries.
+const firstAnswer = 30 * time.Second
+
+func openAnswering(ctx context.Context, c config.Store, o Options) (*watched, error) {
+	ctx, cancel := context.WithTimeout(ctx, firstAnswer)
+	defer cancel()
+	return within(ctx, o.Log, 0, func() (*watched, error) {
+		store, err := o.Stores.open(ctx, c, o)
+		if err != nil {
+			return nil, err
+		}
+		_, _ = changelog.Exists(ctx, store.Store, "default") // the probe reports a refusal
+		if ctx.Err() != nil {
+			return nil, silent(ctx)
+		}
+		return store, nil
+	})
 }
