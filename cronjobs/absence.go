@@ -49,7 +49,7 @@ func (c *cluster) checkActive() {
 // whyInactive returns why no instance is active, as far as this one knows it.
 func (c *cluster) whyInactive() status.Trouble {
 	if c.lostQuorum() {
-		return status.Trouble{Err: "quorum is lost", Hint: c.remedies().Quorum()}
+		return status.Trouble{Err: c.remedies().Outage(), Hint: c.remedies().Quorum()}
 	}
 	if t := c.electing(); len(t) > 0 {
 		return t[0]

@@ -141,7 +141,7 @@ func (c *cluster) hasQuorum(now time.Time) bool {
 // leaderless says what is wrong while the member on this host has no leader: mostly, the cluster has lost its quorum.
 func (c *cluster) leaderless(m *LocalMember) string {
 	if c.lostQuorum() {
-		return "quorum is lost"
+		return c.remedies().Outage()
 	}
 	return fmt.Sprintf("member %s has no leader", m.Name)
 }

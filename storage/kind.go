@@ -2,6 +2,7 @@ package storage
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -55,6 +56,10 @@ type Credentials struct {
 
 	// From maps the name of a secret or parameter to its environment variables, in order of precedence.
 	From map[string][]string
+
+	// Resolve reads the files in which other tools keep a user's credentials. It returns a URL and secrets that work on a host
+	// without those files, or no secrets. It may be nil.
+	Resolve func(context.Context, *url.URL) (rawURL string, secrets map[string]string, _ error)
 }
 
 // Getenv returns what the environment has for a secret or a parameter, or "".

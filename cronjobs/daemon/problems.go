@@ -125,7 +125,10 @@ func (v view) downProblem(r status.Reason, inOutage bool) problem {
 		return f.Code == r.Kind && f.Code != "quorum-lost"
 	})
 	if v.QuorumLost(v.now) && isQuorumTheCause { // its finding is for a recovery by hand
-		r.Summary, r.Hint = "quorum is lost"+v.silentMembers(), v.Remedies.Quorum()
+		r.Summary, r.Hint = v.Remedies.Outage(), v.Remedies.Quorum()
+		if v.Remedies.CutOff == "" {
+			r.Summary += v.silentMembers()
+		}
 	}
 	if v.Err != "" && !v.IsDown {
 		r.Hint += "\nif " + v.instance + " has left the cluster, run on that host: systemctl disable --now etcdha"

@@ -101,18 +101,12 @@ func (w *Worker) AskEndpoints(ctx context.Context) error {
 // hostSetup is read once, because the installer of a host does not change.
 var hostSetup = sync.OnceValue(func() *etcdflags.Setup { return etcdflags.OfHost("/") })
 
-// findings returns the findings with the remedies of the installer.
-func findings(o *membership.Observation) []membership.Finding {
-	all, manager := membership.Findings(o), hostSetup().ManagerOf(o.ClusterID)
-	for i, f := range all {
-		all[i].Remedy = manager.Remedy(f.Code, f.Remedy)
-	}
-	return all
-}
-
 func (w *Worker) remedies() status.Remedies {
 	if i := hostSetup().ManagerOf(w.id.Load()); i != nil {
 		return status.Remedies{Recover: i.RecoverHint(), Renew: i.Renew}
+	}
+	if isRunning, _ := w.seeRecovery(); isRunning {
+		return status.Remedies{Recover: awaitRecovery}
 	}
 	return status.Remedies{}
 }
@@ -126,7 +120,7 @@ func (w *Worker) health(ctx context.Context, _ cronjobs.Run) (string, error) {
 		return "", err
 	}
 	var bad []membership.Finding
-	for _, f := range findings(o) {
+	for _, f := range findings(o, w.remedies()) {
 		isTold := len(bad) > 0 && bad[0].Code == "quorum-at-limit" && f.Code == "member-down"
 		if f.Severity != membership.Notice && !f.ByChoice && !isTold {
 			bad = append(bad, f)

@@ -136,7 +136,9 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
 	stale, _ := w.staleFindings(ctx, o)
-	for _, f := range slices.Concat(findings(o), stale, w.findUnused(ctx, o)) {
+	_, unfinished := w.seeRecovery()
+	seen.Remedies.CutOff = w.findCutOff(ctx, o)
+	for _, f := range slices.Concat(findings(o, seen.Remedies), unfinished, stale, w.findUnused(ctx, o)) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}

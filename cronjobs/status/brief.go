@@ -27,6 +27,7 @@ var briefFindings = map[string]string{
 	"quorum-at-limit":        "the next failure will stop the cluster",
 	"quorum-lost":            "quorum is lost",
 	"quorum-not-seen":        tooFewSeen,
+	"recovery-unfinished":    "a recovery has not finished",
 	"settings-differ":        "the members have different settings",
 	"two-clusters":           "the endpoints belong to different clusters",
 	"version-old":            "a member runs an old version of etcd",
@@ -49,6 +50,9 @@ func (f Finding) brief() string {
 
 // briefOf prefers the member that is down to its consequence for the quorum.
 func (j *judgement) briefOf(f Finding) string {
+	if f.Code == "quorum-lost" && j.Remedies.CutOff != "" {
+		return "this host is cut off"
+	}
 	for _, cause := range j.Findings {
 		if f.Code == "quorum-at-limit" && cause.Code == "member-down" {
 			return cause.brief()

@@ -25,14 +25,28 @@ func damageHint(id string) string {
 // lines joins two hints. The hint of an error may be "", and often has no command.
 func lines(first, second string) string { return strings.TrimSpace(first + "\n" + second) }
 
-// Remedies are those of an installer that runs etcd, such as k3s. They are empty for any other cluster.
+// Remedies replace the usual advice: where an installer such as k3s runs etcd, while a recovery runs, and in a partition.
 type Remedies struct {
 	Recover string // in place of etcdha recover; the end of a sentence
 	Renew   string // for a certificate
+	CutOff  string // the members without a quorum, if the others are known to serve
 }
 
-// Quorum says what to do about the loss of quorum.
-func (r Remedies) Quorum() string { return installer.QuorumHint(cmp.Or(r.Recover, installer.Recover)) }
+// Outage says what it means that this host sees no quorum.
+func (r Remedies) Outage() string {
+	if r.CutOff != "" {
+		return "the etcd of " + r.CutOff + " is cut off from the other members, which still serve"
+	}
+	return "quorum is lost"
+}
+
+// Quorum says what to do about [Remedies.Outage].
+func (r Remedies) Quorum() string {
+	if r.CutOff != "" {
+		return "restore nothing: " + installer.CheckPeers + "\n" + installer.AskElsewhere
+	}
+	return installer.QuorumHint(cmp.Or(r.Recover, installer.Recover))
+}
 
 // Lost says what to do about [Lost].
 func (r Remedies) Lost() string {

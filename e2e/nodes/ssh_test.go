@@ -83,7 +83,14 @@ func TestMembersOverSSH(t *testing.T) {
 	// Without the key of the CA, the certificates on a host are used.
 	w1.must("rm " + etcdPKI + "/ca.key")
 	w3.must("systemctl stop etcd; rm -r /var/lib/etcd/member")
-	w1.prints("etcdha member replace w3 w3 --ssh", 0, "3 voters, 3 healthy")
+	for _, n := range []*node{w1, w2, w3} { // as on a cloud image, only a user with sudo has keys
+		n.must(`useradd --create-home --password='*' admin; cp -r .ssh ~admin; chown -R admin ~admin; mv .ssh .ssh.off
+echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin`)
+	}
+	w1.prints("su - admin -c 'sudo etcdha member replace w3 w3 --ssh'", 0, "3 voters, 3 healthy")
+	for _, n := range []*node{w1, w2, w3} {
+		n.must("rm -rf .ssh; mv .ssh.off .ssh")
+	}
 	w3.hasOwnEtcd()
 
 	// The command removes its own host. After the kill, the list of members no longer has that.

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/tied"
@@ -56,6 +57,21 @@ type Request struct {
 	Environment
 	Settings Settings
 	Limit    time.Duration // for all of them
+	Spool    Spool
+}
+
+// A Spool is the room that commands need for temporary files.
+type Spool struct {
+	Bytes int64
+	Spare string // a directory that is used, until the connection ends, if the usual one is too small
+}
+
+// isSpareBetter reports whether the usual directory is too small, and the spare one has more room.
+func (s Spool) isSpareBetter() bool {
+	const margin = 64 << 20
+	usual, _ := diskspace.Free(os.TempDir()) // a missing directory has no room
+	spare, _ := diskspace.Free(filepath.Dir(s.Spare))
+	return s.Spare != "" && usual < s.Bytes+margin && spare > usual
 }
 
 // A Result is the answer to a [Request].
@@ -111,6 +127,9 @@ func (s *server) Run(r Request, result *Result) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	env, err := r.writeTo(dir)
+	if r.Spool.isSpareBetter() && os.MkdirAll(r.Spool.Spare, 0o700) == nil {
+		env, s.temporary = append(env, "TMPDIR="+r.Spool.Spare), append(s.temporary, r.Spool.Spare)
+	}
 	for i := 0; i < len(r.Commands) && err == nil && result.Failure == nil; i++ {
 		var stdout []byte
 		c := r.Commands[i]

@@ -47,6 +47,13 @@ func Copy(ctx context.Context, to *Conn, target string, from *Conn, source strin
 	return copyChunks(write, target, read, source)
 }
 
+// Send writes data of this process to a new file.
+func (c *Conn) Send(ctx context.Context, target string, data io.ReaderAt) error {
+	read := func(at Chunk, chunk *Chunk) error { return readChunk(data, at, chunk) }
+	write := func(chunk Chunk, _ *bool) error { return c.call(ctx, "Write", chunk, new(bool)) }
+	return copyChunks(write, target, read, "")
+}
+
 // Copy implements [Copy] within the host.
 func (s *server) Copy(names [2]string, _ *bool) error {
 	return copyChunks(s.Write, names[0], s.Read, names[1])
@@ -72,6 +79,10 @@ func (s *server) Read(at Chunk, c *Chunk) error {
 		return err
 	}
 	defer f.Close()
+	return readChunk(f, at, c)
+}
+
+func readChunk(f io.ReaderAt, at Chunk, c *Chunk) error {
 	data := make([]byte, chunkSize)
 	n, err := f.ReadAt(data, at.Offset)
 	if err != nil && !errors.Is(err, io.EOF) {

@@ -69,3 +69,12 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 		}
 	}
 }
+
+// IsLocked reports whether a connection has the lock of this host.
+func IsLocked() bool {
+	f, err := filelock.Share(lockFile)
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	return errors.Is(err, unix.EWOULDBLOCK)
+}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -21,7 +22,11 @@ import (
 )
 
 // A Destination is where ssh logs in. The zero value is this host, without ssh.
-type Destination struct{ User, Host, Port string }
+type Destination struct {
+	User, Host, Port string
+
+	caller *caller // who runs ssh; nil: the user of this process
+}
 
 // ParseDestination parses [USER@]HOST[:PORT], with or without ssh://.
 func ParseDestination(s string) (d Destination) {
@@ -50,11 +55,13 @@ func (d Destination) arguments() (args []string) {
 // command returns the command that runs a script of sh. It notices within 20 seconds that a host is gone. The script passes the login shell,
 // and for tcsh it must have neither line ends nor exclamation marks.
 func (d Destination) command(script string) *exec.Cmd {
+	const outlastTerminal = `trap "" HUP; ` // the connection ends with this process
 	if d.Host == "" {
-		return exec.Command("sh", "-c", script)
+		return exec.Command("/bin/sh", "-c", outlastTerminal+script)
 	}
 	args := []string{"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5", "-o", "ServerAliveCountMax=3"}
-	return exec.Command("ssh", append(append(args, d.arguments()...), "exec sh -c "+text.Quote(script))...)
+	args = slices.Concat([]string{"-c", outlastTerminal + `exec ssh "$@"`, "sh"}, args, d.arguments())
+	return d.caller.own(exec.Command("/bin/sh", append(args, "exec sh -c "+text.Quote(script))...))
 }
 
 // Program is what runs at the other end.
@@ -87,8 +94,35 @@ const (
 )
 
 // Dial logs in. If the host does not have the program in this version, it is copied there, and removed when the connection ends.
-// ssh asks nothing: an error has what it would have asked.
+// ssh asks nothing: an error has what it would have asked. If root cannot log in under sudo, the user who has called sudo tries.
 func Dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
+	c, err := dial(ctx, d, p)
+	d.caller = sudoCaller()
+	if err == nil || d.Host == "" || d.caller == nil {
+		return c, err
+	}
+	c, asCaller := dial(ctx, d, p)
+	if asCaller == nil {
+		return c, nil
+	}
+	return nil, fail.ReplaceHint(fmt.Errorf("%w; without sudo: %w", err, asCaller),
+		"%s\nif your key is in an agent, use: sudo --preserve-env=SSH_AUTH_SOCK etcdha", fail.Hint(asCaller))
+}
+
+// HasSSHD reports whether an sshd answers without a jump host (RFC 4253, section 4.2).
+func HasSSHD(ctx context.Context, d Destination) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(d.Host, cmp.Or(d.Port, "22")))
+	if err != nil {
+		return false
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	greeting, _ := io.ReadAll(io.LimitReader(conn, 4))
+	return string(greeting) == "SSH-"
+}
+
+func dial(ctx context.Context, d Destination, p Program) (*Conn, error) {
 	script := fmt.Sprintf(`for e in "$(command -v etcdha)" /usr/local/bin/etcdha; do [ "$("$e" version 2>/dev/null)" = %s ] && exec $s "$e" %s; done; report %s $(uname -sm)`,
 		text.Quote(p.Version), p.Argument, statusMissing)
 	if d.Host == "" {

@@ -116,7 +116,8 @@ func TestCopy(t *testing.T) {
 
 func TestParseDestination(t *testing.T) {
 	for text, want := range map[string]Destination{
-		"cp1": {"", "cp1", ""}, "a@b@cp1:2222": {"a@b", "cp1", "2222"}, "fd00::1": {"", "fd00::1", ""}, "ssh://a@[fd00::1]:22": {"a", "fd00::1", "22"},
+		"cp1": {Host: "cp1"}, "a@b@cp1:2222": {User: "a@b", Host: "cp1", Port: "2222"}, "fd00::1": {Host: "fd00::1"},
+		"ssh://a@[fd00::1]:22": {User: "a", Host: "fd00::1", Port: "22"},
 	} {
 		if got := ParseDestination(text); got != want {
 			t.Errorf("%s: %+v", text, got)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
+	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 )
 
@@ -54,6 +57,23 @@ func CheckEndpoint(ctx context.Context, kubeconfig, own string) (address string,
 		}
 	}
 	return address, nil
+}
+
+// ServedRevision returns the highest revision that the server of a kubeconfig serves, or 0. It can be a load balancer with dead servers.
+func ServedRevision(ctx context.Context, kubeconfig string) int64 {
+	ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+	defer cancel()
+	seen := make([]int64, endpointRequests)
+	var asking fail.Group
+	for i := range seen {
+		asking.Go(func() {
+			if client, err := OpenKube(kubeconfig); err == nil {
+				seen[i], _ = client.revision(ctx)
+			}
+		})
+	}
+	asking.Wait()
+	return slices.Max(seen)
 }
 
 // OpenOwnKube is [OpenKube] for the apiserver at own, a result of [OwnAddress], in place of the server in the kubeconfig.

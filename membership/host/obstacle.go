@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 )
@@ -78,8 +79,18 @@ func CheckPorts(flags []string) error {
 					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
 			case errors.Is(err, unix.EADDRNOTAVAIL):
 				return fail.WithHint(fmt.Errorf("the host does not have the address %s, which is set in --%s", u.Hostname(), flag),
-					"assign that address to the host again, and repeat the command")
+					"assign that address to the host again, and repeat the command; see docs/membership.md#new-addresses")
 			}
+		}
+	}
+	return nil
+}
+
+// CheckAddresses returns an error if the host has lost an address at which its etcd listens for peers. It takes none of etcd's ports.
+func CheckAddresses(setup *etcdflags.Setup) error {
+	for _, address := range etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-peer-urls")...) {
+		if err := CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")}); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -50,6 +50,8 @@ type Backup struct {
 	Passed       []string `json:"passed,omitempty"`       // backups with a later date that are unreadable or misdated, each with its reason
 	Unavailable  string   `json:"unavailable,omitempty"`  // why a newer backup, which may be sound, could not be read
 
+	IsFile bool `json:"-"` // see [FileBackup]; ID is its name
+
 	Content    *Content `json:"-"` // nil: it was not read
 	ContentErr error    `json:"-"` // why it cannot be restored with its changes
 }
@@ -181,6 +183,9 @@ func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, 
 
 // BackupArgs returns the arguments that name the backup with its changes. They mean the same on every host, also if the log grows.
 func (v *View) BackupArgs() []string {
+	if v.hasFile() {
+		return []string{SnapshotCopy}
+	}
 	if cut := v.Backup.Cut; !cut.IsZero() {
 		return []string{v.Backup.ID, "--at", cut.Format(time.RFC3339Nano)}
 	}
@@ -198,6 +203,8 @@ func (v *View) Stored() string {
 		backup = "backup " + b.ID + " (dated in the future)"
 	}
 	switch end := v.storeEnd(); {
+	case b.IsFile:
+		return fmt.Sprintf("%s (revision %d)", b.ID, b.Revision)
 	case !b.Cut.IsZero():
 		return fmt.Sprintf("%s (revision %d), from the history in backup %s", clock(b.Cut), end.Revision, b.ID)
 	case end.Revision <= b.Revision:
@@ -237,4 +244,25 @@ func (v *View) checkBackup() error {
 			"omit --rev to restore the newest revision; for an older revision, see etcdha restore --help")
 	}
 	return b.ContentErr
+}
+
+// checkNotBehind refuses to go on with a cluster that serves less than was saved of it, as after its disks were reverted.
+func (v *View) checkNotBehind(s *source) error {
+	b := v.Backup
+	if b == nil || s.way != serves || len(v.done) > 0 {
+		return nil
+	}
+	if b.Cluster != s.state.Cluster || s.state.Revision >= b.Log.Revision {
+		return nil
+	}
+	err := fail.Unsafef("the cluster has lost writes: it serves %s, but there is %s", s.state.describe(), v.Stored())
+	if b.IsFile {
+		return fail.WithHint(err, "to restore the file and lose what was written since, add: --replace %s", s.state.Fingerprint())
+	}
+	at := b.ID
+	if b.Log.Revision > b.Revision {
+		at = b.until().UTC().Format(time.RFC3339Nano)
+	}
+	return fail.WithHint(err, "to get them back and undo what was written since, add: --at %s\n"+
+		"to keep the present data: etcdha snapshot save, and then etcdha snapshot accept ID", at)
 }

@@ -130,7 +130,7 @@ func (v *View) finishStore(s *source) *Step {
 	on := v.savers(s)
 	isComparable := v.hasDone(Restore) || v.hasDone(Save) && v.hasRestoredBackup()
 	switch {
-	case len(on) == 0:
+	case len(on) == 0, v.hasFile() && v.Salvage != nil:
 	case v.lacksBackup(s) && v.canSave(s) && !slices.Contains(v.skipped, Save):
 		return newStep(Save, on[:1], v.save)
 	case isComparable && !v.hasDone(Compare) && !slices.Contains(v.skipped, Compare):
@@ -146,7 +146,7 @@ func (v *View) savers(s *source) []*Host {
 
 // lacksBackup reports whether the cluster was restored after its newest backup.
 func (v *View) lacksBackup(s *source) bool {
-	if v.Backup == nil {
+	if v.Backup == nil || v.hasFile() {
 		return v.hasDone(Restore)
 	}
 	return v.Backup.Cluster != s.state.Cluster && !v.hasDone(Save)
@@ -155,6 +155,9 @@ func (v *View) lacksBackup(s *source) bool {
 // canSave reports whether a new backup is known to continue the old ones, and would be protected as they are.
 func (v *View) canSave(s *source) bool {
 	b := v.Backup
+	if b.IsFile {
+		return false
+	}
 	continues := v.roster(s).Cluster == b.Cluster || s.state.sameInstallation(b.state()) && s.state.Revision >= b.Revision
 	return (continues || v.RolledBack() != nil) && !v.lacksSaveKey()
 }

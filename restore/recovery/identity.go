@@ -97,6 +97,10 @@ func (v *View) CheckStore() error {
 	if v.Backup.Content == nil && v.checkBackup() != nil { // its content may show that they belong together
 		return v.checkBackup()
 	}
+	if v.hasFile() {
+		return fail.WithHint(fail.Unsafef("the file belongs to one cluster and the hosts to another (they have %s):\n  %s\n  %s",
+			why, h.identity(), v.Backup.identity()), "name a file of this cluster; to restore this file on new hosts, add --target FILE")
+	}
 	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another "+
 		"(the two clusters have %s):\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
 		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+

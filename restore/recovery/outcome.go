@@ -59,6 +59,9 @@ func (v *View) Tasks() (all []Task) {
 // saveByHand returns a command whose backup is protected as the old ones are.
 func (v *View) saveByHand() string {
 	line := "etcdha snapshot save"
+	if v.hasFile() {
+		return line + " FILE"
+	}
 	if v.Backup == nil && v.StoresAreImplied {
 		return line
 	}

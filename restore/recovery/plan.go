@@ -32,7 +32,7 @@ func (v *View) Next() (*Step, error) {
 	if v.Rollback.isPending(&s) {
 		return v.goBack(&s)
 	}
-	if err := cmp.Or(v.checkNoRollback(&s), v.checkNotReplaced(&s)); err != nil {
+	if err := cmp.Or(v.checkNoRollback(&s), v.checkNotReplaced(&s), v.checkNotBehind(&s)); err != nil {
 		return nil, err
 	}
 	switch s.way {
@@ -52,10 +52,11 @@ func (v *View) lostError(s *source) error {
 	if len(s.hosts) > 0 {
 		return fail.WithHint(fail.Verificationf("cannot recover a complete, consistent state from %s: that would need a backup, but %w",
 			names(s.hosts), ErrNoData),
-			"specify the backup store with --store URL\nor %s", takeWhatIsLeft(s.hosts[0]))
+			"specify the backup store with --store URL, or a snapshot file: etcdha recover FILE\nor %s", takeWhatIsLeft(s.hosts[0]))
 	}
 	return fail.WithHint(fmt.Errorf("no reachable host has the cluster's data, and %w", ErrNoData),
-		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3")
+		"specify the backup store with --store URL, and all control-plane hosts with --hosts cp1,cp2,cp3\n"+
+			"if you have a snapshot file: etcdha recover FILE")
 }
 
 // takeWhatIsLeft is the hint for data that give no exact state.
@@ -121,7 +122,7 @@ func (v *View) checkRestore(s *source) error {
 		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
-	err := v.checkAllSeen()
+	err := cmp.Or(v.checkAllSeen(), v.checkNotAlive(s), v.checkLogins(s))
 	for _, h := range v.where(func(h *Host) bool { return h.Unprepared != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}

@@ -69,6 +69,21 @@ func TestSituations(t *testing.T) {
 			v.loseLogin(2, Blocked)
 			v.loseLogin(1, Blocked)
 		}, "start it instead"},
+		"a host that refuses the login": {"empty, empty, whole off", func(v *View) {
+			v.loseLogin(2, Closed)
+			v.Unreachable[0].Refuses = true
+		}, "m3 is running and may have newer data, but the login fails"},
+		"an API that serves elsewhere": {"whole off, whole off, whole off", func(v *View) {
+			v.loseLogin(2, Blocked)
+			v.loseLogin(1, Blocked)
+			v.Witnesses, v.Gone = &Witnesses{Served: 700}, []string{"m2", "m3"}
+		}, "the cluster is alive"},
+		"an API that serves an empty cluster": {"whole off, whole off, whole off", func(v *View) {
+			v.loseLogin(2, Blocked)
+			v.loseLogin(1, Blocked)
+			v.Witnesses = &Witnesses{Served: 200}
+		}, "etcdha restore "},
+		"disks that were reverted": {"behind", func(v *View) { v.Hosts[0].Etcd.Serving.Revision = 400 }, "add: --at backup"},
 		"a named node whose etcd has moved away": {"whole", func(v *View) {
 			v.Hosts = append(v.Hosts, &Host{Name: "m2", Addresses: addressesOf(member(2)), Named: true, Hints: []dbfile.Member{member(2)}})
 		}, "The cluster serves, with 1 voter.\n<nil>"},

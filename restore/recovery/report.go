@@ -128,6 +128,8 @@ func (v *View) Diagnosis() string {
 		return v.describeRollback(&s)
 	case s.way == serves:
 		return v.describeServing(&s)
+	case s.way == restores && v.hasFile():
+		return "The cluster will be restored from " + v.Stored() + "."
 	case s.way == starts:
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
 		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd on those hosts will not lose any data.",
@@ -163,3 +165,15 @@ func (v *View) describeServing(s *source) string {
 }
 
 func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }
+
+// Unfinished names an earlier rollback that the plan continues or abandons, or returns "".
+func (v *View) Unfinished() string {
+	switch r := v.CurrentRollback(); {
+	case v.Rollback != nil:
+	case r.isPending(new(v.source())):
+		return fmt.Sprintf("The rollback to %[1]s has not finished, and this plan abandons it. To continue it, add: --at %[1]s", r.At)
+	case r != nil:
+		return "The rollback to " + r.At + " has not finished, and this plan completes it."
+	}
+	return ""
+}

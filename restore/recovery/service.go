@@ -61,7 +61,7 @@ func (v *View) Services() Services {
 		all.Missing = with(ServiceMissing, voters)
 	case len(installed) > 0:
 		all.Missing = with(ServiceMissing, apiServers)
-	case !wasInstalled:
+	case !wasInstalled, v.hasFile():
 	case slices.Contains(v.WithFiles, kubeadm.Word) && len(apiServers) > 0: // an external etcd lacks those files
 		all.Missing = with(ServiceMissing, apiServers)
 	default:

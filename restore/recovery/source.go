@@ -155,8 +155,11 @@ func (d *Data) isBetterThan(other *Data) bool {
 }
 
 // canWin reports whether a cluster may be the source. An empty one may only if its own backup shows that it never had more. One that the user
-// replaces may not while another one serves.
+// replaces may not while another one serves, or beside a snapshot file.
 func (v *View) canWin(s *State) bool {
+	if v.hasFile() && v.replaces(s) {
+		return false
+	}
 	if s.Empty {
 		return v.Backup != nil && v.Backup.state().sameHistory(s)
 	}

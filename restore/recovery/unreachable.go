@@ -13,6 +13,7 @@ import (
 type Unreachable struct {
 	Addresses []string // the first one was tried
 	Named     bool     // by the user
+	Refuses   bool     // its sshd answers
 	Err       error
 
 	name    string // of its member
@@ -37,6 +38,7 @@ func (v *View) describeUnreachable() {
 		}
 		if same := v.unreachableAt(u.Addresses...); same != nil {
 			same.Addresses, same.name = slices.Concat(same.Addresses, u.Addresses), cmp.Or(same.name, u.name)
+			same.Refuses = same.Refuses || u.Refuses
 			same.link, same.serving = cmp.Or(same.link, u.link), cmp.Or(same.serving, u.serving)
 		} else {
 			v.Unreachable = append(v.Unreachable, &u)

@@ -27,8 +27,9 @@ import (
 type View struct {
 	Hosts       []*Host
 	Unreachable []*Unreachable
-	Backup      *Backup  // the newest usable one; nil: none is known
-	Salvage     *Salvage // the result of the last [View.SalvageDue], or nil
+	Backup      *Backup    // the newest usable one; nil: none is known
+	Salvage     *Salvage   // the result of the last [View.SalvageDue], or nil
+	Witnesses   *Witnesses // nil until [View.NeedsWitnesses] was true
 	Options
 
 	recipients []string // of a new backup, if only the installation names them
@@ -67,6 +68,7 @@ func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }
 
 // Resolve combines the reports of the hosts. Call it once, before any other method.
 func (v *View) Resolve() {
+	v.identifyFile()
 	v.describeUnreachable()
 	v.useInstallation()
 	if v.checkIdentity() == nil {

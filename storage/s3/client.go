@@ -35,20 +35,14 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 		return nil, err
 	}
 	wait := cmp.Or(o.retryWait, bucket.MaxRetryWait)
-	err = textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
-	if err != nil {
-		return nil, err
-	}
-	cfg, err := config.LoadDefaultConfig(ctx,
+	cfg, err := loadConfig(ctx,
 		config.WithCredentialsProvider(o.credentials()),
 		config.WithRegion(s.Region),
 		config.WithSharedConfigProfile(s.Profile),
 		config.WithHTTPClient(httpClient),
-		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
-		config.WithLogger(logging.Nop{}),                // errors are returned
 		config.WithRetryer(func() aws.Retryer { return newRetryer(s.Retries, wait) }))
 	if err != nil {
-		return nil, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err))
+		return nil, err
 	}
 	client := s3.NewFromConfig(cfg, func(o *s3.Options) {
 		if c, ok := cfg.HTTPClient.(*awshttp.BuildableClient); ok {
@@ -71,6 +65,21 @@ func (o Opener) newClient(ctx context.Context, s Settings) (*s3.Client, error) {
 			"set the region in the store URL, in AWS_REGION, or in your AWS profile")
 	}
 	return client, nil
+}
+
+func loadConfig(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, error) {
+	err := textfile.CheckSize(os.Getenv("AWS_CA_BUNDLE"), os.Getenv("AWS_CONFIG_FILE"), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"))
+	if err != nil {
+		return aws.Config{}, err
+	}
+	cfg, err := config.LoadDefaultConfig(ctx, append(options,
+		config.WithDefaultsMode(aws.DefaultsModeLegacy), // other modes replace our dialer, which detects stalls
+		config.WithLogger(logging.Nop{}),                // errors are returned
+	)...)
+	if err != nil {
+		return cfg, failed(ctx, fmt.Errorf("read the AWS configuration: %w", err))
+	}
+	return cfg, nil
 }
 
 // credentials returns the given credentials, or nil.

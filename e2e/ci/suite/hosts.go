@@ -11,7 +11,7 @@ import (
 var longestOnHosts = []string{
 	"TestThreeDaemons", "TestCauses", "TestAudit", "TestRestoredTwice", "TestAuditOfKeysAndDisks",
 
-	lives, "TestOneLineChanges", "TestOneLineNodes",
+	lives, "TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile",
 	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
 	"TestFromOneNodeToThreeAndBack", "TestDistributions", "TestSecondSite", "TestHostsJoinByOneLine", "TestKubespray",

@@ -23,6 +23,7 @@ type login struct {
 
 	connected *connected
 	holder    remote.Holder
+	refuses   bool // as in [recovery.Unreachable]
 }
 
 var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --gone lists it as permanently lost"),
@@ -73,7 +74,9 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 	for i, l := range logins {
 		switch {
 		case errs[i] != nil:
-			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: resolved(ctx, l.Aliases...), Named: l.Named, Err: errs[i]})
+			f.unreachable = append(f.unreachable, &recovery.Unreachable{
+				Addresses: resolved(ctx, l.Aliases...), Named: l.Named, Refuses: l.refuses, Err: errs[i],
+			})
 		case l.connected != nil:
 			f.hosts = append(f.hosts, l.connected)
 		case !l.holder.IsOf(f.Holder):
@@ -109,6 +112,7 @@ func (f *Fleet) login(ctx context.Context, l *login) (err error) {
 		err = cmp.Or(err, failed)
 	}
 	if c.Conn == nil {
+		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(l.ways, func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
 		return err
 	}
 	self := f.Holder

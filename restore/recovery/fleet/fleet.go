@@ -28,14 +28,20 @@ type Fleet struct {
 	// Settings and Credentials are for the commands on the hosts. Only a command that needs the stores gets them.
 	Settings    remote.Settings
 	Credentials remote.Environment
+	// Resolve adds the credentials in the user's files to a request, and reports whether there are any. It is for a host that cannot read
+	// the stores without them. They can expire, so each request gets new ones. It may be nil.
+	Resolve func(*remote.Request) bool
 	// Configured is set if Settings come from a file that the user has not named. Only the hosts of its cluster get them.
 	Configured *recovery.Configured
 	// ReadHere returns the newest backup as this host reads it, or nil. It is called at most once, and may be nil.
 	ReadHere func(context.Context) *recovery.Backup
+	File     *File // nil unless the user has named a snapshot file
 	// Thorough verifies the backup even if no plan needs it.
 	Thorough bool
+	SpoolDir string // for the hosts whose temporary directory is too small; "": the disk of etcd
 	Log      *slog.Logger
 	IsHere   func(host string) bool
+	HasSSHD  func(context.Context, remote.Destination) bool // after a failed login; may be nil
 	// Progress gets what a host is doing. It is called concurrently.
 	Progress func(host, line string)
 
@@ -45,6 +51,7 @@ type Fleet struct {
 	backup      *recovery.Backup   // once its content was read
 	damaged     []recovery.Copy
 	salvage     *recovery.Salvage
+	witnesses   *recovery.Witnesses
 
 	installation *recovery.Installation // of the newest backup, during a rollback
 }
@@ -56,6 +63,8 @@ type connected struct {
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
 	hasReadStores bool
+	isResolved    bool // it gets the result of Fleet.Resolve
+	hasFile       bool
 	justRestored  bool // as in [recovery.Query]
 }
 
@@ -71,10 +80,13 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 			isFresh, err = false, f.discover(ctx, v)
 		case f.admit(ctx, v) || !isFresh:
 			isFresh, err = true, f.refresh(ctx, v.Query())
-		case f.backup == nil && v.Backup != nil && v.Backup.Opens && (f.Thorough || v.NeedsContent()):
+		case f.needsContent(v):
 			err = f.inspect(ctx, v)
 		case f.StoresAreImplied && v.CheckStore() != nil:
 			f.dropStores(v.CheckStore())
+		case f.witnesses == nil && v.NeedsWitnesses():
+			f.askWitnesses(ctx, v)
+			isFresh = false
 		case v.SalvageDue() != nil:
 			f.salvage = v.SalvageDue()
 			f.salvage.Err = f.runSalvage(ctx, f.salvage)
@@ -87,8 +99,16 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 	}
 }
 
+func (f *Fleet) needsContent(v *recovery.View) bool {
+	isUnread := f.backup == nil && f.File == nil && v.Backup != nil
+	if !isUnread || !v.Backup.Opens {
+		return false
+	}
+	return f.Thorough || v.NeedsContent()
+}
+
 func (f *Fleet) view() *recovery.View {
-	v := &recovery.View{Unreachable: f.unreachable, Salvage: f.salvage, Options: f.Options}
+	v := &recovery.View{Unreachable: f.unreachable, Salvage: f.salvage, Witnesses: f.witnesses, Options: f.Options}
 	for _, c := range f.hosts {
 		v.Hosts = append(v.Hosts, new(c.report))
 		if b := c.report.Backup; b != nil && (v.Backup == nil || b.IsNewer(v.Backup)) {
@@ -151,10 +171,19 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	default:
 		h.BackupErr = f.Configured.Withheld()
 	}
-	if err = c.decode(ctx, r, &h); err == nil {
-		c.report, c.hasReadStores = h, c.hasReadStores || f.mayGetStores(c)
+	if err := c.decode(ctx, r, &h); err != nil {
+		return err
 	}
-	return err
+	mayLackCredentials := !c.isResolved && (h.Backup == nil || len(h.Backup.Failed) > 0)
+	if mayLackCredentials && f.Resolve != nil && f.Resolve(&r) {
+		c.isResolved = true
+		return f.report(ctx, c, q)
+	}
+	if f.File != nil {
+		h.Backup = f.File.Backup
+	}
+	c.report, c.hasReadStores = h, c.hasReadStores || f.mayGetStores(c)
+	return nil
 }
 
 func etcdha(limit time.Duration, args ...string) remote.Request {
@@ -187,6 +216,9 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 		return f.write(ctx, r, on, progress)
 	}
 	if step.NeedsStore() {
+		if err := f.sendFile(ctx, c); err != nil {
+			return "", err
+		}
 		r = f.withStores(r, c, f.storesOf(on)...)
 	}
 	printed, err := c.Run(ctx, r, progress)

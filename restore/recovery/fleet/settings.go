@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"path"
 
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -40,6 +41,9 @@ func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
 
 // withStores returns a request with the keys, and with the stores at some indexes in that order.
 func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remote.Request {
+	if h := &c.report; h.Backup != nil { // a step can have two copies of the db, which may have grown
+		r.Spool = remote.Spool{Bytes: 3 * h.Backup.Size, Spare: f.spoolOf(h)}
+	}
 	if len(indexes) == 0 || !f.mayGetStores(c) {
 		return r
 	}
@@ -52,5 +56,12 @@ func (f *Fleet) withStores(r remote.Request, c *connected, indexes ...int) remot
 		backups.Cluster = b.Name
 	}
 	r.Settings.Backups, r.Environment = backups, f.Credentials
+	if c.isResolved {
+		f.Resolve(&r)
+	}
 	return r
+}
+
+func (f *Fleet) spoolOf(h *recovery.Host) string {
+	return path.Join(cmp.Or(f.SpoolDir, path.Dir(h.Workspace)), path.Base(h.Workspace)+"-spool")
 }

@@ -59,7 +59,7 @@ func (f *Fleet) forgetBackup() {
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {
 	c, args := f.connection(on), append([]string{"recover", "inspect"}, backup...)
 	// The disk of etcd has to have room for the db anyway, but the copy would slow down a member that serves.
-	if spool := on.Workspace + "-spool"; on.Etcd.Serving == nil && c.TempDir(ctx, spool) == nil {
+	if spool := f.spoolOf(on); on.Etcd.Serving == nil && c.TempDir(ctx, spool) == nil {
 		args = append(args, "--spool-dir="+spool)
 	}
 	r := f.withStores(etcdha(recovery.Restore.Limit(on.Backup.Size), args...), c, from.Index)
@@ -86,6 +86,12 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 					"fix the error, or salvage by hand: docs/restore.md#salvage")
 			}
 		}
+	}
+	if f.File != nil { // it can replace a damaged db
+		if err := f.sendFile(ctx, c); err != nil {
+			return err
+		}
+		args = append(args, recovery.SnapshotCopy)
 	}
 	var result struct {
 		Verdict    salvage.Verdict

@@ -12,7 +12,7 @@ import (
 
 // storesOf returns the indexes of the stores that have answered a host. The first one has its backup, if possible the verified copy.
 func (f *Fleet) storesOf(h *recovery.Host) []int {
-	if h.Backup == nil {
+	if h.Backup == nil || h.Backup.IsFile {
 		return f.allStores()
 	}
 	first := h.Backup.Store.Index

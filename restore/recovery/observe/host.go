@@ -30,7 +30,7 @@ import (
 
 // Host returns the report of this host, without its backup. login has the user and the certificates of the configuration, or is nil.
 func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now time.Time) (_ *recovery.Host, err error) {
-	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf(), Roster: readRoster(now)}
+	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf(), Roster: Roster(now)}
 	if h.Name, err = os.Hostname(); err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	})
 	parts.Wait()
 	if q.Prepare {
-		h.Unprepared = remote.NewFailure(prepare(ctx))
+		h.Unprepared = remote.NewFailure(cmp.Or(host.CheckAddresses(setup), prepare(ctx)))
 	}
 	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
 	_, h.MissingFiles = host.SplitKeptFiles(q.KeptFiles)
@@ -86,7 +86,8 @@ func prepare(ctx context.Context) error {
 	return nil
 }
 
-func readRoster(now time.Time) (r *recovery.Roster) {
+// Roster returns that of a recovery which has not ended on this host, or nil.
+func Roster(now time.Time) (r *recovery.Roster) {
 	info, err := os.Stat(recovery.RosterFile)
 	if err != nil || now.Sub(info.ModTime()) > recovery.RosterLife || json.Unmarshal(readIfAny(recovery.RosterFile), &r) != nil {
 		return nil

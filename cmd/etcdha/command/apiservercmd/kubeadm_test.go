@@ -21,7 +21,8 @@ func TestAgentWithoutKubeconfig(t *testing.T) {
 	useRoot(t, fstest.MapFS{})
 	for form, want := range map[etcdservers.Form]int{etcdservers.StaticPod: 1, etcdservers.SystemdUnit: 0} {
 		var log bytes.Buffer
-		update := new(siteOptions).configUpdate(&cmdline.Call{Console: console.Console{Stderr: &log, Log: slog.New(slog.NewTextHandler(&log, nil))}},
+		update := new(siteOptions).configUpdate(
+			&cmdline.Call{Console: console.Console{Stderr: &log, Log: slog.New(slog.NewTextHandler(&log, nil))}},
 			&etcdservers.File{Form: form})
 		for _, server := range []string{"https://10.0.0.1:2379", "https://10.0.0.2:2379"} {
 			if err := update(t.Context(), []string{server}); err != nil {

@@ -248,7 +248,11 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		s.doubt("guard", "if this host's etcd loses its data, it could start a new, empty cluster; "+
 			"to prevent that, run: etcdha member guard")
 	}
-	return f, s.prove(ctx)
+	if err := s.prove(ctx); err != nil {
+		return f, err
+	}
+	s.checkRootReads(f)
+	return f, nil
 }
 
 func (s *setup) ok(step, format string, args ...any) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/systemdunit"
@@ -84,6 +85,19 @@ func (s *setup) prove(ctx context.Context) error {
 	}
 	console.PrintChecks(s.out, o.Checks)
 	return o.err()
+}
+
+// checkRootReads warns of a directory whose backups only the service can read. recover runs as root.
+func (s *setup) checkRootReads(f *config.File) {
+	for _, dir := range option.StoreDirs(f) {
+		isClosed := func(c config.Cluster) bool {
+			_, err := os.ReadDir(filepath.Join(dir, c.Name))
+			return os.IsPermission(err)
+		}
+		if slices.ContainsFunc(f.Clusters, isClosed) {
+			s.doubt("recover", "root cannot read the backups in %s, so etcdha recover would fail; on NFS, export it with no_root_squash", dir)
+		}
+	}
 }
 
 // runAsService runs the proof in a temporary copy of the unit.

@@ -171,16 +171,20 @@ func AddCredentials(s remote.Environment, rawURL string) (err error) {
 	kind, _, _ := kinds.Find(rawURL)
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
-		matches := func(pattern string) bool { ok, _ := path.Match(pattern, name); return ok }
 		if value != "" && slices.Contains(kind.Credentials.Files, name) {
 			if s.Files[name], err = textfile.Read(value); err != nil {
 				return fail.Usagef("%s: %w", name, err)
 			}
-		} else if slices.ContainsFunc(kind.Credentials.Variables, matches) {
+		} else if IsCredential(kind, name) {
 			s.Variables[name] = value
 		}
 	}
 	return nil
+}
+
+// IsCredential reports whether a kind of store reads a variable to find its credentials.
+func IsCredential(kind storage.Kind, variable string) bool {
+	return slices.ContainsFunc(kind.Credentials.Variables, func(pattern string) bool { ok, _ := path.Match(pattern, variable); return ok })
 }
 
 // CheckFiles refuses a URL in place of a FILE, unless a file has that name.

@@ -21,12 +21,15 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	f := &fleet.Fleet{
 		Program:  remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
 		Holder:   remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
-		Thorough: o.dryRun, Log: c.Log,
+		Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
 		IsHere: func(name string) bool { return host.IsNamed(ctx, name) },
 		Options: recovery.Options{
 			Gone: cmdline.SplitLists(o.gone.Value()...), Replace: cmdline.SplitLists(o.replace.Value()...), Revision: o.revision,
-			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied(),
+			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied() && len(c.Args) == 0,
 		},
+	}
+	if c.IsTyped("spool-dir") { // its variable is about this host
+		f.SpoolDir = o.spoolDir
 	}
 	if o.target != "" {
 		target, err := option.ReadTarget(o.target, c.Stdin)
@@ -47,7 +50,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		}
 	}
 	o.store.WarnOfOthers(c)
-	err = o.addBackups(c, f)
+	err = o.addBackups(ctx, c, f)
 	if f.StoresAreImplied {
 		o.unusable, err = err, nil
 	}

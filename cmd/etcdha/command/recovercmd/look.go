@@ -31,6 +31,7 @@ func lookCommand() *cli.Command {
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record in the store that the recovery check passed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
+			&cli.BoolFlag{Name: "witnesses", Destination: &o.witnesses, Usage: "print only whether the cluster serves elsewhere"},
 			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the control-plane Nodes"},
 			&cli.BoolFlag{Name: "public-address", Destination: &o.public,
 				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
@@ -42,12 +43,13 @@ func lookCommand() *cli.Command {
 
 // lookAtHostOptions are the flags of recover look.
 type lookAtHostOptions struct {
-	tried  bool
-	copies bool
-	nodes  bool
-	public bool
-	query  string
-	store  option.Store
+	tried     bool
+	copies    bool
+	nodes     bool
+	public    bool
+	witnesses bool
+	query     string
+	store     option.Store
 }
 
 // recordTried adds the record for which the audit looks.
@@ -68,6 +70,9 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 	}
 	if o.tried {
 		return recordTried(ctx, c, &o.store)
+	}
+	if o.witnesses {
+		return printWitnesses(ctx, c, &o.store)
 	}
 	if o.public {
 		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx, option.Kubeconfig("").Find()))
@@ -98,6 +103,22 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		}
 	}
 	_, err = option.JSON.Print(c.Stdout, h)
+	return err
+}
+
+func printWitnesses(ctx context.Context, c *cmdline.Call, o *option.Store) error {
+	read := func() (source.Pulse, error) {
+		ctx, cancel := context.WithTimeout(ctx, impliedLimit/4)
+		defer cancel()
+		return timer.Within(ctx, c.Log, 0, func() (source.Pulse, error) {
+			stores, err := o.OpenAll(ctx, c, 0)
+			if err != nil {
+				return source.Pulse{}, err
+			}
+			return stores.Pulse(ctx)
+		})
+	}
+	_, err := option.JSON.Print(c.Stdout, observe.Witnesses(ctx, option.Kubeconfig("").Find(), read, cmdline.Now))
 	return err
 }
 
@@ -175,15 +196,20 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 		return err
 	}
 	defer in.Close()
-	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
-		return fmt.Errorf("%s: %w", src.Name, err)
-	}
-	content, err := observe.Content(ctx, in.DB, in.Report)
-	if err == nil {
-		err = observe.AddKeys(ctx, content, src, in)
-	}
+	content, err := contentOf(ctx, src, in)
 	if err == nil {
 		_, err = option.JSON.Print(c.Stdout, content)
 	}
 	return err
+}
+
+func contentOf(ctx context.Context, src *source.Source, in *source.Opened) (*recovery.Content, error) {
+	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
+		return nil, fmt.Errorf("%s: %w", src.Name, err)
+	}
+	content, err := observe.Content(ctx, in.DB, in.Report)
+	if err != nil {
+		return nil, err
+	}
+	return content, observe.AddKeys(ctx, content, src, in)
 }

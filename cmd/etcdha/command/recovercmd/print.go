@@ -1,6 +1,7 @@
 package recovercmd
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"sync"
@@ -45,6 +46,9 @@ func printStores(c *cmdline.Call, v *recovery.View, stores int) {
 // printPlan prints the commands, and then the risks, so that these are next to the question.
 func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview string) {
 	console.Printf(c.Stdout, "%s\n", v.Diagnosis())
+	if note := cmp.Or(v.Unfinished(), v.UnusedFile()); note != "" {
+		console.Printf(c.Stdout, "%s\n", note)
+	}
 	if len(plan.Steps) == 0 {
 		return
 	}

@@ -5,8 +5,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"os"
+	"os/signal"
+	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -26,6 +30,7 @@ type recoverOptions struct {
 	hosts, gone, replace cli.StringSlice
 	target               string // a file
 	at                   string
+	spoolDir             string
 	loseAfter            time.Time
 	revision             int64
 	dryRun, yes          bool
@@ -49,12 +54,14 @@ func Command(steps ...*cli.Command) *cli.Command {
 		Name:  "recover",
 		Usage: "recover a control plane on all of its hosts after etcd is lost",
 		UsageText: `etcdha recover --store s3://backups/etcd --identity key.txt
-etcdha recover --hosts cp1,cp2,cp3 --dry-run
+etcdha recover backup.db --hosts cp1,cp2,cp3 --dry-run
 etcdha recover --at 2026-11-20T02:40:00Z`,
+		ArgsUsage: "[FILE]",
 		Description: `The command inspects every host over ssh, shows a diagnosis and a plan, and asks once for
 confirmation. It recovers the newest data that it finds. The data comes from any
 surviving members, or from the newest backup and its captured changes. Nothing is deleted.
-If the command is interrupted, run it again. With --at, the whole cluster is rolled back.`,
+If the command is interrupted, run it again. With --at, the whole cluster is rolled back.
+FILE is a snapshot file, for example from etcdctl. It takes the place of a store.`,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringSliceFlag{
 				Name:        "hosts",
@@ -90,7 +97,7 @@ If the command is interrupted, run it again. With --at, the whole cluster is rol
 				Usage:       "replay the change log only up to revision `N`, for example to stop before a damaged part",
 			},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only inspect the hosts and show the plan"},
-			yes,
+			yes, option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags()),
 		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
@@ -106,6 +113,12 @@ func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 	if setup := etcdflags.OfHost("/"); setup.IsManaged() && len(o.hosts.Value()) == 0 {
 		return setup.Err
 	}
+	if c.IsTyped("spool-dir") && !filepath.IsAbs(o.spoolDir) {
+		return fail.Usagef("--spool-dir must be an absolute path, because it applies to all hosts")
+	}
+	if len(c.Args) > 0 {
+		return o.checkFile(c)
+	}
 	o.wanted, err = o.parseAt(c)
 	return err
 }
@@ -119,6 +132,17 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 		return err
 	}
 	defer hosts.Close()
+	if len(c.Args) > 0 {
+		var file io.Closer
+		if hosts.File, file, err = o.openFile(ctx, c); err != nil {
+			return err
+		}
+		defer file.Close()
+	}
+	return o.recoverHosts(ctx, c, hosts)
+}
+
+func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, hosts *fleet.Fleet) error {
 	p := &progress{call: c, result: &o.result, began: cmdline.Now(), shown: make(map[string]shownLine)}
 	hosts.Progress = p.report
 	if err := hosts.Connect(ctx, cmdline.SplitLists(o.hosts.Value()...)); err != nil {
@@ -132,6 +156,8 @@ func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
 			p.hadWork = p.hadWork || err == nil && len(plan.Steps) > 0
 			if err == nil {
 				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
+				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the API must come back even if the user's login ends
+				err = hosts.SendFile(ctx, plan)
 			}
 			return plan, err
 		},
@@ -260,6 +286,9 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
 	}
 	o.result.reportEndpoint(c, hosts.Endpoint(ctx))
+	if hosts.File != nil {
+		return nil
+	}
 	if !o.hasStore() {
 		err := fail.Usagef("no store given: cannot check whether the cluster could be recovered after losing all disks")
 		return fail.WithHint(err, "give --store, or set ETCDHA_STORE")

@@ -5,21 +5,27 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/deploy/systemd"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/systemdunit"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
 )
 
@@ -35,7 +41,7 @@ func configured(ctx context.Context, s option.Settings) *recovery.Configured {
 }
 
 // addBackups gives the fleet the stores and the keys for the commands on the hosts. After an error, it has none.
-func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error) {
+func (o *recoverOptions) addBackups(ctx context.Context, c *cmdline.Call, f *fleet.Fleet) (err error) {
 	var b remote.Backups
 	if o.store.HasCluster(c) {
 		b.Cluster = o.store.Cluster
@@ -62,9 +68,10 @@ func (o *recoverOptions) addBackups(c *cmdline.Call, f *fleet.Fleet) (err error)
 			return err
 		}
 	}
-	f.Credentials = remote.Environment{Variables: make(map[string]string), Files: make(map[string][]byte)}
+	f.Credentials = remote.Environment{Variables: serviceVariables(o.store.Settings), Files: make(map[string][]byte)}
 	if b.Stores, err = o.stores(c, f.Credentials); err == nil {
 		f.Settings.Backups = b
+		f.Resolve = func(r *remote.Request) bool { return resolveStores(ctx, r) }
 	}
 	return err
 }
@@ -132,6 +139,46 @@ func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all 
 		}
 	}
 	return all, nil
+}
+
+// serviceVariables returns what the service of this host gets in its environment, such as a proxy. The values of the shell win.
+func serviceVariables(s option.Settings) map[string]string {
+	variables := make(map[string]string)
+	if s.File != option.DefaultConfig {
+		return variables
+	}
+	content, _ := textfile.Read(systemd.EnvironmentFile) // most hosts have none
+	all, _ := systemdunit.EnvironmentOf(systemdunit.File{Text: string(content)})
+	for name, a := range all {
+		if !strings.HasPrefix(name, "ETCD") { // they would stand for flags of the steps
+			variables[name] = cmp.Or(os.Getenv(name), a.Value)
+		}
+	}
+	return variables
+}
+
+// resolveStores implements [fleet.Fleet.Resolve].
+func resolveStores(ctx context.Context, r *remote.Request) (hasChanged bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	given := r.Variables
+	for i, store := range r.Settings.Backups.Stores {
+		kind, u, _ := kinds.Find(store.URL)
+		credentials := kind.Credentials
+		isGiven := func(s storage.Secret) bool {
+			return store.Secrets[s.Name] != "" || slices.ContainsFunc(credentials.From[s.Name], func(name string) bool { return given[name] != "" })
+		}
+		if credentials.Resolve == nil || slices.ContainsFunc(credentials.Secrets, isGiven) {
+			continue
+		}
+		url, secrets, err := credentials.Resolve(ctx, u)
+		if err != nil || secrets == nil { // the error of the host is shown
+			continue
+		}
+		r.Settings.Backups.Stores[i], r.Variables, hasChanged = remote.Store{URL: url, Secrets: secrets}, maps.Clone(r.Variables), true
+		maps.DeleteFunc(r.Variables, func(name, _ string) bool { return option.IsCredential(kind, name) }) // such as a profile
+	}
+	return hasChanged
 }
 
 // portable returns a store that does not depend on the working directory, or on files of this host.
