@@ -60,7 +60,9 @@ func cmdThreeWays(ts *testscript.TestScript, neg bool, args []string) {
 
 // typedFlag returns the flag for the store, or for the endpoint if the command has no store.
 func typedFlag(ts *testscript.TestScript, command []string) string {
-	if help := inNewShell(ts, "/", nil, append(slices.Clone(command), "--help")...); strings.Contains(help, "\n  --store ") {
+	help := inNewShell(ts, "/", nil, append(slices.Clone(command), "--help")...)
+	needsSSH := strings.Contains(help, "\n  --ssh ") && !slices.Contains(command, "apply") // to use a store
+	if strings.Contains(help, "\n  --store ") && !needsSSH {
 		return "--store=" + ts.Getenv("STORE")
 	}
 	return "--endpoints=" + ts.Getenv("M1")

@@ -227,11 +227,7 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 			return err
 		}
 		r.Progress.Done(strings.TrimSpace(out))
-		step := provision.Retire
-		if d.IsNode {
-			step = provision.ResetNode
-		}
-		if _, err := step.On(ctx, h, provision.None{}); err != nil {
+		if err := r.uninstall(ctx, d); err != nil {
 			return err
 		}
 		r.leaveToUser("the data that were set aside on %s hold every Secret: delete them when you no longer need them", h)
@@ -240,4 +236,18 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 		return r.deleteNode(ctx, d)
 	}
 	return nil
+}
+
+// uninstall keeps the stopped etcd of a host from starting again.
+func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
+	if d.IsNode {
+		_, err := provision.ResetNode.On(ctx, d.host, provision.None{})
+		return err
+	}
+	_, err := provision.Retire.On(ctx, d.host, provision.None{})
+	if errors.Is(err, fail.ErrUnsafe) { // its settings are in a file that etcdha does not edit
+		r.leaveToUser("remove the package of etcd from %s, or mask its unit: a start would make an empty cluster", d.host)
+		return nil
+	}
+	return err
 }
