@@ -34,7 +34,7 @@ const (
 	backdating = 5 * time.Minute
 )
 
-// Certificate is one that a new member needs.
+// Certificate describes a certificate for a new member.
 type Certificate struct {
 	CertFile, KeyFile string
 	URLs              []string // at which it serves
