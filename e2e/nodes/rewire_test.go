@@ -110,7 +110,7 @@ func (r *rewiring) isKilled() {
 			r.cp1.killAt(stage, rewireTo(servers...))
 		}
 		r.cp1.must(rewireTo(servers...) + " --kubeconfig dead.conf")
-		r.cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379'",
+		r.cp1.lists("kubectl -n kube-system get configmap kubeadm-config -o yaml | grep -o 'https://[0-9.]*:2379' | sort -u",
 			strings.Split(clientURLs(servers...), ",")...)
 		r.cp1.usesServers("external", clientURLs(servers...))
 		r.cp1.serves(servers...)
