@@ -21,7 +21,7 @@ var ownFlag = regexp.MustCompile(`^(name|data-dir|wal-dir|config-file|initial-(c
 
 const logOutputs = "log-outputs"
 
-// otherFlags returns the flags of a model that n lacks so far, without those that are particular to its host.
+// otherFlags returns the flags of a model that n lacks so far. It omits host-specific flags.
 func (n *StartedMember) otherFlags(model *Member) (flags []flag) {
 	has, known := n.flags(), model.Status.Flags
 	if model.Status.CommandLine != nil { // etcd ignores an unknown variable, but exits on an unknown flag
@@ -69,7 +69,7 @@ func (o *Observation) model() *Member {
 type Template struct {
 	Flags       []string // all settings, also those in its environment or its configuration file
 	CommandLine []string
-	Variables   []string // NAME=VALUE, without those that stand for flags
+	Variables   []string // NAME=VALUE, without the variables that set flags
 	IsUnit      bool     // then the new member gets its log files, whose directories the caller makes
 	Directives  []string // NAME=VALUE, for the section Service of a unit
 }
@@ -117,5 +117,5 @@ func (t Template) moveToEnvironment(n *StartedMember) {
 	})
 }
 
-// Settings returns all settings of the member as flags, including those that it gets in its environment.
+// Settings returns all settings of the member as flags, including its environment variables.
 func (n StartedMember) Settings() []string { return slices.Concat(n.flags(), written(n.inEnvironment)) }

@@ -61,7 +61,7 @@ const (
 	// If that fails, it exits when it needs the file.
 	WALSegment = 64_000_000
 
-	// A new member has two WAL files. Later it has up to seven: the five of --max-wals, one that waits for the purge, and the
+	// A new member has two WAL files. Later it has up to seven: the five of --max-wals, a file that awaits the purge, and the
 	// next one. Only etcd's user could count them.
 	walGrowth = (7 - 2) * WALSegment
 	// dbGrowth is two of the steps in which bbolt extends a file (bbolt.DB.AllocSize).

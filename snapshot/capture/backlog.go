@@ -53,7 +53,7 @@ func (s *session) shortenBacklog(ctx context.Context, base *snapshot.Backup) err
 	if isCostly && saved > s.start.after {
 		s.start = start{after: saved}
 	}
-	// Another backup would not help after one that has succeeded. After one that has failed, many small changes are worth their cost.
+	// If the last backup succeeded, another would not help. If it failed, a long backlog of small changes is still worth reading.
 	needsBackup := isLong() && !s.justSaved
 	if needsBackup || isLarge() && !s.justRenewed {
 		return &backupNeeded{reason: fmt.Sprintf("catching up on %d revisions since revision %d would slow down the member",
