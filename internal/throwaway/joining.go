@@ -36,7 +36,7 @@ func (c *Cluster) Join(m *Server, initialCluster string) error {
 func (m *Server) Exited() bool { return m.process.exited() }
 
 // Pause suspends a member until [Server.Resume]. Its connections stay open. Both return
-// an error if the member does not run.
+// an error if the member does not run. The member may answer until the kernel has delivered the signal.
 func (m *Server) Pause() error { return m.signal(unix.SIGSTOP) }
 
 // Resume lets a paused member go on.

@@ -55,9 +55,7 @@ func TestMemberThatJoinsLater(t *testing.T) {
 	if err := m.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	if answers(t, m, c) == nil {
-		t.Error("the member answers while it is paused")
-	}
+	wait.Until(t, "it is paused", func(context.Context) error { return wait.That(answers(t, m, c) != nil, "it answers") })
 	if err := m.Resume(); err != nil {
 		t.Fatal(err)
 	}
