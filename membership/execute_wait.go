@@ -28,6 +28,9 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 			}
 		}
 		r.healing = &healing{p, r.Now()} // the automation may have taken long
+		if r.StartsOwnMember { // it may have caught up during its start
+			return nil
+		}
 	}
 	if r.Now().Sub(r.healing.since) >= r.Wait {
 		return r.giveUp(ctx, p.Step)

@@ -36,6 +36,7 @@ const (
 // kubelet, which then knows only the manifests that are in place. The restart ends no container.
 type Control struct {
 	Wait    time.Duration // limit of each wait
+	Kills   bool          // programs get no time to shut down
 	Did     func(what string)
 	Waiting func(why string)
 	Now     func() time.Time
@@ -129,7 +130,7 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 		}
 		reread, before[p] = reread || again, s
 	}
-	if reread {
+	if reread && !c.kubeletStarts(ctx, before) {
 		if err := c.restartKubelet(ctx, programs); err != nil {
 			return err
 		}
@@ -142,32 +143,6 @@ func (c *Control) start(ctx context.Context, programs []*Program) error {
 		if err := c.awaitStart(ctx, p, s); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// restartKubelet restarts kubelet so that it starts programs. A new kubelet mounts no volume while it waits for the status of its node
-// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver is ended, and
-// kubelet starts it with its etcd.
-func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
-	var hanging []*Program
-	for _, p := range managed(programs) {
-		if p.client == nil {
-			continue
-		}
-		own, _ := p.manager.state(ctx)
-		if client, _ := p.client.manager.state(ctx); own.run == "" && client.run != "" {
-			hanging = append(hanging, p.client)
-		}
-	}
-	if err := c.kubelet(ctx, "restart"); err != nil {
-		return err
-	}
-	for _, p := range hanging {
-		if err := p.manager.end(ctx, c, 0); err != nil {
-			return fmt.Errorf("restart %s: %w", p.Name, err)
-		}
-		c.Did(p.Name + " is also restarting, because it lost its only etcd server")
 	}
 	return nil
 }
@@ -197,7 +172,7 @@ func (c *Control) starting(ctx context.Context, p *Program, before state) func()
 		switch {
 		case exits >= maxExits, s.gaveUp:
 			return "", fmt.Errorf("%s %w", p.Name, ErrExits)
-		case s.run == "", s.stale, age < p.timeToSettle(s):
+		case s.run == "", s.stale, age < p.timeToSettle(s) && !p.isServing(ctx):
 			return p.Name + " is not running yet", nil
 		}
 		return "", nil
@@ -233,26 +208,15 @@ func (c *Control) Restart(ctx context.Context, programs ...*Program) error {
 }
 
 func (c *Control) end(ctx context.Context, p *Program) error {
+	if c.Kills {
+		return p.manager.end(ctx, c, 0)
+	}
 	c.Waiting(fmt.Sprintf("%s is shutting down, and will be killed if it is still running after %s", p.Name, p.grace))
 	return p.manager.end(ctx, c, p.grace)
 }
 
 func managed(programs []*Program) []*Program {
 	return slices.DeleteFunc(slices.Clone(programs), func(p *Program) bool { return p.manager == nil })
-}
-
-// kubelet restarts the unit of kubelet, if the host has one.
-func (c *Control) kubelet(ctx context.Context, verb string) error {
-	if !isLoaded(ctx, "kubelet") || verb == "try-restart" && IsStopped(ctx, "kubelet") {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Wait)
-	defer cancel()
-	if err := systemctl(ctx, verb, "kubelet"); err != nil {
-		return err
-	}
-	c.Did("kubelet was restarted, so that it reads its manifests again")
-	return nil
 }
 
 var errLimit = errors.New("the time is over")

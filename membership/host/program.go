@@ -25,6 +25,8 @@ type Program struct {
 	sign func() string
 	// exact is true if the sign counts whatever the manager says. Otherwise a Pod can cause it, and it counts only while the manager does not answer.
 	exact bool
+	// answers returns nil if the program answers a client. It may be nil.
+	answers func(context.Context) error
 	// obstacle returns why the host cannot run the program, if it finds a cause. It may be nil.
 	obstacle func(context.Context) error
 }
@@ -45,6 +47,7 @@ type manager interface {
 // state is what a manager reports of a program.
 type state struct {
 	exists bool      // it has a manifest or a unit
+	aside  bool      // its manifest is where kubelet does not look
 	active bool      // it runs, or a start is under way
 	run    string    // identifies the process that runs; "": none does
 	since  time.Time // when that process started; zero: not known
@@ -83,6 +86,9 @@ func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
 		return ""
 	}}
 	p.obstacle = func(ctx context.Context) error { return obstacleOf(ctx, p, setup, dataDir) }
+	if client, source := FindEtcd(nil, setup, CertificatesDir()); source != "" && len(client.Endpoints) > 0 {
+		p.answers = func(ctx context.Context) error { return client.Answers(ctx, client.Endpoints[0]) }
+	}
 	if isUnit {
 		p.manager = unit(p.Name)
 		return p
@@ -138,6 +144,13 @@ func (p *Program) timeToSettle(s state) time.Duration {
 		return exitDelay
 	}
 	return settleTime
+}
+
+// isServing reports whether the program has opened its data and answers. etcd does so only after its cluster has accepted it.
+func (p *Program) isServing(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
+	defer cancel()
+	return p.answers != nil && p.sign() != "" && p.answers(ctx) == nil
 }
 
 // Prepare returns an error if the program could not be stopped and started as it is set up. It pulls the image of a static pod if that is missing.

@@ -59,6 +59,9 @@ func (p *staticPod) disable(ctx context.Context, c *Control) (reread bool, err e
 
 func (p *staticPod) enable(ctx context.Context, c *Control) (reread bool, err error) {
 	if !HasContent(p.inPlace) {
+		if err := os.MkdirAll(filepath.Dir(p.inPlace), 0o700); err != nil { // neither kubelet nor kubeadm's phases create it
+			return false, err
+		}
 		if err := c.move(p.aside, p.inPlace); err != nil {
 			return false, err
 		}
@@ -96,7 +99,7 @@ func (p *staticPod) end(ctx context.Context, _ *Control, grace time.Duration) er
 }
 
 func (p *staticPod) state(ctx context.Context) (state, error) {
-	s := state{exists: HasContent(p.inPlace) || HasContent(p.aside)}
+	s := state{exists: HasContent(p.inPlace) || HasContent(p.aside), aside: !HasContent(p.inPlace)}
 	err := p.withSandboxes(ctx, func(r *cri.Runtime, m manifest, all []cri.Sandbox) error {
 		s.active = slices.ContainsFunc(all, cri.Sandbox.Active)
 		for _, c := range m.runs(all) {

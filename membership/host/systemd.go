@@ -68,7 +68,7 @@ func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
 	if err := systemctl(ctx, "stop", "--no-block", string(u)); err != nil {
 		return err
 	}
-	for began, killed := c.Now(), false; c.Now().Sub(began) < 2*grace; {
+	for began, killed := c.Now(), false; c.Now().Sub(began) < 2*grace+time.Second; {
 		if s, err := u.state(ctx); err != nil || !s.active {
 			return err
 		}

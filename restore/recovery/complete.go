@@ -11,7 +11,8 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// complete returns the next step for a cluster that serves. The API comes back first, and then the other members.
+// complete returns the next step for a cluster that serves. The API comes back first, then the other members, and then
+// their kube-apiservers.
 func (v *View) complete(s *source) (*Step, error) {
 	if h := first(s.hosts); h != nil && h.Etcd.Alarm != "" {
 		return nil, fail.WithHint(fail.Unsafef("the cluster has its data and a quorum, but a %s alarm is blocking writes", h.Etcd.Alarm),
@@ -30,7 +31,11 @@ func (v *View) complete(s *source) (*Step, error) {
 			return step, err
 		}
 	}
-	return cmp.Or(v.startAPIServers(s), v.resume(s), v.join(s), v.finishNodes(s), v.finishStore(s)), nil
+	early, late := v.startAPIServers(s), cmp.Or(v.resume(s), v.join(s))
+	if slices.ContainsFunc(v.apiServers(s), func(h *Host) bool { return h.APIServer.Runs }) {
+		early, late = late, early
+	}
+	return cmp.Or(early, late, v.finishNodes(s), v.finishStore(s)), nil
 }
 
 // secure keeps the voters running, and stops what could serve another cluster.

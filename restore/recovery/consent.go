@@ -132,12 +132,12 @@ func (p *Plan) has(step *Step, h *Host) bool {
 	case step.Kind == StopEtcd:
 		return p.does(isHost, StopEtcd, Join, Rejoin)
 	}
-	return p.does(isHost, step.Kind)
+	return !slices.ContainsFunc(step.parts(), func(k Kind) bool { return !p.does(isHost, k) })
 }
 
 // does reports whether the plan has a step of one of these kinds on a matching host.
 func (p *Plan) does(on func(*Host) bool, kinds ...Kind) bool {
-	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return slices.Contains(kinds, s.Kind) && slices.ContainsFunc(s.On, on) })
+	return slices.ContainsFunc(p.Steps, func(s *Step) bool { return intersect(kinds, s.parts()) && slices.ContainsFunc(s.On, on) })
 }
 
 // removes reports whether the plan removes a member, or replaces it.

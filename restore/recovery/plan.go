@@ -94,7 +94,8 @@ func (v *View) start(s *source) (*Step, error) {
 		return setUpEtcd(without)
 	}
 	stopped := filter(group, func(h *Host) bool { return !h.Etcd.Runs || h.Etcd.Aside })
-	return cmp.Or(newStep(StartEtcd, stopped, startEtcd), newStep(AwaitEtcd, group, nil)), nil
+	both := newStep(StartBoth, filter(stopped, v.startsBoth), always(etcdha("host start", "etcd", "apiserver")))
+	return cmp.Or(both, newStep(StartEtcd, stopped, startEtcd), newStep(AwaitEtcd, group, nil)), nil
 }
 
 // restore makes a cluster of one member from the newest data. The others join it later.
@@ -114,7 +115,7 @@ func (v *View) restore(s *source) (*Step, error) {
 	if step, err := v.certify(s); step != nil || err != nil {
 		return step, err
 	}
-	return cmp.Or(stop(v.Hosts), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkTakes(s.state)
+	return cmp.Or(v.stopAll(), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkTakes(s.state)
 }
 
 func (v *View) checkRestore(s *source) error {
@@ -163,4 +164,23 @@ func stop(on []*Host) *Step {
 		newStep(StopAPIServer, filter(on, func(h *Host) bool { return h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(on, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
 	)
+}
+
+// stopAll stops everything before a restore. Nothing needs a clean shutdown: the data are replaced, and etcd's WAL survives a kill.
+func (v *View) stopAll() *Step {
+	kill := func(k Kind, programs ...string) *Step {
+		runs := func(h *Host) bool { return h.APIServer.Enabled || h.Etcd.Enabled }
+		return newStep(k, v.where(runs), always(etcdha("host stop --kill", programs...)))
+	}
+	if slices.ContainsFunc(v.Hosts, func(h *Host) bool { return h.APIServer.Enabled }) {
+		return kill(StopBoth, "apiserver", "etcd")
+	}
+	return kill(StopEtcd, "etcd")
+}
+
+// startsBoth reports whether the kube-apiserver of a restored host can start with its etcd, so that it loads during the election.
+func (v *View) startsBoth(h *Host) bool {
+	isFirstStart := v.hasDone(Restore) && !v.hasDone(StartBoth) && !slices.Contains(v.skipped, StartBoth)
+	needsOnlyThis := h.APIServer.Stacked && len(h.APIServer.DownOverrides) == 0
+	return isFirstStart && needsOnlyThis
 }

@@ -89,8 +89,10 @@ func (v *View) after(step *Step) *View {
 	next.done = append(next.done, step.Kind)
 	for i, h := range v.Hosts {
 		if slices.Contains(step.On, h) {
-			v.predictEtcd(step.Kind, &s, next.Hosts[i])
-			v.predictNode(step.Kind, &s, next.Hosts[i])
+			for _, k := range step.parts() {
+				v.predictEtcd(k, &s, next.Hosts[i])
+				v.predictNode(k, &s, next.Hosts[i])
+			}
 		}
 		if step.Kind == SavePresent {
 			next.Hosts[i].Roster = v.withSaved(&Saved{Revision: s.state.Revision})

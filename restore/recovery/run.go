@@ -232,6 +232,9 @@ func (r *Recovery) survives(k Kind, h *Host, err error) bool {
 		}
 		r.skipped = append(r.skipped, k)
 		return isOptional
+	case k == StartBoth && !errors.Is(err, context.Canceled): // separate starts show which one fails
+		r.skipped = append(r.skipped, k)
+		return true
 	case k == StartEtcd && r.failed[h.Destination] == nil: // the others may be a quorum
 		r.failed[h.Destination] = fail.WithHint(err,
 			"the member's data is intact, so a restore would not help; check the log on its host: etcdha host log etcd")

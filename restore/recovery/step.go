@@ -22,6 +22,8 @@ const (
 	SetUpAPIServer Kind = "write the manifests of kube-apiserver"
 	StopAPIServer  Kind = "stop kube-apiserver"
 	StopEtcd       Kind = "stop etcd"
+	StopBoth       Kind = "stop kube-apiserver and etcd"
+	StartBoth      Kind = "start etcd and kube-apiserver"
 	Restore        Kind = "restore the data"
 	StartEtcd      Kind = "start etcd"
 	StartEvents    Kind = "start the etcd for events"
@@ -43,6 +45,18 @@ const (
 	AwaitEtcd      Kind = "wait for etcd"
 	AwaitAPIServer Kind = "wait for kube-apiserver"
 )
+
+// parts returns the kinds whose work a step does.
+func (k Kind) parts() []Kind {
+	switch k {
+	case StopBoth:
+		return []Kind{StopAPIServer, StopEtcd}
+	case StartBoth:
+		return []Kind{StartEtcd, StartAPIServer}
+	default:
+		return []Kind{k}
+	}
+}
 
 // A Step is done on all of its hosts at the same time.
 type Step struct {

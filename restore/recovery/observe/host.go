@@ -137,7 +137,7 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 }
 
 // withoutEtcd is the time for the answer of a kube-apiserver whose servers all refuse connections. It listens then, and does not answer.
-const withoutEtcd = 500 * time.Millisecond
+const withoutEtcd = 100 * time.Millisecond
 
 // checkReady runs the probe of a kube-apiserver with these servers.
 func checkReady(ctx context.Context, config etcdclient.Config, servers []string, probe func(context.Context) error) error {

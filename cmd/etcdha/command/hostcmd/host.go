@@ -40,25 +40,28 @@ const (
 )
 
 // controlOptions are the flags of host stop, start and restart.
-type controlOptions struct{ wait time.Duration }
+type controlOptions struct {
+	wait  time.Duration
+	kills bool
+}
 
 // controlCommand completes a command that runs an action on the programs in its arguments.
-func controlCommand(c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
-	o := new(controlOptions)
+func controlCommand(o *controlOptions, c *cli.Command, action func(context.Context, *cmdline.Call, *controlOptions) error) *cli.Command {
 	c.ArgsUsage = cmp.Or(c.ArgsUsage, "etcd|apiserver|events...")
-	c.Flags = []cli.Flag{cmdline.DryRunFlag(), &cli.DurationFlag{
+	c.Flags = append(c.Flags, cmdline.DryRunFlag(), &cli.DurationFlag{
 		Name:        "wait",
 		Destination: &o.wait,
 		Value:       host.DefaultWait,
 		Action:      cmdline.Positive("wait"),
-		Usage:       "`TIME` to wait for each program"},
-	}
+		Usage:       "`TIME` to wait for each program",
+	})
 	c.Action = cmdline.Action(action, o)
 	return c
 }
 
 func stopCommand() *cli.Command {
-	return controlCommand(&cli.Command{
+	o := new(controlOptions)
+	return controlCommand(o, &cli.Command{
 		Name:  "stop",
 		Usage: "stop a program, and keep it from restarting",
 		UsageText: `etcdha host stop etcd
@@ -67,11 +70,12 @@ etcdha host stop apiserver etcd`,
 even if kubelet is down. A systemd unit is disabled and stopped. Stopping apiserver also
 stops kube-controller-manager and kube-scheduler. The command does not check quorum. On a
 live cluster, first run etcdha member what-if --lose NAME.`,
+		Flags: []cli.Flag{&cli.BoolFlag{Name: "kill", Destination: &o.kills, Usage: "do not wait for a clean shutdown, as before a restore"}},
 	}, stop)
 }
 
 func startCommand() *cli.Command {
-	return controlCommand(&cli.Command{
+	return controlCommand(new(controlOptions), &cli.Command{
 		Name:  "start",
 		Usage: "start a program from its manifest or unit, and enable it at boot",
 		UsageText: `etcdha host start etcd
@@ -83,7 +87,7 @@ etcdha member join instead, because starting etcd there could create a new, empt
 }
 
 func restartCommand() *cli.Command {
-	return controlCommand(&cli.Command{
+	return controlCommand(new(controlOptions), &cli.Command{
 		Name:  "restart",
 		Usage: "restart a program, for example after renewing certificates",
 		UsageText: `etcdha host restart apiserver
@@ -102,7 +106,9 @@ func stop(ctx context.Context, c *cmdline.Call, o *controlOptions) error {
 	if c.Would("stop %s", strings.Join(c.Args, ", ")) {
 		return nil
 	}
-	if err := option.HostControl(c, o.wait).Stop(ctx, all...); err != nil {
+	control := option.HostControl(c, o.wait)
+	control.Kills = o.kills
+	if err := control.Stop(ctx, all...); err != nil {
 		return err
 	}
 	var stopped []string

@@ -1,0 +1,74 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/timer"
+)
+
+// kubeletPatience is how long a running kubelet may take to start a pod whose manifest has come back.
+const kubeletPatience = 8 * time.Second
+
+// kubeletStarts reports whether kubelet starts stopped pods without a restart, as it does after [Control.Stop].
+func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) bool {
+	for _, s := range before {
+		if !s.aside || s.active {
+			return false
+		}
+	}
+	if properties(ctx, "kubelet")["ActiveState"] != "active" {
+		return false
+	}
+	began := c.Now()
+	for p, was := range before {
+		for s, unknown := was, error(nil); s.run == ""; s, unknown = p.manager.state(ctx) {
+			hasFailed := unknown != nil || s.exit != "" && s.exit != was.exit
+			if hasFailed || c.Now().Sub(began) >= kubeletPatience || timer.Sleep(ctx, pollInterval) != nil {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// restartKubelet restarts kubelet so that it starts programs. A new kubelet mounts no volume while it waits for the status of its node
+// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver is ended, and
+// kubelet starts it with its etcd.
+func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
+	var hanging []*Program
+	for _, p := range managed(programs) {
+		if p.client == nil {
+			continue
+		}
+		own, _ := p.manager.state(ctx)
+		if client, _ := p.client.manager.state(ctx); own.run == "" && client.run != "" {
+			hanging = append(hanging, p.client)
+		}
+	}
+	if err := c.kubelet(ctx, "restart"); err != nil {
+		return err
+	}
+	for _, p := range hanging {
+		if err := p.manager.end(ctx, c, 0); err != nil {
+			return fmt.Errorf("restart %s: %w", p.Name, err)
+		}
+		c.Did(p.Name + " is also restarting, because it lost its only etcd server")
+	}
+	return nil
+}
+
+// kubelet restarts the unit of kubelet, if the host has one.
+func (c *Control) kubelet(ctx context.Context, verb string) error {
+	if !isLoaded(ctx, "kubelet") || verb == "try-restart" && IsStopped(ctx, "kubelet") {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+	defer cancel()
+	if err := systemctl(ctx, verb, "kubelet"); err != nil {
+		return err
+	}
+	c.Did("kubelet was restarted, so that it reads its manifests again")
+	return nil
+}
