@@ -28,7 +28,7 @@ func (r *run) heal(ctx context.Context, p Planned) error {
 			}
 		}
 		r.healing = &healing{p, r.Now()} // the automation may have taken long
-		if r.StartsOwnMember { // it may have caught up during its start
+		if r.StartsOwnMember {           // it may have caught up during its start
 			return nil
 		}
 	}

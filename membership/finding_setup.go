@@ -113,7 +113,7 @@ func findURLs(o *Observation) []Finding {
 func moved(o *Observation, m *Member) Finding {
 	what, command := m.moved()
 	if !o.HasQuorum {
-		command = "give the member's host its old IP address as a second address: docs/membership.md#new-addresses"
+		command = "list the members with their new addresses, and run etcdha recover --target FILE: docs/recover.md#new-addresses"
 	}
 	return Finding{Severity: Warning, Code: "member-moved", Member: m.Label(), Text: what, Remedy: command + "\n" + outOfReach}
 }

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -68,6 +70,9 @@ type Worker struct {
 	keys       status.Keys
 
 	restore atomic.Pointer[knownRestore] // nil: no good answer yet
+
+	watching sync.Mutex
+	watch    *observe.Watch // nil unless this host sees no quorum
 
 	shelves []*shelf
 	local   *local // nil if there is no member on this host

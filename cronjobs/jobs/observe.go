@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -32,10 +33,12 @@ func (w *Worker) Observe(ctx context.Context) status.Observation {
 	var foreign status.ForeignStore
 	wg.Go(func() { foreign = w.seeForeign(ctx) })
 	wg.Wait()
+	restore := w.seeRestore(ctx, seen)
+	members.Restore = restore
 	if members.Lost == nil && members.Revision > 0 && status.FindLost(&members, seen) != nil {
 		members = w.ObserveMembers(ctx) // the backup may be newer than what the members have said
 	}
-	members.Stores, members.Restore = seen, w.seeRestore(ctx, seen)
+	members.Stores, members.Restore = seen, restore
 	members.ForeignStore = foreign
 	return members
 }
@@ -55,6 +58,7 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 	if w.cluster.IsOffline() {
 		return status.Observation{Observed: w.Now()}
 	}
+	restore := cmp.Or(w.restore.Load(), new(knownRestore)).Restore
 	var before []status.Store
 	for _, s := range w.shelves {
 		store, all := s.cache.last()
@@ -72,7 +76,12 @@ func (w *Worker) ObserveMembers(ctx context.Context) status.Observation {
 		seen.KeyErr = err.Error()
 	}
 	if seen.Revision > 0 {
+		seen.Restore = restore
 		seen.Lost = status.FindLost(&seen, before)
+	}
+	if seen.Lost != nil {
+		pulse, _ := w.readPulse(ctx) // etcdha recover names the moment, too
+		seen.Remedies.StoreEnd = pulse.End
 	}
 	return seen
 }

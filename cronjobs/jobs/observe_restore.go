@@ -79,9 +79,9 @@ func (w *Worker) askRestore(ctx context.Context, states []storeState) (status.Re
 	if len(stores.Failed) > 0 { // it may have a newer backup
 		return status.Restore{}, fail.As(storage.ErrUnavailable, stores.Failed[0].Reason)
 	}
-	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup)}
+	r := status.Restore{Store: choice.URL, Backup: observed.Backup(choice.Backup), HasBranched: choice.HasBranched()}
 	if choice.Moment != nil {
-		r.Until = choice.History.Complete()
+		r.Until, r.Revision = choice.History.Complete(), choice.Revision
 	}
 	r.OfOther = slices.ContainsFunc(states, func(s storeState) bool { return s.shelf.cache.ownership().IsOther(r.Backup.Lineage) })
 	isOwn := slices.ContainsFunc(r.Backup.Recipients, func(key string) bool { return slices.Contains(w.keys.Own, key) })

@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,48 +13,74 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
+	"github.com/etcdha/etcdha/storage"
 )
 
-// pulseLasts is two intervals of a capture to a bucket. It ends before the alert about a cluster that has really stopped.
-const pulseLasts = 20 * time.Second
+// witnessPatience allows for one segment of a capture to a bucket. Only the first observation of an outage waits.
+const witnessPatience = 15 * time.Second
 
-// findCutOff returns the members that answer without a quorum, if the other members still write their changes to a store.
+// findCutOff returns the members that answer without a quorum, if the witnesses of etcdha recover say that the others serve.
 func (w *Worker) findCutOff(ctx context.Context, o *membership.Observation) string {
-	if o.HasQuorum || len(w.cluster.Capture) == 0 {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeWait)
-	defer cancel()
-	pulse, err := within(ctx, w.Log, 0, func() (source.Pulse, error) { return w.readPulse(ctx) })
-	if err != nil || pulse.Cluster != fmt.Sprintf("%x", o.ClusterID) || w.Now().Sub(pulse.Time).Abs() > pulseLasts {
-		return ""
-	}
 	var names []string
+	var revision int64
+	unseen, voters := 0, 0
 	for _, m := range o.Listed() {
-		switch {
-		case m.Status == nil:
-		case m.Status.Revision >= pulse.Revision:
-			return ""
-		default:
-			names = append(names, m.Label())
+		if m.Status != nil && m.Status.Leader == 0 {
+			names, revision = append(names, m.Label()), max(revision, m.Status.Revision)
+		} else if !m.Learner {
+			unseen++
 		}
+		if !m.Learner {
+			voters++
+		}
+	}
+	w.watching.Lock()
+	defer w.watching.Unlock()
+	if o.HasQuorum || len(names) == 0 || 2*unseen <= voters {
+		w.watch = nil
+		return ""
+	}
+	if w.watch == nil {
+		w.watch = &observe.Watch{Now: w.Now, Patience: witnessPatience, Read: func(ctx context.Context) (source.Pulse, error) {
+			pulse, err := w.readPulse(ctx)
+			if pulse.Cluster != fmt.Sprintf("%x", o.ClusterID) {
+				return source.Pulse{}, err
+			}
+			return pulse, nil
+		}}
+		if w.isOnHost() {
+			w.watch.Kubeconfig = host.AdminKubeconfig()
+		}
+	}
+	ctx, cancel := w.leaveTime(ctx)
+	defer cancel()
+	if w.watch.Ask(ctx).Evidence(revision) == "" {
+		return ""
 	}
 	return strings.Join(names, " and ")
 }
 
+func (w *Worker) isOnHost() bool { return w.cluster.Local != "" || w.cluster.OfHost }
+
+// readPulse omits the stores that have failed in the last observation: they may hang.
 func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
-	stores := source.Stores{Log: w.Log}
-	for _, s := range w.shelves {
-		if !slices.Contains(w.cluster.Capture, s.config.Name) {
-			continue
+	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	return within(ctx, w.Log, 0, func() (source.Pulse, error) {
+		stores := source.Stores{Log: w.Log}
+		for _, s := range w.shelves {
+			if last, _ := s.cache.last(); last.Err != "" {
+				continue
+			}
+			if v, err := w.vault(ctx, s); err == nil {
+				stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
+			}
 		}
-		v, err := w.vault(ctx, s)
-		if err != nil {
-			return source.Pulse{}, err
+		if len(stores.Open) == 0 {
+			return source.Pulse{}, storage.ErrUnavailable
 		}
-		stores.Open = append(stores.Open, source.Store{URL: v.name, Catalog: v.Catalog})
-	}
-	return stores.Pulse(ctx)
+		return stores.Pulse(ctx)
+	})
 }
 
 // awaitRecovery takes the place of [installer.Recover].
@@ -65,9 +90,9 @@ const awaitRecovery = "wait for the recovery that is running"
 func (w *Worker) seeRecovery() (isRunning bool, unfinished []membership.Finding) {
 	roster := observe.Roster(w.Now())
 	switch {
-	case roster == nil, w.cluster.Local == "" && !w.cluster.OfHost:
+	case roster == nil, !w.isOnHost():
 		return false, nil
-	case remote.IsLocked():
+	case remote.IsLocked(w.Now()):
 		return true, nil
 	}
 	f := membership.Finding{Severity: membership.Warning, Code: "recovery-unfinished",

@@ -16,10 +16,15 @@ type Lost struct {
 	Revision int64
 	Backup   string // id
 	Store    string
-	Had      int64 // revision of the backup
+	Had      int64 // revision of the backup, or of its changes
+	InLog    bool  // Had is of the changes
 }
 
 func (l *Lost) String() string {
+	if l.InLog {
+		return fmt.Sprintf("the cluster has lost its data: it lacks writes up to revision %s, which were captured after backup %s in %s",
+			humanize.Comma(l.Had), l.Backup, l.Store)
+	}
 	if l.Revision >= l.Had {
 		return fmt.Sprintf("the cluster has lost its data: it has been bootstrapped again since backup %s in %s, and no newer backup "+
 			"has been accepted", l.Backup, l.Store)
@@ -45,8 +50,22 @@ func FindLost(o *Observation, before []Store) *Lost {
 		if b != nil && (b.Revision > o.Revision || s.outgrown(b, o)) && (lost == nil || b.Revision > lost.Had) {
 			lost = &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
 		}
+		if b != nil && lost == nil && s.hasLostChanges(b, o) {
+			lost = &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: o.Restore.Revision, InLog: true}
+		}
 	}
 	return lost
+}
+
+// hasLostChanges reports whether the cluster lacks changes that were captured after a trusted backup. It soon has their revisions
+// again, but its capture has then begun a suspicious lineage.
+func (s *Store) hasLostChanges(trusted *Backup, o *Observation) bool {
+	r := &o.Restore
+	isOwn := r.Store == s.Name && r.Backup.ID == trusted.ID && strings.HasPrefix(trusted.Lineage, o.ID+"-")
+	if !isOwn || r.Revision <= trusted.Revision {
+		return false
+	}
+	return o.Revision < r.Revision || r.HasBranched
 }
 
 // outgrown reports whether the cluster was bootstrapped again after a trusted backup, and has more revisions by now. Package snapshot

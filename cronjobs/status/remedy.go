@@ -27,9 +27,10 @@ func lines(first, second string) string { return strings.TrimSpace(first + "\n" 
 
 // Remedies replace the usual advice: where an installer such as k3s runs etcd, while a recovery runs, and in a partition.
 type Remedies struct {
-	Recover string // in place of etcdha recover; the end of a sentence
-	Renew   string // for a certificate
-	CutOff  string // the members without a quorum, if the others are known to serve
+	Recover  string // in place of etcdha recover; the end of a sentence
+	Renew    string // for a certificate
+	CutOff   string // the members without a quorum, if the others are known to serve
+	StoreEnd string // after a loss of data, the value of recover --at for the newest state in the stores
 }
 
 // Outage says what it means that this host sees no quorum.
@@ -50,6 +51,10 @@ func (r Remedies) Quorum() string {
 
 // Lost says what to do about [Lost].
 func (r Remedies) Lost() string {
-	return "to recover the data before clients write anything new, " + cmp.Or(r.Recover, installer.Recover) + "\n" +
+	hint := "to recover the data before clients write anything new, " + cmp.Or(r.Recover, installer.Recover)
+	if r.Recover == "" && r.StoreEnd != "" {
+		hint += "\nif its disks were reverted, as to a snapshot of the VMs: etcdha recover --at " + r.StoreEnd
+	}
+	return hint + "\n" +
 		"if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID"
 }

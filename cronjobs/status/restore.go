@@ -11,14 +11,16 @@ import (
 // Restore is what a restore of the newest moment would begin with after the loss of the cluster, from all stores that can be read.
 // [Cluster.Restorable] has the moment itself. The zero value means that there was no backup to ask about.
 type Restore struct {
-	Store     string    // name in the configuration
-	Backup    Backup    // as its manifest describes it
-	Until     time.Time // the changes after Backup reach at least this far; zero: none were read
-	OfOther   bool      // Backup is of another cluster with the same name
-	Unopened  bool      // this host has identities, and none of them opens Backup
-	Err, Hint string    // why the restore would stop; the other fields are then zero
-	Asks      bool      // it would go on after the user has chosen a lineage
-	Unknown   bool      // Err is a failure of a store, which may be over at the next request
+	Store       string    // name in the configuration
+	Backup      Backup    // as its manifest describes it
+	Until       time.Time // the changes after Backup reach at least this far; zero: none were read
+	Revision    int64     // of Until
+	HasBranched bool      // the cluster has gone on from an earlier state, in a suspicious lineage
+	OfOther     bool      // Backup is of another cluster with the same name
+	Unopened    bool      // this host has identities, and none of them opens Backup
+	Err, Hint   string    // why the restore would stop; the other fields are then zero
+	Asks        bool      // it would go on after the user has chosen a lineage
+	Unknown     bool      // Err is a failure of a store, which may be over at the next request
 }
 
 // Keys has the fingerprints of the public keys in the configuration.

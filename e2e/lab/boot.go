@@ -16,6 +16,7 @@ import (
 // boot is the first process of a node. It makes the root file system, and becomes systemd.
 type boot struct {
 	dir, name string
+	address   string
 	switchPID string
 	pause     string // the name of the sandbox image
 	version   string
@@ -35,6 +36,7 @@ func (b boot) run() error {
 	runtime.LockOSThread() // the cgroup namespace and the capabilities belong to the thread that executes systemd
 	all := hosts()
 	h := all[slices.IndexFunc(all, func(h host) bool { return h.Name == b.name })]
+	h.Address = b.address
 	if err := h.plugIn(b.switchPID); err != nil {
 		return err
 	}

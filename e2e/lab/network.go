@@ -45,6 +45,15 @@ func hosts() []host {
 	return all
 }
 
+// OtherAddress returns the one of its two addresses that the host does not use. A node gets the value of its Address when it boots.
+// The load balancer knows both, but /etc/hosts and the routes to Pods know only the first.
+func (h host) OtherAddress() string {
+	if first := fmt.Sprint("192.0.2.", h.number); first != h.Address {
+		return first
+	}
+	return fmt.Sprint("192.0.2.", 100+h.number)
+}
+
 func (h host) pod(i int) string { return fmt.Sprint("198.51.100.", podsOfAHost*h.number+i) }
 
 // FirstPod and LastPod are the range of addresses for the host's Pods.

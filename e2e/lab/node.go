@@ -44,7 +44,7 @@ func (n *Node) PowerOn(ctx context.Context) error {
 func (n *Node) start(ctx context.Context) error {
 	l := n.lab
 	args := []string{"--target", l.switchPID, "--mount", "--pid", "unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--fork"}
-	cmd := exec.Command("nsenter", append(args, part(l.dir, "boot", n.Name, l.switchPID, l.images.pause, l.version.String())...)...)
+	cmd := exec.Command("nsenter", append(args, part(l.dir, "boot", n.Name, l.switchPID, l.images.pause, l.version.String(), n.Address)...)...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	log := filepath.Join(l.dir, n.Name+".log")
 	announced, err := startPart(cmd, log)

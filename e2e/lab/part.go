@@ -29,8 +29,8 @@ func RunPart() (bool, error) {
 		return true, runKeeper(dir)
 	case name == "switch" && os.Getpid() == 1:
 		return true, runSwitch(dir)
-	case name == "boot" && os.Getpid() == 1 && len(args) == 4:
-		return true, boot{dir: dir, name: args[0], switchPID: args[1], pause: args[2], version: args[3]}.run()
+	case name == "boot" && os.Getpid() == 1 && len(args) == 5:
+		return true, boot{dir: dir, name: args[0], switchPID: args[1], pause: args[2], version: args[3], address: args[4]}.run()
 	}
 	return true, fmt.Errorf("invalid part of a lab: %q", os.Args[3:])
 }

@@ -31,7 +31,7 @@ mount -t tmpfs -o size=400m,mode=700 tmpfs /var/lib/etcd; cp -a --sparse=always 
 ! cat /dev/zero >/var/lib/etcd/filler; mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests`)
 	full.etcdHasEnded("no space left")
 	l.notice()
-	refusal := at.prints("etcdha recover --yes", 1, "0 B free", "/var/lib/etcd")
+	refusal := l.members[0].prints("etcdha recover --yes", 1, "0 B free", "/var/lib/etcd")
 	at.lists(ids, before...)
 	full.must("rm /var/lib/etcd/filler")
 	l.recover("etcdha recover")
@@ -49,9 +49,7 @@ func (l *life) rollBack() {
 	at.must(`for i in {1..20}; do
   echo '{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "batch-'$i'", "labels": {"batch": "old"}}}'
 done | kubectl apply --server-side --validate=false -n kube-public -f -`)
-	kept := l.awaitWrite()
-	// A time at which one daemon hands over to another means an earlier revision, so the capture has to have the write.
-	at.eventually(fmt.Sprintf("etcdha snapshot extract configmap/%s -n default --rev %d", kept.name, kept.revision))
+	kept := l.awaitCapture()
 	moment := l.awaitMoment()
 	gone := l.awaitWrite()
 	at.must("kubectl delete" + batch)
@@ -71,6 +69,22 @@ done | kubectl apply --server-side --validate=false -n kube-public -f -`)
 	at.lists("kubectl get -o name"+batch+" | wc -l", "0")
 	l.undone = append(l.undone, l.giveUp(between.revision-lineageSpan/2)...)
 	l.promised = slices.Concat(l.promised, uncertain, undone)
+}
+
+// awaitCapture returns a new write once the store has it. A time at which one daemon hands over to another means an earlier revision.
+func (l *life) awaitCapture() write {
+	w := l.awaitWrite()
+	l.members[0].eventually(fmt.Sprintf("etcdha snapshot extract configmap/%s -n default --rev %d", w.name, w.revision))
+	return w
+}
+
+// writeTarget lists the members in cluster.yaml, on the operator's host.
+func (l *life) writeTarget() {
+	target := "members:\n"
+	for _, n := range l.members {
+		target += fmt.Sprintf("- {name: %s, peerURLs: [\"https://%s:2380\"]}\n", n.name, n.address)
+	}
+	l.members[0].write("cluster.yaml", target)
 }
 
 // awaitMoment returns a time that is clearly after all earlier writes, and before all later ones.
@@ -102,14 +116,11 @@ func (l *life) loseQuorum() {
 func (l *life) loseAll() {
 	disaster := time.Now()
 	l.destroy(l.members)
-	target := "members:\n"
 	for i := range l.members {
-		n := l.newHost()
-		l.members[i] = n
-		target += fmt.Sprintf("- {name: %s, peerURLs: [\"https://%s:2380\"]}\n", n.name, n.address)
+		l.members[i] = l.newHost()
 	}
+	l.writeTarget()
 	at := l.members[0]
-	at.write("cluster.yaml", target)
 	at.write(recoveryKey, l.outside.read(l.safe[len(l.safe)-1]))
 	block := l.manual("recover.md", "New hosts", "s3://backups/etcd", "'"+l.store+"'", "key.txt", recoveryKey)[0]
 	l.acceptLoss(l.recover(l.credentials()+find(l.t, "(etcdha recover .*) &&", block)), disaster)

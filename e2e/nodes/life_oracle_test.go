@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -25,7 +26,9 @@ func (l *life) isProtected() {
 	l.t.Helper()
 	l.awaitWrite()
 	at := l.members[0]
-	at.lists(memberNames, namesOf(l.members)...)
+	for _, n := range l.members { // a second cluster would have other members
+		n.lists(memberNames, namesOf(l.members)...)
+	}
 	at.lists("kubectl get --request-timeout=10s nodes -o name | cut -d / -f 2", namesOf(l.members)...)
 	for _, n := range l.members {
 		check(l.t, l.hasPromised(n.eventually("kubectl --server=https://"+n.address+":6443 --request-timeout=30s get configmaps")))
@@ -148,6 +151,37 @@ func alertKey(e notify.Event) string {
 func (l *life) notice() {
 	if l.perhaps() {
 		l.until("an alert arrives", func() error { return wait.That(len(l.openAlerts()) > 0, "none is open") })
+		l.logInTo(l.openAlerts()[0])
+	}
+}
+
+// logInTo lets the operator work on the host that has sent an alert.
+func (l *life) logInTo(e notify.Event) {
+	if i := slices.IndexFunc(l.members, func(n *node) bool { return strings.HasPrefix(e.Instance, n.name) }); i >= 0 {
+		l.members[0], l.members[i] = l.members[i], l.members[0]
+	}
+}
+
+// awaitAlert returns an open alert that has a text, and logs in to its host.
+func (l *life) awaitAlert(text string) (found notify.Event) {
+	l.until("an alert says "+text, func() error {
+		for _, found = range l.openAlerts() {
+			if strings.Contains(found.Text+found.Hint, text) {
+				return nil
+			}
+		}
+		return errors.New("none does")
+	})
+	l.logInTo(found)
+	return found
+}
+
+// noAlertAdvisesRecover checks the alerts since a time.
+func (l *life) noAlertAdvisesRecover(since time.Time) {
+	for _, e := range l.alerts() {
+		if e.Time.After(since) && strings.Contains(e.Text+e.Hint, "etcdha recover") {
+			l.t.Errorf("%s has advised a recovery: %s (%s)", e.Instance, e.Text, e.Hint)
+		}
 	}
 }
 

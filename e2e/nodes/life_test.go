@@ -15,13 +15,14 @@ import (
 
 var (
 	lives      = flag.Int("lives", 1, "how many random lives to play, all at once")
-	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one; 374 begins with a new key, total loss, and new credentials")
+	firstLife  = flag.Uint64("first-life", 374, "the seed of the first one")
+	lifeScript = flag.String("life-script", "", "play these events in place of random ones, such as partition,rollback")
 	lifeEvents = flag.Int("life-events", 2, "how many events each life has; 0 plays one of each kind")
 )
 
 // A cluster is set up by the tutorial, and goes through the events of a year in random order, while a client writes. Its operator types
-// each line into a new shell, and takes it from the manual or from etcdha. After each event, the cluster has to be protected as on the
-// first day. make test-nodes plays every kind of event, and make test-chaos further seeds.
+// each line with sudo into a new shell, and takes it from the manual or from etcdha. After each event, the cluster has to be protected
+// as on the first day. make test-nodes plays every kind of event, and make test-chaos further seeds.
 func TestRandomLives(t *testing.T) {
 	t.Parallel()
 	var all sync.WaitGroup
@@ -67,6 +68,7 @@ func newLife(t *testing.T, seed uint64) *life {
 	l := &life{cluster: c, random: rand.New(rand.NewPCG(seed, 1)), members: slices.Clone(c.nodes), secret: siteWriterSecret}
 	for _, n := range l.members {
 		n.installPatches()
+		n.allowOnlySudo()
 	}
 	l.outside = c.boot("w1")
 	l.store = startSiteStore(l.outside)
@@ -99,6 +101,16 @@ func drawEvents(seed uint64, count int) (drawn []event) {
 		{"rollback", (*life).rollBack},
 		{"lost quorum", (*life).loseQuorum},
 		{"total loss", (*life).loseAll},
+		{"partition", (*life).partition},
+		{"reverted VMs", (*life).revertVMs},
+		{"new addresses", (*life).renumber},
+		{"a dropped login", (*life).dropLogin},
+	}
+	if *lifeScript != "" {
+		for name := range strings.SplitSeq(*lifeScript, ",") {
+			drawn = append(drawn, kinds[slices.IndexFunc(kinds, func(e event) bool { return strings.Contains(e.name, name) })])
+		}
+		return drawn
 	}
 	count = cmp.Or(count, len(kinds))
 	for random := rand.New(rand.NewPCG(seed, 0)); len(drawn) < count; {
@@ -118,6 +130,8 @@ func (l *life) newHost() *node {
 	for {
 		if n := l.node(fmt.Sprint("cp", 1+l.random.IntN(7))); !n.host.IsOn() {
 			n.powerOn()
+			n.write("/etc/hosts", l.outside.read("/etc/hosts"))
+			n.allowOnlySudo()
 			n.installPackage()
 			return n
 		}

@@ -20,6 +20,7 @@ type node struct {
 	cluster       *cluster
 	host          *lab.Node
 	name, address string
+	usesSudo      bool // see allowOnlySudo
 }
 
 // A result is how a line has ended. The code is -1 if it was killed or did not start.
@@ -46,7 +47,11 @@ type command struct {
 func (n *node) start(line string) *command {
 	ctx, cancel := context.WithTimeout(n.t.Context(), commandLimit)
 	var stdout, stderr strings.Builder
-	cmd := n.host.Command(ctx, "export GOGC=300; "+line) // saves a third of the CPU of a short command
+	script := "export GOGC=300; " + line // saves a third of the CPU of a short command
+	if n.usesSudo {
+		script = "runuser -u admin -- sudo KUBECONFIG=$KUBECONFIG bash -c '" + strings.ReplaceAll(script, "'", `'\''`) + "'"
+	}
+	cmd := n.host.Command(ctx, script)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	c := &command{ended: make(chan struct{})}
 	began := time.Now()
@@ -113,7 +118,15 @@ func (n *node) destroy() {
 	n.t.Helper()
 	defer n.cluster.timed(n.name + ": destroy")()
 	check(n.t, n.host.Destroy())
+	n.usesSudo = false
 }
 
 // disk returns where the test finds a path of the node that is below /var or /root, also while the node is off.
 func (n *node) disk(path string) string { return n.host.Disk(path) }
+
+// allowOnlySudo leaves only the user admin with ssh keys, as on a cloud image. From now on, that user runs each line with sudo.
+func (n *node) allowOnlySudo() {
+	n.must(`useradd --create-home --password='*' admin; mv .ssh ~admin; chown -R admin ~admin
+echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin`)
+	n.usesSudo = true
+}

@@ -102,7 +102,7 @@ func (r *Runtime) Stop(ctx context.Context, s Sandbox, grace time.Duration) erro
 	ctx, cancel := context.WithTimeout(ctx, grace+requestTimeout)
 	defer cancel()
 	for _, c := range s.Containers {
-		if c.Running { // if this fails, the next request kills the container
+		if c.Running && grace > 0 { // if this fails, the next request kills the container
 			_, _ = r.client.StopContainer(ctx, &api.StopContainerRequest{ContainerId: c.ID, Timeout: int64(grace / time.Second)})
 		}
 	}

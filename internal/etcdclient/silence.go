@@ -116,7 +116,7 @@ func serves(ctx context.Context, conn net.Conn, security *tls.Config) bool {
 // searching returns the error of an etcd that serves no clients yet. It names the members that are missing.
 func (c Config) searching(ctx context.Context, endpoint string, security *tls.Config, err error) error {
 	const start = "start etcd on the other members' hosts; if a majority starts, nothing is lost\n" +
-		"if the other members are already running, their addresses may have changed: docs/membership.md#new-addresses\n" +
+		"if the other members are already running, their addresses may have changed: docs/recover.md#new-addresses\n" +
 		"if a majority will never start: docs/recover.md"
 	members, askErr := askPeer(ctx, peerURL(endpoint, security != nil), security)
 	if askErr != nil {

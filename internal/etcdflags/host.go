@@ -174,3 +174,6 @@ func (s *Setup) Value(name string) string {
 	value, _ := Value(s.Flags, name)
 	return value
 }
+
+// Files returns the paths of the files with the settings.
+func (s *Setup) Files() []string { return slices.Sorted(maps.Keys(s.texts)) }

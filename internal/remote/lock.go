@@ -51,6 +51,7 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 	defer s.running.Unlock()
 	for waited := time.Duration(0); ; waited += lockPause {
 		if s.lock, err = filelock.Open(s.lockFile, os.O_CREATE|os.O_RDWR); err == nil {
+			go s.showLock()
 			return errors.Join(s.lock.Truncate(0), json.NewEncoder(s.lock).Encode(self))
 		}
 		if !errors.Is(err, unix.EWOULDBLOCK) {
@@ -70,11 +71,15 @@ func (s *server) Lock(self Holder, others *[]Holder) (err error) {
 	}
 }
 
-// IsLocked reports whether a connection has the lock of this host.
-func IsLocked() bool {
-	f, err := filelock.Share(lockFile)
-	if err == nil {
-		_ = f.Close() // nothing was written
+// IsLocked reports whether a connection has the lock of this host. It does not open the file, so any user can ask.
+func IsLocked(now time.Time) bool {
+	info, err := os.Stat(lockFile)
+	return err == nil && info.Size() > 0 && now.Sub(info.ModTime()) < silence
+}
+
+// showLock renews the time of the lock file for [IsLocked], until the connection ends.
+func (s *server) showLock() {
+	for timer.Sleep(s.ctx, time.Second) == nil {
+		_ = unix.Utimes(s.lockFile, nil) // it only changes a hint
 	}
-	return errors.Is(err, unix.EWOULDBLOCK)
 }

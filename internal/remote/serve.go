@@ -60,7 +60,7 @@ func (s *server) serve(ctx context.Context, in io.Reader, out io.WriteCloser) er
 	for _, dir := range s.temporary {
 		_ = os.RemoveAll(dir) // the next connection tries again
 	}
-	_ = s.lock.Close() // it can be nil
+	_, _ = s.lock.Truncate(0), s.lock.Close() // it can be nil
 	return nil
 }
 

@@ -58,6 +58,13 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 		}
 		reread = reread || again
 	}
+	if c.Kills { // a new kubelet loses seconds for each container that ends while it starts
+		var all fail.Group
+		for _, p := range programs {
+			all.Go(func() { c.ending(ctx, p) })
+		}
+		all.Wait()
+	}
 	if reread {
 		if err := c.kubelet(ctx, "try-restart"); err != nil {
 			return err

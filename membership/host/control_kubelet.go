@@ -8,8 +8,9 @@ import (
 	"github.com/etcdha/etcdha/internal/timer"
 )
 
-// kubeletPatience is how long a running kubelet may take to start a pod whose manifest has come back.
-const kubeletPatience = 8 * time.Second
+// kubeletPatience is how long a running kubelet may take to start a pod whose manifest has come back. It is long, because a restart
+// in the middle of a start costs a minute.
+const kubeletPatience = 40 * time.Second
 
 // kubeletStarts reports whether kubelet starts stopped pods without a restart, as it does after [Control.Stop].
 func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) bool {
@@ -24,6 +25,7 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 	began := c.Now()
 	for p, was := range before {
 		for s, unknown := was, error(nil); s.run == ""; s, unknown = p.manager.state(ctx) {
+			c.Waiting(p.Name + " is not running yet")
 			hasFailed := unknown != nil || s.exit != "" && s.exit != was.exit
 			if hasFailed || c.Now().Sub(began) >= kubeletPatience || timer.Sleep(ctx, pollInterval) != nil {
 				return false

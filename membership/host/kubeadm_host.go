@@ -143,3 +143,13 @@ func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
 
 // CertificatesDir returns kubeadm's certificatesDir on this host.
 func CertificatesDir() string { return kubeadm.CertificatesDir(Root) }
+
+// AdminKubeconfig returns the path of kubeadm's kubeconfig for administrators, or "".
+func AdminKubeconfig() string {
+	for _, name := range kubeadmversion.AdminKubeconfigs {
+		if _, err := fs.Stat(Root, name[1:]); err == nil {
+			return name
+		}
+	}
+	return ""
+}

@@ -79,7 +79,9 @@ func CheckPorts(flags []string) error {
 					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
 			case errors.Is(err, unix.EADDRNOTAVAIL):
 				return fail.WithHint(fmt.Errorf("the host does not have the address %s, which is set in --%s", u.Hostname(), flag),
-					"assign that address to the host again, and repeat the command; see docs/membership.md#new-addresses")
+					"if the address has changed for good, list all members with their present addresses in cluster.yaml:\n"+
+						"  members: [{name: NAME, peerURLs: [\"SCHEME://ADDRESS:2380\"]}, ...]\n"+
+						"and run: etcdha recover --target cluster.yaml")
 			}
 		}
 	}

@@ -134,6 +134,16 @@ func properties(ctx context.Context, unit string) map[string]string {
 	return all
 }
 
+// RestartRunning restarts the units that are not stopped, without waiting for them.
+func RestartRunning(ctx context.Context, units ...string) (err error) {
+	for _, name := range units {
+		if isLoaded(ctx, name) && !IsStopped(ctx, name) {
+			err = errors.Join(err, systemctl(ctx, "restart", "--no-block", name))
+		}
+	}
+	return err
+}
+
 // ReloadUnits lets systemd read changed units.
 func ReloadUnits(ctx context.Context) error { return systemctl(ctx, "daemon-reload") }
 

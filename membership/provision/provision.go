@@ -1,5 +1,5 @@
-// Package provision has the steps that prepare a host for a new member, and that clean up after a removed one. Each [Step] runs as
-// root on its host, takes a request, and returns a result. It can be repeated after an interruption.
+// Package provision has the steps that prepare a host for a new member or address, and that clean up after a removed member.
+// Each [Step] runs as root on its host, takes a request, and returns a result. It can be repeated after an interruption.
 //
 // The private keys of etcd never leave their hosts: a new member's key is made there, and signed where the CA's key is.
 //
@@ -35,6 +35,7 @@ var (
 	Check        = declare("check", (*Local).check)
 	CanSign      = declare("can-sign", (*Local).canSign)
 	Sign         = declare("sign", (*Local).sign)
+	FindOutdated = declare("find-outdated", (*Local).findOutdated)
 	DescribeNode = declare("describe-node", (*Local).describeNode)
 )
 
@@ -50,6 +51,7 @@ var (
 	Invite        = declare("invite", (*Local).invite)
 	PrepareNode   = declare("prepare-node", (*Local).prepareNode)
 	JoinNode      = declare("join-node", (*Local).joinNode)
+	Readdress     = declare("readdress", (*Local).readdress)
 	ResetNode     = declare("reset-node", (*Local).resetNode)
 )
 
@@ -61,6 +63,11 @@ type Runner interface {
 	Run(context.Context, remote.Request) (string, error)
 }
 
+// Command returns the command that [Step.On] runs.
+func (s Step[Request, Result]) Command() remote.Command {
+	return remote.Command{Args: []string{"etcdha", "member", "step", s.name}}
+}
+
 // On runs the step on a host.
 func (s Step[Request, Result]) On(ctx context.Context, h Runner, request Request) (result Result, _ error) {
 	data, err := json.Marshal(request)
@@ -68,7 +75,7 @@ func (s Step[Request, Result]) On(ctx context.Context, h Runner, request Request
 		return result, err
 	}
 	out, err := h.Run(ctx, remote.Request{
-		Commands:    []remote.Command{{Args: []string{"etcdha", "member", "step", s.name}}},
+		Commands:    []remote.Command{s.Command()},
 		Environment: remote.Environment{Files: map[string][]byte{requestVariable: data}},
 	})
 	if err == nil {

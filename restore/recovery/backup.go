@@ -42,6 +42,9 @@ type Backup struct {
 
 	// Suspects are the other lineages that the stores of this host mark as suspicious.
 	Suspects []string `json:"suspects,omitempty"`
+	// HasBranched means that its cluster has gone on from an earlier state, in a suspicious lineage.
+	HasBranched bool   `json:"hasBranched,omitempty"`
+	End         string `json:"end,omitempty"` // the value of --at for the end of its log
 	// IsUnjudged means that its store has no other lineage, and so could not see whether this one has lost data.
 	IsUnjudged bool `json:"unjudged,omitempty"`
 
@@ -50,7 +53,8 @@ type Backup struct {
 	Passed       []string `json:"passed,omitempty"`       // backups with a later date that are unreadable or misdated, each with its reason
 	Unavailable  string   `json:"unavailable,omitempty"`  // why a newer backup, which may be sound, could not be read
 
-	IsFile bool `json:"-"` // see [FileBackup]; ID is its name
+	IsFile      bool `json:"-"` // see [FileBackup]; ID is its name
+	LacksDigest bool `json:"-"` // the file is a db from a data directory
 
 	Content    *Content `json:"-"` // nil: it was not read
 	ContentErr error    `json:"-"` // why it cannot be restored with its changes
@@ -252,17 +256,14 @@ func (v *View) checkNotBehind(s *source) error {
 	if b == nil || s.way != serves || len(v.done) > 0 {
 		return nil
 	}
-	if b.Cluster != s.state.Cluster || s.state.Revision >= b.Log.Revision {
+	hasCaughtUp := b.HasBranched && len(s.hosts) == len(s.state.voters()) // the repair of members comes first
+	if b.Cluster != s.state.Cluster || s.state.Revision >= b.Log.Revision && !hasCaughtUp {
 		return nil
 	}
-	err := fail.Unsafef("the cluster has lost writes: it serves %s, but there is %s", s.state.describe(), v.Stored())
+	err := fail.Unsafef("the cluster has lost writes: it serves %s, and lacks some of %s", s.state.describe(), v.Stored())
 	if b.IsFile {
 		return fail.WithHint(err, "to restore the file and lose what was written since, add: --replace %s", s.state.Fingerprint())
 	}
-	at := b.ID
-	if b.Log.Revision > b.Revision {
-		at = b.until().UTC().Format(time.RFC3339Nano)
-	}
 	return fail.WithHint(err, "to get them back and undo what was written since, add: --at %s\n"+
-		"to keep the present data: etcdha snapshot save, and then etcdha snapshot accept ID", at)
+		"to keep the present data: etcdha snapshot save, and then etcdha snapshot accept ID", cmp.Or(b.End, b.ID))
 }

@@ -49,6 +49,9 @@ func (v *View) restoreCommand(s *source, h *Host) remote.Command {
 		args = []string{v.Salvage.File}
 	} else {
 		args = v.BackupArgs()
+		if v.Backup.LacksDigest {
+			args = append(args, "--skip-hash-check")
+		}
 	}
 	e := &h.Etcd
 	args = append(args, "--set-aside", "--name="+e.Name, "--initial-cluster="+initialCluster(e.Name, e.PeerURLs),

@@ -41,12 +41,14 @@ func (v *View) complete(s *source) (*Step, error) {
 // secure keeps the voters running, and stops what could serve another cluster.
 func (v *View) secure(s *source) *Step {
 	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
+	moved := filter(stray, func(h *Host) bool { return h.hasMoved && !v.hasDone(Readdress) && h.unprepared() == nil })
 	return cmp.Or(
 		newStep(Renew, v.where((*Host).canRenew), renew),
 		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // it may be a slow voter
 		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
 		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
+		stop(moved), v.readdress(moved),
 	)
 }
 
@@ -113,7 +115,7 @@ func (v *View) awaitAPIServers(all []*Host) *Step {
 func (v *View) finishNodes(s *source) *Step {
 	all := v.apiServers(s)
 	behind := filter(all, func(h *Host) bool {
-		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h)
+		return s.state.isMoreThan(h.APIServer.Servers) || v.kubeadmHasLostServers(s.state, h) || v.isOld(h.APIServer.Servers...)
 	})
 	return cmp.Or(
 		v.awaitAPIServers(all),

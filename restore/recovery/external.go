@@ -45,7 +45,7 @@ func (v *View) externalServers(s *source) []string {
 // kubeadmHasLostServers reports whether kubeadm upgrade would point the kube-apiserver of a new node at hosts outside the cluster.
 func (v *View) kubeadmHasLostServers(s *State, h *Host) bool {
 	isOther := func(server string) bool { return !slices.Contains(clientURLs(s.Members), server) }
-	isNew := v.targetOf(h) != nil && h.Kubeadm.Program
+	isNew := (v.targetOf(h) != nil || v.isOld(s.KubeadmServers...)) && h.Kubeadm.Program
 	return isNew && slices.ContainsFunc(s.KubeadmServers, isOther) && !slices.ContainsFunc(h.APIServer.Servers, isOther)
 }
 

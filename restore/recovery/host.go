@@ -16,6 +16,8 @@ type Host struct {
 	Destination string   `json:"-"` // by which it was reached first; it identifies the host
 	Aliases     []string `json:"-"` // all names by which it was reached
 	Named       bool     `json:"-"` // by the user
+	Unmovable   error    `json:"-"` // why it cannot get the new addresses; see [View.Moves]
+	hasMoved    bool     // it has a new address
 
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
@@ -89,9 +91,10 @@ type Etcd struct {
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside
 
-	ClientErr *remote.Failure `json:"clientErr,omitempty"` // it refuses a client, so Serving is not known
-	PathErr   *remote.Failure `json:"pathErr,omitempty"`   // its directories cannot be found, so Data is not known
-	DiskErr   *remote.Failure `json:"diskErr,omitempty"`   // a disk that it needs is full or read-only
+	ClientErr  *remote.Failure `json:"clientErr,omitempty"`  // it refuses a client, so Serving is not known
+	PathErr    *remote.Failure `json:"pathErr,omitempty"`    // its directories cannot be found, so Data is not known
+	AddressErr *remote.Failure `json:"addressErr,omitempty"` // it listens at an address that the host has lost
+	DiskErr    *remote.Failure `json:"diskErr,omitempty"`    // a disk that it needs is full or read-only
 }
 
 // Events is the member of a second etcd, in which kube-apiserver keeps events.
@@ -104,7 +107,8 @@ type Events struct {
 
 // APIServer is the kube-apiserver of a host.
 type APIServer struct {
-	File    string   `json:"file"` // "" if the host has none
+	File    string   `json:"file"`              // "" if the host has none
+	Address string   `json:"address,omitempty"` // that it advertises
 	Servers []string `json:"servers"`
 	Stacked bool     `json:"stacked"`         // it uses the etcd of its own host
 	Enabled bool     `json:"enabled"`         // it runs, or would be started again

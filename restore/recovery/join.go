@@ -63,7 +63,7 @@ func (v *View) join(s *source) *Step {
 
 // inTheWayOf returns the members that keep etcd from adding a host.
 func (v *View) inTheWayOf(h *Host, s *source) []dbfile.Member {
-	return filter(s.state.Members, func(m dbfile.Member) bool { return !h.runs(m) && !v.isUp(m, s) })
+	return filter(s.state.Members, func(m dbfile.Member) bool { return (!h.runs(m) || v.isOld(m.PeerURLs...)) && !v.isUp(m, s) })
 }
 
 // isUp reports whether a member is known to vote.

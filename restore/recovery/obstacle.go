@@ -14,7 +14,7 @@ import (
 
 // obstacle returns why the etcd of a host cannot work with some peers, or nil. No step mends that.
 func (v *View) obstacle(h *Host, peers []*Host) error {
-	err := cmp.Or(v.failed[h.Destination], h.certificateErr(), h.unknown(), h.Unprepared.Err())
+	err := cmp.Or(v.failed[h.Destination], h.certificateErr(), h.unknown(), h.unprepared())
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
 	}
@@ -22,6 +22,11 @@ func (v *View) obstacle(h *Host, peers []*Host) error {
 		err = cmp.Or(err, h.linkErr(peer), peer.linkErr(h))
 	}
 	return err
+}
+
+// unprepared returns why the programs of the host would not start again.
+func (h *Host) unprepared() error {
+	return cmp.Or(h.Unmovable, h.Etcd.AddressErr.Err(), h.Unprepared.Err())
 }
 
 // unknown returns why the host cannot say what its etcd has or does.

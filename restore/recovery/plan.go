@@ -12,7 +12,7 @@ import (
 
 // Next returns the next step, or nil if no step is left. It does not ask for consent: see [Plan].
 func (v *View) Next() (*Step, error) {
-	if err := v.checkIdentity(); err != nil {
+	if err := cmp.Or(v.checkIdentity(), v.checkMoves()); err != nil {
 		return nil, err
 	}
 	if v.Rollback != nil && v.Backup == nil {
@@ -115,7 +115,8 @@ func (v *View) restore(s *source) (*Step, error) {
 	if step, err := v.certify(s); step != nil || err != nil {
 		return step, err
 	}
-	return cmp.Or(v.stopAll(), newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))), on.checkTakes(s.state)
+	restore := newStep(Restore, []*Host{on}, always(v.restoreCommand(s, on)))
+	return cmp.Or(v.stopAll(), v.readdress(v.Hosts), restore), on.checkTakes(s.state)
 }
 
 func (v *View) checkRestore(s *source) error {
@@ -124,7 +125,7 @@ func (v *View) checkRestore(s *source) error {
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
 	err := cmp.Or(v.checkAllSeen(), v.checkNotAlive(s), v.checkLogins(s))
-	for _, h := range v.where(func(h *Host) bool { return h.Unprepared != nil }) {
+	for _, h := range v.where(func(h *Host) bool { return h.unprepared() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
 	if s.way == restores {

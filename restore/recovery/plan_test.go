@@ -15,17 +15,28 @@ import (
 
 func TestPlans(t *testing.T) {
 	for hosts, want := range map[string]string{
-		"whole, whole, whole":                       "",
-		"whole, whole, whole off":                   "start etcd with its data m3",
-		"whole off, whole off, whole off":           "start etcd m1 m2 m3",
-		"whole, whole, empty":                       "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; start kube-apiserver m3",
-		"whole, whole, founded":                     "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; start kube-apiserver m3",
-		"whole off, founded, founded":               "stop kube-apiserver m1 m2 m3; stop etcd m2 m3; restore the data m1; start etcd m1; start kube-apiserver m1; join the cluster, and get its data m2; start kube-apiserver m2; join the cluster, and get its data m3; start kube-apiserver m3; take a backup m1; compare with the old backup m1",
-		"empty, whole off, behind off":              "stop kube-apiserver m1; stop etcd m1; start etcd m2 m3; join the cluster, and get its data m1; start kube-apiserver m1",
-		"empty off, empty off, behind":              "stop kube-apiserver m1 m2 m3; stop etcd m3; restore the data m1; start etcd m1; start kube-apiserver m1; join the cluster, and get its data m2; start kube-apiserver m2; join the cluster, and get its data m3; start kube-apiserver m3; take a backup m1; compare with the old backup m1",
-		"empty expired":                             "stop kube-apiserver m1; stop etcd m1; restore the data m1; renew the certificates m1; start etcd m1; start kube-apiserver m1; let kubelet renew its certificate m1; take a backup m1; compare with the old backup m1",
-		"whole, whole, whole, empty off, empty off": "stop kube-apiserver m4 m5; remove lost members m4; join the cluster, and get its data m4; start kube-apiserver m4; join the cluster, and get its data m5; start kube-apiserver m5",
-		"founded": "stop kube-apiserver m1; stop etcd m1; restore the data m1; start etcd m1; start kube-apiserver m1; take a backup m1; compare with the old backup m1",
+		"whole, whole, whole":             "",
+		"whole, whole, whole off":         "start etcd with its data m3",
+		"whole off, whole off, whole off": "start etcd m1 m2 m3",
+		"whole, whole, empty": "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; " +
+			"start kube-apiserver m3",
+		"whole, whole, founded": "stop kube-apiserver m3; stop etcd m3; join the cluster, and get its data m3; " +
+			"start kube-apiserver m3",
+		"whole off, founded, founded": "stop kube-apiserver and etcd m1 m2 m3; restore the data m1; " +
+			"start etcd and kube-apiserver m1; join the cluster, and get its data m2; join the cluster, and get its data m3; " +
+			"start kube-apiserver m2 m3; take a backup m1; compare with the old backup m1",
+		"empty, whole off, behind off": "stop kube-apiserver m1; stop etcd m1; start etcd m2 m3; " +
+			"join the cluster, and get its data m1; start kube-apiserver m1",
+		"empty off, empty off, behind": "stop kube-apiserver and etcd m1 m2 m3; restore the data m1; " +
+			"start etcd and kube-apiserver m1; join the cluster, and get its data m2; join the cluster, and get its data m3; " +
+			"start kube-apiserver m2 m3; take a backup m1; compare with the old backup m1",
+		"empty expired": "stop kube-apiserver and etcd m1; restore the data m1; " +
+			"renew the certificates m1; start etcd and kube-apiserver m1; let kubelet renew its certificate m1; take a backup m1; " +
+			"compare with the old backup m1",
+		"whole, whole, whole, empty off, empty off": "stop kube-apiserver m4 m5; remove lost members m4; " +
+			"join the cluster, and get its data m4; join the cluster, and get its data m5; start kube-apiserver m4 m5",
+		"founded": "stop kube-apiserver and etcd m1; restore the data m1; " +
+			"start etcd and kube-apiserver m1; take a backup m1; compare with the old backup m1",
 	} {
 		if got := steps(world(hosts).plan()); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", hosts, got, want)
@@ -93,7 +104,7 @@ func TestSituations(t *testing.T) {
 		"a removal that only damaged data know": {"whole damaged off, whole off", func(v *View) {
 			d := v.Hosts[0].Etcd.Data
 			d.Members, d.Removed = d.Members[:1], 1
-		}, "etcdha host start etcd\netcdha host start apiserver\netcdha snapshot save"},
+		}, "etcdha host start etcd apiserver\netcdha snapshot save"},
 		"files that were deleted under etcd": {"whole", func(v *View) { v.Hosts[0].Etcd.Data = nil },
 			"save the data immediately on that host"},
 		"a full disk for the WAL": {"empty, empty", func(v *View) { v.Hosts[0].Etcd.WALDir = "/wal" }, "m1 has less than 128 MiB free for /wal"},

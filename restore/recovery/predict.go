@@ -151,6 +151,9 @@ func (v *View) predictNode(k Kind, s *source, h *Host) {
 		if v.Backup.Files {
 			h.MissingFiles = nil
 		}
+	case Readdress:
+		a.Servers = v.Moves.ApplyAll(a.Servers)
+		a.Stacked = a.Stacked || len(a.Servers) > 0 && slices.Equal(a.Servers, h.Etcd.ClientURLs)
 	case Mark:
 		h.Etcd.Unmarked = false
 	case Rotate:

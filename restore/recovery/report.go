@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,9 @@ func (v *View) shownUnreachable() []*Unreachable {
 
 // Faults returns the details that the table has no room for.
 func (v *View) Faults() (all []error) {
+	for _, old := range slices.Sorted(maps.Keys(v.Moves)) {
+		all = append(all, fmt.Errorf("the address %s has changed to %s", old, v.Moves[old]))
+	}
 	for _, h := range v.Hosts {
 		if d := h.Etcd.Data; d != nil && d.Damage != "" {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
@@ -134,6 +138,8 @@ func (v *View) Diagnosis() string {
 		voters := filter(s.hosts, func(h *Host) bool { return !h.isLearner(s.state) })
 		return fmt.Sprintf("No quorum: the data is intact on %d of %s. Restarting etcd on those hosts will not lose any data.",
 			len(voters), text.Count(len(s.state.voters()), "member")) + store
+	case s.way == salvages && v.Salvage.isComplete() && len(v.Moves) > 0:
+		return fmt.Sprintf("The members have new addresses. A salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages && v.Salvage.isComplete():
 		return fmt.Sprintf("The data is damaged, but a salvage recovers every acknowledged write from %s.", names(s.hosts)) + store
 	case s.way == salvages:

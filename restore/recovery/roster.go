@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -18,6 +19,7 @@ type Roster struct {
 	APIServers map[string]bool `json:"apiServers,omitempty"` // as in [State]
 	Loss       *Moment         `json:"loss,omitempty"`       // of the approved restore
 	Rollback   *Rollback       `json:"rollback,omitempty"`
+	Moves      provision.Moves `json:"moves,omitempty"`
 }
 
 const (
@@ -29,7 +31,7 @@ const (
 
 // roster returns the roster of an unfinished recovery, with the members of the source.
 func (v *View) roster(s *source) *Roster {
-	r := &Roster{APIServers: make(map[string]bool), Rollback: v.CurrentRollback()}
+	r := &Roster{APIServers: make(map[string]bool), Rollback: v.CurrentRollback(), Moves: v.Moves}
 	for _, h := range v.Hosts {
 		if h.Roster != nil {
 			r.add(h.Roster.Cluster, h.Roster.Members, h.Roster.APIServers)
@@ -47,6 +49,7 @@ func (r *Roster) add(cluster uint64, members []dbfile.Member, apiServers map[str
 	r.Cluster = cmp.Or(r.Cluster, cluster)
 	maps.Copy(r.APIServers, apiServers)
 	for _, m := range members {
+		m.PeerURLs, m.ClientURLs = r.Moves.ApplyAll(m.PeerURLs), r.Moves.ApplyAll(m.ClientURLs)
 		if !lists(r.Members, m) {
 			r.Members = append(r.Members, m)
 		}

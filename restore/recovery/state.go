@@ -45,9 +45,11 @@ type Data struct {
 
 	Files map[string]string `json:"files,omitempty"` // paths, by their names below member
 	Stamp string            `json:"stamp,omitempty"` // of the sizes and times of the files; "": they are in use, and were not checked
+
+	Displaced bool `json:"-"` // they list their member at an address that the host has lost
 }
 
-func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved }
+func (d *Data) isSound() bool { return d.Damage == "" && !d.Moved && !d.Displaced }
 
 // RestoredRevision is less than a restore for Kubernetes adds to the revision, and more than a cluster writes between two backups.
 const RestoredRevision = restore.KubernetesBump / 2

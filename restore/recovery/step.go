@@ -22,6 +22,7 @@ const (
 	SetUpAPIServer Kind = "write the manifests of kube-apiserver"
 	StopAPIServer  Kind = "stop kube-apiserver"
 	StopEtcd       Kind = "stop etcd"
+	Readdress      Kind = "write the new addresses into settings and certificates"
 	StopBoth       Kind = "stop kube-apiserver and etcd"
 	StartBoth      Kind = "start etcd and kube-apiserver"
 	Restore        Kind = "restore the data"

@@ -117,7 +117,7 @@ func (v *View) Query() (q Query) {
 	isServing := v.sourceOnHosts().way == serves
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)
-		if isOff := u != nil && u.link.State == Blocked; isOff && isServing {
+		if isOff := u != nil && u.link.State == Blocked; isOff && isServing || v.isOld(m.PeerURLs...) {
 			continue
 		}
 		q.PeerURLs = append(q.PeerURLs, m.PeerURLs...)

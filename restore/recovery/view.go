@@ -7,7 +7,8 @@
 //
 //   - Nothing changes while the hosts, or the hosts and the store, belong to two clusters.
 //   - The cluster comes back with its newest data. An empty cluster does not count, and another one is replaced only on request.
-//   - Only a loss of data, or a [Rollback], leads to a restore. An unseen host, a partition and an etcd that does not start do not.
+//   - Only a loss of data or of addresses, or a [Rollback], leads to a restore. An unseen host, a partition and an etcd that does
+//     not start do not.
 //   - No etcd starts that could bootstrap a cluster, and no kube-apiserver uses two clusters.
 //   - Only approved steps run, and nothing is deleted: old data get another name.
 //
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -27,9 +29,10 @@ import (
 type View struct {
 	Hosts       []*Host
 	Unreachable []*Unreachable
-	Backup      *Backup    // the newest usable one; nil: none is known
-	Salvage     *Salvage   // the result of the last [View.SalvageDue], or nil
-	Witnesses   *Witnesses // nil until [View.NeedsWitnesses] was true
+	Backup      *Backup         // the newest usable one; nil: none is known
+	Salvage     *Salvage        // the result of the last [View.SalvageDue], or nil
+	Witnesses   *Witnesses      // nil until [View.NeedsWitnesses] was true
+	Moves       provision.Moves // of the hosts that have new addresses; set by [View.Resolve]
 	Options
 
 	recipients []string // of a new backup, if only the installation names them
@@ -69,6 +72,7 @@ func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }
 // Resolve combines the reports of the hosts. Call it once, before any other method.
 func (v *View) Resolve() {
 	v.identifyFile()
+	v.findMoves()
 	v.describeUnreachable()
 	v.useInstallation()
 	if v.checkIdentity() == nil {

@@ -16,28 +16,33 @@ type Witnesses struct {
 	Served int64 `json:"served"` // the revision that the Kubernetes API has served; 0: it does not answer
 }
 
-// NeedsWitnesses reports whether a restore would give up hosts that can be a quorum by themselves.
+// Evidence returns what shows that a cluster still serves which had reached a revision, or "".
+func (w Witnesses) Evidence(revision int64) string {
+	switch {
+	case w.Grows:
+		return "it is still writing to the store"
+	case w.Served > 0 && w.Served >= revision:
+		return "the Kubernetes API is still serving its data"
+	}
+	return ""
+}
+
+// NeedsWitnesses reports whether a restore would give up hosts that can be a quorum by themselves. Hosts with new addresses
+// can be clones of such hosts.
 func (v *View) NeedsWitnesses() bool {
 	s := v.source()
 	isRestore := s.way == restores || s.way == salvages
-	return isRestore && s.state.isMajority(func(m dbfile.Member) bool { return v.unreachableOf(m) != nil })
+	return isRestore && s.state.isMajority(func(m dbfile.Member) bool { return v.unreachableOf(m) != nil || v.isOld(m.PeerURLs...) })
 }
 
 // checkNotAlive refuses to make a second cluster. --gone does not change that.
 func (v *View) checkNotAlive(s *source) error {
-	w, evidence := v.Witnesses, ""
-	if w == nil || !v.NeedsWitnesses() {
+	if v.Witnesses == nil || !v.NeedsWitnesses() {
 		return nil
 	}
+	evidence := v.Witnesses.Evidence(s.state.Revision)
 	isOfSeen := slices.ContainsFunc(v.serving(), func(other *State) bool { return other.Revision >= s.state.Revision })
-	switch {
-	case isOfSeen:
-		return nil
-	case w.Grows:
-		evidence = "it is still writing to the store"
-	case w.Served > 0 && w.Served >= s.state.Revision:
-		evidence = "the Kubernetes API is still serving its data"
-	default:
+	if isOfSeen || evidence == "" {
 		return nil
 	}
 	var others []string

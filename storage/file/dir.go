@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 	"syscall"
 
@@ -45,6 +46,12 @@ func notDir(name string, fi fs.FileInfo) error {
 	return fmt.Errorf("%s: %w", name, syscall.ENOTDIR)
 }
 
+// actFor is [actAsOwner] for the cluster of a key. Readers and iterators of the caller must not run before done is called.
+func (s *Store) actFor(key string) (done func()) {
+	cluster, _, _ := strings.Cut(key, "/")
+	return actAsOwner(filepath.Join(s.root.Name(), cluster))
+}
+
 // openDir opens the directory name, "." for the root. The caller closes it.
 func (s *Store) openDir(name string) (*os.Root, error) { return s.walkTo(name, openBelow) }
 
@@ -80,6 +87,7 @@ func giveTo(above fs.FileInfo, chown func(uid, gid int) error) {
 }
 
 func (s *Store) walkTo(name string, step func(dir *os.Root, element string) (*os.Root, error)) (*os.Root, error) {
+	defer s.actFor(name)()
 	dir, err := s.root.OpenRoot(".")
 	if err != nil || name == "." {
 		return dir, err
@@ -151,6 +159,7 @@ func openFile(dir *os.Root, name string) (*os.File, error) {
 // alive returns an error if the store's directory was removed. Lookups alone do
 // not show that: they only find nothing.
 func (s *Store) alive() error {
+	defer s.actFor(".")()
 	root, err := s.root.Open(".")
 	if err != nil {
 		return err

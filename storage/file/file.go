@@ -72,6 +72,7 @@ func Open(_ context.Context, u *url.URL, create bool) (storage.Store, error) {
 	if err := mountpoint.Check(dir); err != nil {
 		return nil, unavailable(err)
 	}
+	defer actAsOwner(dir)()
 	if create {
 		err := makeRoot(dir)
 		if errors.Is(err, syscall.EACCES) {
@@ -164,6 +165,7 @@ func (s *Store) ReadRange(ctx context.Context, key string, p []byte, offset int6
 }
 
 func (s *Store) open(ctx context.Context, key string) (*os.File, error) {
+	defer s.actFor(key)()
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -191,6 +193,7 @@ func (s *Store) Delete(ctx context.Context, key string) error {
 }
 
 func (s *Store) delete(ctx context.Context, key string) error {
+	defer s.actFor(key)()
 	if err := ctx.Err(); err != nil {
 		return err
 	}

@@ -100,6 +100,7 @@ func isTemp(name string) bool {
 
 // sweep removes a temporary file, unless it changed since it was listed.
 func (s *Store) sweep(ctx context.Context, name string, seen fs.FileInfo) error {
+	defer s.actFor(name)()
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -130,6 +131,7 @@ func (s *Store) walk(ctx context.Context, prefix string, visit func(name string,
 }
 
 func (s *Store) walkWith(w *walker) error {
+	w.store = s
 	start := path.Dir(w.prefix)
 	if storage.CheckKey(start) != nil {
 		start = "."
@@ -152,6 +154,7 @@ func (s *Store) walkWith(w *walker) error {
 }
 
 type walker struct {
+	store   *Store
 	ctx     context.Context
 	prefix  string
 	anyName bool // also directories that cannot be part of a key are entered
@@ -164,7 +167,9 @@ func (w *walker) walk(dir *os.Root, name string) error {
 	if err := w.ctx.Err(); err != nil {
 		return err
 	}
-	entries, err := fs.ReadDir(dir.FS(), ".")
+	done := w.store.actFor(name)
+	entries, err := fs.ReadDir(dir.FS(), ".") // in a Root, that also reads the Info of each entry
+	done()
 	if errors.Is(err, fs.ErrNotExist) && name != "." { // removed since its parent was read
 		return nil
 	}
@@ -214,7 +219,9 @@ func (w *walker) enter(dir *os.Root, name, element string) error {
 	if !isWanted || !strings.HasPrefix(below, w.prefix) && !strings.HasPrefix(w.prefix, below) {
 		return nil
 	}
+	done := w.store.actFor(name)
 	opened, err := openBelow(dir, element)
+	done()
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errLink) || errors.Is(err, syscall.ENOTDIR) {
 		return nil // it was replaced since its parent was read
 	}

@@ -49,6 +49,7 @@ func (s *Store) put(ctx context.Context, key string, r io.Reader) error {
 	if err := ctx.Err(); err != nil { // the sync may have taken long
 		return err
 	}
+	defer s.actFor(key)()
 	if err := s.commit(w); err != nil {
 		return err
 	}
@@ -114,6 +115,7 @@ func writeError(err error) error {
 // begin creates the temporary file in a durable directory. It retries, because a
 // concurrent Delete may remove that directory while it is empty.
 func (s *Store) begin(key string) (*writing, error) {
+	defer s.actFor(key)()
 	for try := 1; ; try++ {
 		w, err := s.tryBegin(key)
 		if err == nil {
@@ -153,6 +155,7 @@ func (s *Store) tryBegin(key string) (*writing, error) {
 
 // end removes the temporary name, and the directories if they are empty.
 func (s *Store) end(w *writing) {
+	defer s.actFor(w.key)()
 	_ = w.file.Close() // it was synced if the object stays. NFS keeps a name while the file is open
 	_ = w.dir.Remove(w.temp)
 	_ = w.dir.Close()

@@ -11,12 +11,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
@@ -60,6 +62,7 @@ type Fleet struct {
 type connected struct {
 	*remote.Conn
 	report recovery.Host // the latest one
+	move   provision.Move
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
 	hasReadStores bool
@@ -80,6 +83,8 @@ func (f *Fleet) Observe(ctx context.Context) (*recovery.View, error) {
 			isFresh, err = false, f.discover(ctx, v)
 		case f.admit(ctx, v) || !isFresh:
 			isFresh, err = true, f.refresh(ctx, v.Query())
+		case slices.ContainsFunc(f.hosts, func(c *connected) bool { return !maps.Equal(c.move.Moves, v.Moves) }):
+			f.prepareMoves(ctx, v.Moves)
 		case f.needsContent(v):
 			err = f.inspect(ctx, v)
 		case f.StoresAreImplied && v.CheckStore() != nil:
@@ -163,6 +168,7 @@ func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) erro
 	}
 	r := f.withLogin(etcdha(reportLimit, "recover", "look", "--query="+string(query)), c)
 	h := recovery.Host{Destination: old.Destination, Aliases: old.Aliases, Named: old.Named, Unprepared: old.Unprepared}
+	h.Unmovable = old.Unmovable
 	switch {
 	case c.hasReadStores:
 		h.Backup, h.BackupErr, h.BackupHint, h.IsNameShared = old.Backup, old.BackupErr, old.BackupHint, old.IsNameShared
@@ -209,6 +215,10 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 	c := f.connection(on)
 	r := f.withLogin(remote.Request{Commands: step.Commands(on), Limit: limit}, c)
 	progress := func(line string) { f.Progress(on.Name, cmp.Or(line, string(step.Kind))) }
+	if step.Kind == recovery.Readdress {
+		_, err := provision.Readdress.On(ctx, runner{c}, c.move)
+		return "", err
+	}
 	if step.Kind == recovery.Save {
 		return "", f.save(ctx, r, on, progress)
 	}
@@ -250,14 +260,14 @@ func setFile[T any](ctx context.Context, hosts []*connected, name string, conten
 		return err
 	}
 	errs := each(hosts, func(c *connected) error {
-		args := []string{"rm", "-f", name}
+		commands := []remote.Command{{Args: []string{"rm", "-f", name}}}
 		if content != nil {
 			if err := c.WriteFile(ctx, name, data); err != nil {
 				return err
 			}
-			args = []string{"sync", name}
+			commands = []remote.Command{{Args: []string{"chmod", "644", name}}, {Args: []string{"sync", name}}} // the service reads it
 		}
-		_, err := c.Run(ctx, remote.Request{Commands: []remote.Command{{Args: args}}, Limit: time.Minute}, nil)
+		_, err := c.Run(ctx, remote.Request{Commands: commands, Limit: time.Minute}, nil)
 		return err
 	})
 	if slices.Contains(errs, nil) {

@@ -133,5 +133,5 @@ func TestOneHostWithRoomKeepsTheRoster(t *testing.T) {
 	})
 	expect.Contains(t, s.SetRoster(t.Context(), roster), "no space left")
 	expect.NoError(t, s.SetRoster(t.Context(), nil))
-	equal(t, "commands", s.ran(cp3, "roster"), []string{"sync " + recovery.RosterFile, "rm -f " + recovery.RosterFile})
+	equal(t, "commands", s.ran(cp3, "roster"), []string{"chmod 644 " + recovery.RosterFile, "rm -f " + recovery.RosterFile})
 }

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -72,4 +73,24 @@ func (f *Fleet) dropStores(why error) {
 	for _, c := range f.hosts {
 		c.report.Backup, c.report.BackupErr, c.hasReadStores = nil, why.Error(), true
 	}
+}
+
+// VerifyHere verifies the newest backup of each store on this host, with the settings that a step gets. It takes no lock.
+func (f *Fleet) VerifyHere(ctx context.Context) error {
+	conn, err := remote.Dial(ctx, remote.Destination{}, f.Program)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	c := &connected{Conn: conn, isConfigured: true}
+	if err := f.report(ctx, c, recovery.Query{}); err != nil || c.report.Backup == nil {
+		return cmp.Or(err, errors.New(c.report.BackupErr))
+	}
+	c.report.Workspace += "-check" // a recovery may be using the usual one
+	verify := etcdha(recovery.Restore.Limit(c.report.Backup.Size), "snapshot", "verify", "latest")
+	for _, store := range f.allStores() {
+		_, failed := c.Run(ctx, f.withStores(verify, c, store), nil)
+		err = errors.Join(err, failed)
+	}
+	return err
 }

@@ -35,7 +35,8 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	if found.IsUnjudged, err = hasOneLineage(ctx, *choice.Catalog); err != nil {
 		return nil, err
 	}
-	found.Store, found.Log = identify(choice.Store), logOf(choice)
+	found.Store, found.Log, found.End = identify(choice.Store), logOf(choice), choice.End()
+	found.HasBranched = q.At == "" && choice.HasBranched()
 	for _, other := range choice.Copies {
 		found.Copies = append(found.Copies, identify(other.Store))
 	}

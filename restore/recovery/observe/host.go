@@ -55,8 +55,9 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	})
 	parts.Wait()
 	if q.Prepare {
-		h.Unprepared = remote.NewFailure(cmp.Or(host.CheckAddresses(setup), prepare(ctx)))
+		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
+	h.Etcd.AddressErr = remote.NewFailure(host.CheckAddresses(setup))
 	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
 	_, h.MissingFiles = host.SplitKeptFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
@@ -122,6 +123,7 @@ func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
 	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
+	a.Address, _ = f.Value("--advertise-address")
 	a.KeysFile, a.Keys = keysOf(f)
 	if a.Runs {
 		err := checkReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -10,30 +11,44 @@ import (
 	"github.com/etcdha/etcdha/restore/source"
 )
 
-const (
-	// pulseGap is the minute between two segments of an idle cluster, and the time for one to reach the store.
-	pulseGap   = 75 * time.Second
-	pulsePause = 2 * time.Second
-)
+const pulsePause = 2 * time.Second
 
-// Witnesses asks the server in a kubeconfig, which may be "", and then the stores. A witness that fails says nothing.
-func Witnesses(ctx context.Context, kubeconfig string, read func() (source.Pulse, error), now func() time.Time) (w recovery.Witnesses) {
-	w.Served = apiserver.ServedRevision(ctx, kubeconfig)
-	began := now()
-	first, err := read()
-	w.Stored = first.Revision
-	if err != nil || !first.IsCaptured || w.Served >= w.Stored {
-		return w
+// A Watch looks for signs that a cluster serves on other hosts. Use one for as long as this host sees no quorum.
+type Watch struct {
+	Kubeconfig string // may be ""
+	Read       func(context.Context) (source.Pulse, error)
+	Now        func() time.Time
+	Patience   time.Duration // all calls together wait for the stores at most this long
+
+	began       time.Time
+	first, last source.Pulse
+	hasGrown    bool
+}
+
+// Ask asks the server in the kubeconfig, and then the stores. A witness that fails says nothing.
+func (w *Watch) Ask(ctx context.Context) recovery.Witnesses {
+	served := apiserver.ServedRevision(ctx, w.Kubeconfig)
+	w.began = cmp.Or(w.began, w.Now())
+	w.read(ctx)
+	for served < w.last.Revision && w.expectsPulse() && timer.Sleep(ctx, pulsePause) == nil {
+		w.read(ctx)
 	}
-	// A capture can store one more segment after the end of its cluster. Two show life even if its clock is behind.
-	for last := first; !w.Grows && now().Sub(began) < pulseGap && now().Sub(last.Time) < pulseGap; {
-		if timer.Sleep(ctx, pulsePause) != nil {
-			break
-		}
-		if next, err := read(); err == nil && next.Time.After(last.Time) {
-			w.Stored, w.Grows = next.Revision, next.Time.After(began) || last != first
-			last = next
-		}
+	return recovery.Witnesses{Served: served, Stored: w.last.Revision, Grows: w.hasGrown && w.Now().Before(w.last.Due)}
+}
+
+func (w *Watch) expectsPulse() bool {
+	left := w.last.Due.Sub(w.Now())
+	isDueSoon := left > 0 && left < 2*source.PulseGap
+	return isDueSoon && !w.hasGrown && w.Now().Sub(w.began) < w.Patience
+}
+
+func (w *Watch) read(ctx context.Context) {
+	switch next, err := w.Read(ctx); {
+	case err != nil || !next.Time.After(w.last.Time):
+	case w.first.Time.IsZero():
+		w.first, w.last = next, next
+	default: // a capture can store one more segment after the end of its cluster; two show life even if its clock is behind
+		w.hasGrown = next.Time.After(w.began) || w.last != w.first
+		w.last = next
 	}
-	return w
 }

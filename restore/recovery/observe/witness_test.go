@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,17 +15,29 @@ func TestTheLogShowsWhetherAClusterLives(t *testing.T) {
 		"it serves":           {10 * time.Second, time.Hour, 0, 15 * time.Second},
 		"it is idle":          {time.Minute, time.Hour, 0, 65 * time.Second},
 		"its clock is behind": {10 * time.Second, time.Hour, -40 * time.Second, 25 * time.Second},
-		"it has just stopped": {time.Second, -time.Second, 0, pulseGap + pulsePause},
+		"it has just stopped": {time.Second, -time.Second, 0, source.PulseGap + pulsePause},
 		"it stopped long ago": {10 * time.Second, -2 * time.Minute, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			read := func() (source.Pulse, error) {
+			read := func(context.Context) (source.Pulse, error) {
 				at := began.Add(min(time.Since(began)-3*time.Second, c.stops)).Truncate(c.period)
-				return source.Pulse{Revision: at.Unix(), Time: at.Add(c.clock), IsCaptured: true}, nil
+				return source.Pulse{Revision: at.Unix(), Time: at.Add(c.clock), Due: at.Add(c.clock + source.PulseGap)}, nil
 			}
-			if w := Witnesses(t.Context(), "", read, time.Now); w.Grows != (c.stops > 0) || time.Since(began) > c.longest {
+			watch := Watch{Read: read, Now: time.Now, Patience: source.PulseGap}
+			if w := watch.Ask(t.Context()); w.Grows != (c.stops > 0) || time.Since(began) > c.longest {
 				t.Errorf("%s: %+v after %s", name, w, time.Since(began))
+			}
+			// A daemon keeps asking, and its answer changes only when the cluster stops.
+			for range time.Tick(10 * time.Second) {
+				late := time.Since(began) - c.stops
+				grows := watch.Ask(t.Context()).Grows
+				if isDecided := late < 0 || late > source.PulseGap; isDecided && grows != (late < 0) {
+					t.Fatalf("%s: %s after the stop, the log grows: %v", name, late, grows)
+				}
+				if late > 5*time.Minute {
+					return
+				}
 			}
 		})
 	}

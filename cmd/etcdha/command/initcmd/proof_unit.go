@@ -87,17 +87,26 @@ func (s *setup) prove(ctx context.Context) error {
 	return o.err()
 }
 
-// checkRootReads warns of a directory whose backups only the service can read. recover runs as root.
-func (s *setup) checkRootReads(f *config.File) {
-	for _, dir := range option.StoreDirs(f) {
-		isClosed := func(c config.Cluster) bool {
-			_, err := os.ReadDir(filepath.Join(dir, c.Name))
-			return os.IsPermission(err)
-		}
-		if slices.ContainsFunc(f.Clusters, isClosed) {
-			s.doubt("recover", "root cannot read the backups in %s, so etcdha recover would fail; on NFS, export it with no_root_squash", dir)
+// readAsRecover reads the backup as root in a new shell, which has neither the user nor the variables of the service.
+func (s *setup) readAsRecover(ctx context.Context, f *config.File) {
+	if os.Geteuid() != 0 || !s.wantsService() {
+		return
+	}
+	for _, c := range f.Clusters {
+		cmd := exec.CommandContext(ctx, s.program, "recover", "read", "--config="+s.config, "--cluster="+c.Name)
+		cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+			name, _, _ := strings.Cut(v, "=")
+			return !slices.Contains([]string{"PATH", "HOME", "TMPDIR", "AWS_EC2_METADATA_DISABLED"}, name)
+		})
+		stop := s.Waiting(func() string { return "read the backup as etcdha recover would" })
+		said, err := cmd.CombinedOutput()
+		stop()
+		if err != nil {
+			s.doubt("recover", "etcdha recover could not read the backup in a new shell of root: %s", strings.TrimSpace(string(said)))
+			return
 		}
 	}
+	s.ok("recover", "root can read the backup in a new shell")
 }
 
 // runAsService runs the proof in a temporary copy of the unit.

@@ -1,15 +1,13 @@
 package option
 
 import (
+	"cmp"
 	"fmt"
-	"io/fs"
-	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadmversion"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -26,17 +24,7 @@ func (o *Kubeconfig) Flag(purpose string) cli.Flag {
 }
 
 // Find returns --kubeconfig, or the kubeconfig of kubeadm, or "".
-func (o Kubeconfig) Find() string {
-	if o != "" {
-		return string(o)
-	}
-	for _, name := range kubeadmversion.AdminKubeconfigs {
-		if _, err := fs.Stat(host.Root, strings.TrimPrefix(name, "/")); err == nil {
-			return name
-		}
-	}
-	return ""
-}
+func (o Kubeconfig) Find() string { return cmp.Or(string(o), host.AdminKubeconfig()) }
 
 // Client returns a client of the Kubernetes API, or nil without a kubeconfig.
 func (o Kubeconfig) Client() (*apiserver.KubeClient, error) {

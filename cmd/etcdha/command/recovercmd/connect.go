@@ -1,7 +1,9 @@
 package recovercmd
 
 import (
+	"cmp"
 	"context"
+	"github.com/urfave/cli/v2"
 	"os"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -55,4 +57,20 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 		o.unusable, err = err, nil
 	}
 	return f, err
+}
+
+// readCommand is the last check of etcdha init.
+func readCommand() *cli.Command {
+	o := new(recoverOptions)
+	return &cli.Command{
+		Name: "read", Hidden: true, Usage: "verify the newest backup as a step of a recovery would (used by etcdha init)",
+		Flags: o.store.Flags(),
+		Action: cmdline.Action(func(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+			f, err := o.newFleet(ctx, c)
+			if err := cmp.Or(err, o.unusable); err != nil {
+				return err
+			}
+			return f.VerifyHere(ctx)
+		}, o),
+	}
 }

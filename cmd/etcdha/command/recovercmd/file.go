@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -16,6 +17,8 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
+	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
 
@@ -51,7 +54,13 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 	if err != nil {
 		return nil, nil, err
 	}
+	isBare := in.Readable() == nil && !in.DB.HasDigest()
+	in.Checks = slices.DeleteFunc(in.Checks, func(c snapshot.Check) bool { return isBare && c.Name == snapshot.RungDigest })
 	content, err := contentOf(ctx, src, in)
+	if err == nil && isBare && !o.skipHashCheck {
+		err = option.WithWAL(ctx, src, fail.WithHint(fail.Verificationf("%s has %w", src.Name, dbfile.ErrNoDigest),
+			"if it was copied from a data directory, add --skip-hash-check"))
+	}
 	if err != nil {
 		return nil, nil, cmp.Or(err, in.Close())
 	}
@@ -60,5 +69,6 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 		until, _ = timeline.Time(math.MaxInt64)
 	}
 	b := recovery.FileBackup(src.Name, content, until)
+	b.LacksDigest = isBare
 	return &fleet.File{Backup: b, Plain: io.NewSectionReader(in.Plain, 0, in.Size)}, in, nil
 }

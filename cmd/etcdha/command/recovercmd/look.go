@@ -16,6 +16,7 @@ import (
 	clusterstatus "github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
@@ -75,7 +76,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 		return printWitnesses(ctx, c, &o.store)
 	}
 	if o.public {
-		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx, option.Kubeconfig("").Find()))
+		_, err := option.JSON.Print(c.Stdout, observe.Endpoint(ctx, host.AdminKubeconfig()))
 		return err
 	}
 	if o.nodes {
@@ -107,7 +108,7 @@ func lookAtHost(ctx context.Context, c *cmdline.Call, o *lookAtHostOptions) erro
 }
 
 func printWitnesses(ctx context.Context, c *cmdline.Call, o *option.Store) error {
-	read := func() (source.Pulse, error) {
+	read := func(ctx context.Context) (source.Pulse, error) {
 		ctx, cancel := context.WithTimeout(ctx, impliedLimit/4)
 		defer cancel()
 		return timer.Within(ctx, c.Log, 0, func() (source.Pulse, error) {
@@ -118,7 +119,8 @@ func printWitnesses(ctx context.Context, c *cmdline.Call, o *option.Store) error
 			return stores.Pulse(ctx)
 		})
 	}
-	_, err := option.JSON.Print(c.Stdout, observe.Witnesses(ctx, option.Kubeconfig("").Find(), read, cmdline.Now))
+	watch := observe.Watch{Kubeconfig: host.AdminKubeconfig(), Read: read, Now: cmdline.Now, Patience: source.PulseGap}
+	_, err := option.JSON.Print(c.Stdout, watch.Ask(ctx))
 	return err
 }
 

@@ -137,6 +137,9 @@ func (r *result) reportEndpoint(c *cmdline.Call, e recovery.Endpoint) {
 
 func printRemains(c *cmdline.Call, v *recovery.View) {
 	printLoss(c, v.Loss(), v.RolledBack() != nil)
+	if len(v.Moves) > 0 {
+		console.Printf(c.Stdout, "Other machines and ConfigMaps may still have the old addresses: docs/recover.md#new-addresses\n")
+	}
 	for i, dir := range v.OldData() {
 		if i == 0 {
 			console.Printf(c.Stdout, "\nThe old data contains every Secret. Remove it once you have a new backup:\n")

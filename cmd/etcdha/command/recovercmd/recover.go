@@ -33,6 +33,7 @@ type recoverOptions struct {
 	spoolDir             string
 	loseAfter            time.Time
 	revision             int64
+	skipHashCheck        bool
 	dryRun, yes          bool
 	seal                 option.Seal
 	store                option.Store
@@ -96,11 +97,12 @@ FILE is a snapshot file, for example from etcdctl. It takes the place of a store
 				Destination: &o.revision,
 				Usage:       "replay the change log only up to revision `N`, for example to stop before a damaged part",
 			},
+			&cli.BoolFlag{Name: "skip-hash-check", Destination: &o.skipHashCheck, Usage: "allow a FILE that has no digest, as for restore"},
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only inspect the hosts and show the plan"},
 			yes, option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
 		}, o.store.Flags(), o.seal.KeyFlags()),
-		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand()}, steps...),
+		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand(), readCommand()}, steps...),
 		Action:      cmdline.UrgentAction(recoverWithResult, o),
 	}
 }

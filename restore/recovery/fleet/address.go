@@ -1,0 +1,44 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/restore/recovery"
+)
+
+// runner is a host as a [provision.Runner].
+type runner struct{ *connected }
+
+func (r runner) Run(ctx context.Context, request remote.Request) (string, error) {
+	request.Limit = recovery.Readdress.Limit(0)
+	return r.Conn.Run(ctx, request, nil)
+}
+
+// prepareMoves signs the certificates for new addresses, so that the plan knows whether that works. It writes nothing.
+func (f *Fleet) prepareMoves(ctx context.Context, moves provision.Moves) {
+	for _, c := range f.hosts {
+		outdated, err := provision.FindOutdated.On(ctx, runner{c}, moves)
+		for i := range outdated {
+			err = errors.Join(err, f.sign(ctx, &outdated[i]))
+		}
+		c.move, c.report.Unmovable = provision.Move{Moves: moves, Certificates: outdated}, err
+	}
+}
+
+func (f *Fleet) sign(ctx context.Context, cert *provision.Certificate) error {
+	for _, c := range f.hosts {
+		can, err := provision.CanSign.On(ctx, runner{c}, *cert)
+		if can {
+			cert.Issued, err = provision.Sign.On(ctx, runner{c}, *cert)
+		}
+		if can || err != nil {
+			return err
+		}
+	}
+	return fail.WithHint(fail.Unsafef("%s lacks the new address %s, and no host has the key of its CA", cert.CertFile, cert.Own[0]),
+		"name the host with that key in --hosts, or install certificates with the new addresses; then repeat the command")
+}
