@@ -39,7 +39,7 @@ func judgeKeys(o *observation, r *Result) {
 	}
 }
 
-// judgeKeptFiles passes if any files are kept outside of this host. It does not check their names, which a backup encrypts.
+// judgeKeptFiles passes if a backup outside of this host has the keys.
 // The audit cannot see other copies, so the operator has to confirm them.
 func judgeKeptFiles(o *observation, r *Result) {
 	if slices.ContainsFunc(o.stores, func(s store) bool { return s.files && !s.directory }) {

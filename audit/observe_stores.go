@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/snapshot"
@@ -95,7 +96,8 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 		return seen, err
 	}
 	for _, b := range backups {
-		seen.files = seen.files || b.Files.AreComplete() && b.Trusted()
+		hasKeys := b.Files.AreComplete() && clusterkeys.Set(b.Files.Keys).Lacks() == ""
+		seen.files = seen.files || hasKeys && b.Trusted()
 		seen.Backups = append(seen.Backups, observed.Backup(b))
 	}
 	newest, err := proveNewest(ctx, c, backups, seen.Backups)

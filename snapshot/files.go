@@ -3,6 +3,7 @@ package snapshot
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -41,6 +43,8 @@ type KeptFiles struct {
 
 	// Incomplete is set if some files could not be read.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Keys is [Files.Keys], for readers that cannot decrypt the archive. It is "" in backups of earlier versions.
+	Keys string `json:"keys,omitempty"`
 }
 
 // Files is an archive of files.
@@ -154,6 +158,16 @@ func (f *Files) All() ([]HostFile, error) {
 	}
 }
 
+// Keys lists the keys of a control plane among the files; see docs/store-format.md. f may be nil.
+func (f *Files) Keys() string {
+	files := make(map[string][]byte)
+	all, _ := cmp.Or(f, new(Files)).All() // an invalid archive has none
+	for _, file := range all {
+		files[file.Name] = file.Data
+	}
+	return string(clusterkeys.In(files))
+}
+
 func (f *Files) sum() seal.Sum {
 	digest := sha256.Sum256(f.archive)
 	return seal.Sum{SHA256: hex.EncodeToString(digest[:]), Size: int64(len(f.archive))}
@@ -180,6 +194,7 @@ func (s *save) keepFiles(ctx context.Context, c *Catalog, b *Backup) error {
 		return err
 	}
 	b.Files = &KeptFiles{StoredObject: StoredObject{Name: filesName, Sum: sum}, Archive: s.Files.sum(), Incomplete: s.Files.incomplete}
+	b.Files.Keys = s.Files.Keys()
 	return c.putSame(ctx, path.Join(b.prefix, b.Files.Name), sealed)
 }
 

@@ -115,6 +115,14 @@ func (b *Backup) ReportedAt(kinds ...string) time.Time {
 	return newest
 }
 
+// IsHeld is [Backup.Held].
+func (l Listing) IsHeld() bool { return l.backup.Held() }
+
+// HasFiles reports whether the backup has an archive of host files.
+func (l Listing) HasFiles() bool {
+	return slices.ContainsFunc(l.objects, func(o storage.Object) bool { return path.Base(o.Key) == filesName })
+}
+
 // HasObjectsOf reports whether the objects that a manifest names are listed with their sizes.
 func (l Listing) HasObjectsOf(m *Manifest) bool {
 	has := func(name string, size int64) bool {

@@ -2,13 +2,10 @@ package jobs
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"log/slog"
 
-	"github.com/etcdha/etcdha/cronjobs/installation"
+	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/membership/controlplane"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -18,7 +15,7 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 	if len(w.cluster.WithFiles) == 0 {
 		return nil, nil
 	}
-	files, err := reading(w, "files to keep", w.readKeptFiles)
+	files, err := reading(w, "files to keep", w.contents().ReadFiles)
 	if files != nil {
 		if foreign := w.checkKeptFiles(); foreign != nil {
 			files, err = nil, foreign
@@ -28,16 +25,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 		"places, such as /home and /root. To grant access, run as root on each host: etcdha init")
 }
 
-func (w *Worker) readKeptFiles() (*snapshot.Files, error) {
-	names, omitted, err := host.KeptFiles(w.cluster.WithFiles)
-	if len(omitted) > 0 {
-		w.Log.Warn("the backup omits files that the control plane uses", "files", omitted)
-	}
-	files, unread := snapshot.ReadFiles(names...)
-	if err := errors.Join(err, unread); err != nil {
-		return snapshot.ReadRemainingFiles(names...), fail.As(fail.ErrUsage, err)
-	}
-	return files, nil
+func (w *Worker) contents() backup.Contents {
+	return backup.Contents{Files: w.cluster.WithFiles, Config: w.Config, Cluster: &w.cluster, Log: w.Log, Level: slog.LevelDebug}
 }
 
 // checkKeptFiles returns an error if the files are those of another cluster, whose control plane this host has. Until an endpoint has
@@ -49,19 +38,7 @@ func (w *Worker) checkKeptFiles() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), keysWait)
 	defer cancel()
-	return controlplane.CheckKeptFiles(ctx, w.cluster.WithFiles, id, w.finder.Known())
-}
-
-// withoutFiles is the error of a backup that lacks the files that it should keep. The data of etcd matter more: the backup is
-// taken, and the run fails.
-func withoutFiles(kept *snapshot.Files, err error) error {
-	if err == nil {
-		return nil
-	}
-	if kept != nil {
-		return fmt.Errorf("the backup includes only some of the host files: %w", err)
-	}
-	return fmt.Errorf("the backup does not include the host files: %w", err)
+	return w.contents().CheckOwner(ctx, id, w.finder.Known())
 }
 
 // hasMoreFiles reports whether a new backup would keep files that b lacks.
@@ -83,10 +60,7 @@ func (w *Worker) installation() []byte {
 
 // SealInstallation returns the configuration and its secrets as a backup keeps them. It returns nil without a recovery key.
 func (w *Worker) SealInstallation() ([]byte, error) {
-	if w.Config == "" || w.seal.Recipients == nil {
-		return nil, nil
-	}
 	return reading(w, "the installation", func() ([]byte, error) {
-		return installation.Seal(context.Background(), w.Config, w.cluster, w.seal.Recipients)
+		return w.contents().SealInstallation(context.Background(), w.seal.Recipients)
 	})
 }

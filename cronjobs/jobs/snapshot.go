@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/etcdha/etcdha/cronjobs"
+	"github.com/etcdha/etcdha/cronjobs/backup"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -84,7 +85,7 @@ func (w *Worker) newSlot(ctx context.Context, run cronjobs.Run) (*slot, error) {
 	}
 	s := &slot{Worker: w, cluster: cluster, run: run}
 	s.files, err = w.KeptFiles()
-	s.unkept = withoutFiles(s.files, err)
+	s.unkept = backup.Incomplete(s.files, err)
 	return s, nil
 }
 

@@ -78,6 +78,9 @@ func Judge(c Cluster, now time.Time) Verdict {
 	v := Verdict{Reasons: j.reasons}
 	if len(v.Reasons) == 0 {
 		v.Headline = j.holds()
+		if lacks := c.lackedKeys(); lacks != "" {
+			v.Headline += "; the newest backup lacks " + lacks
+		}
 		return v
 	}
 	v.Level, v.Headline = v.Reasons[0].Level, v.Reasons[0].Summary

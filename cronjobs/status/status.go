@@ -170,6 +170,8 @@ type Backup struct {
 	RehearsalTime     time.Time // time of that rehearsal, whether it passed or not; zero: never, or not known
 	Encryption        Stage     // of that rehearsal; zero: no object was found to be encrypted at rest
 	Held              bool
+	Kubernetes        bool   // it has the objects of a cluster
+	HostKeys          string // the keys of a control plane among its files; "": not known
 	Encrypted         bool
 	Recipients        []string // fingerprints of the keys that open it
 }

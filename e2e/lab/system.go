@@ -81,7 +81,7 @@ func (s system) install() error {
 		}
 	}
 	errs = append(errs,
-		mkdirs("/var/lib", "/var/log/journal", "/var/tmp", "/var/cache", "/var/backups", "/etc/kubernetes/manifests"),
+		mkdirs("/var/lib", "/var/log/journal", "/var/tmp", "/var/cache", "/var/backups", "/etc/kubernetes"),
 		os.Chmod("/root", 0o700),
 		writeFile("/root/.ssh/id_ed25519", s.privateKey, 0o600),
 		writeFile("/root/.ssh/authorized_keys", []byte(s.PublicKey+"\n"), 0o600),

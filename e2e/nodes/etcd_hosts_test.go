@@ -47,7 +47,7 @@ func withEtcd(members ...*node) lab.Kubeadm {
 func (c *cluster) bootEtcdHost(name string, ca *node) *node {
 	c.t.Helper()
 	n := c.boot(name)
-	n.must(fmt.Sprintf(`systemctl disable --now kubelet; rmdir /etc/kubernetes/manifests; mkdir -p %s; scp "%s:%[1]s/ca.*" %[1]s`, etcdPKI, ca.name))
+	n.must(fmt.Sprintf(`systemctl disable --now kubelet; mkdir -p %s; scp "%s:%[1]s/ca.*" %[1]s`, etcdPKI, ca.name))
 	n.kubeadmPhases("", "certs etcd-server", "certs etcd-peer", "certs etcd-healthcheck-client")
 	return n
 }

@@ -67,7 +67,8 @@ func TestKubespray(t *testing.T) {
 	filled := strings.NewReplacer("URL ", "/share/store ", "key.txt", "/share/key.txt", "10.0.0.11", cp2.address, "10.0.0.12", w1.address,
 		"etcdha recover", "etcdha recover --yes --gone=etcd1 --lose-after=2020-01-01T00:00:00Z").Replace
 	steps := blocks(t, "kubespray.md", "New hosts")
-	cp2.write("cluster.yaml", filled(blocksIn(t, "kubespray.md", "New hosts", "yaml")[0]))
+	target, _, _ := strings.Cut(blocksIn(t, "kubespray.md", "New hosts", "yaml")[0], "- {name: etcd3") // two hosts are enough here
+	cp2.write("cluster.yaml", filled(target))
 	cp2.must(filled(steps[0]))
 	runKubesprayRoles(cp2, w1) // in place of steps[1]
 	w1.lacksFilesOfKubespray()

@@ -14,7 +14,10 @@ func TestCertificatesAndNewHosts(t *testing.T) {
 	t.Parallel()
 	c := newLab(t)
 	c.kubeadm = customized
+	c.kubeadm.Cluster = `apiServer:
+  extraArgs: [{name: encryption-provider-config, value: ` + atRestFile + `}]`
 	cp1 := c.bootWithPatches("cp1")
+	cp1.write(atRestFile, atRestKeys)
 	c.init(cp1)
 	c.deploy()
 	cp1.write("etcdha.yaml", daemonOfNewHosts)
@@ -29,7 +32,8 @@ func TestCertificatesAndNewHosts(t *testing.T) {
 	cp1.start("etcdha snapshot capture" + sealed)
 	created := cp1.must(cp1.ownKubectl("create configmap kept --from-literal=in=log -o jsonpath={.metadata.resourceVersion}"))
 	c.until("the log has the ConfigMap", func() error {
-		return cp1.run("etcdha snapshot extract configmaps/kept -n default --identity=/share/key.txt --rev=" + created + store).err()
+		const keys = " --identity=/share/key.txt --encryption-config=" + atRestFile
+		return cp1.run("etcdha snapshot extract configmaps/kept -n default --rev=" + created + store + keys).err()
 	})
 	before := cp1.kubeadmObjects()
 	cp1.destroy()
@@ -58,6 +62,7 @@ echo 'admin ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/admin; rm "$(type -P etcdh
 	cp2.hasUnchanged(before)
 
 	cp2.must("etcdha restore kubeadm-config --now > kubeadm.yaml")
+	cp4.write(atRestFile, atRestKeys)
 	joined := c.joinedPortrait(cp4, cp2)
 	cp2.equals(joined, "DNS:two.example", "DNS:cp2", "two.example", cp2.address, "--name=second", "--name=cp2")
 	cp3.equals(joined, "DNS:three.example", "DNS:cp3", "three.example", cp3.address)
@@ -82,3 +87,14 @@ clusters:
   stores: [here]
   jobs: {snapshot: {schedule: "0 * * * *"}}
 `
+
+// ConfigMaps are encrypted, as in the examples of Kubernetes.
+const (
+	atRestFile = "/etc/kubernetes/pki/at-rest.yaml"
+	atRestKeys = `apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets, configmaps]
+  providers: [{aescbc: {keys: [{name: key1, secret: bm90LWEtc2VjcmV0LTEyMw==}]}}]
+`
+)

@@ -57,7 +57,7 @@ func (n *node) runAPIServerLike(other *node) {
 	flags := strings.ReplaceAll(other.must("pgrep -ax kube-apiserver | cut -d ' ' -f 3-"), "="+other.address, "="+n.address)
 	n.write("/etc/systemd/system/kube-apiserver.service",
 		"[Install]\nWantedBy=multi-user.target\n[Service]\nRestart=always\nRestartSec=5\nTimeoutStopSec=10\nExecStart=/usr/bin/kube-apiserver "+flags)
-	n.must(`systemctl disable --now kubelet; cd /etc/kubernetes; rmdir manifests
+	n.must(`systemctl disable --now kubelet; cd /etc/kubernetes
 scp -r ` + other.name + `:{/etc/kubernetes/pki,kubeadm-init.yaml} .; rm pki/apiserver.{crt,key}
 kubeadm init phase certs apiserver --config=kubeadm-init.yaml; systemctl enable --now kube-apiserver`)
 	other.lists(apiserverAddresses, other.address, n.address)

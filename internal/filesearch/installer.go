@@ -59,16 +59,6 @@ func essentialOf(i *installer.Installer) []string {
 	return essential
 }
 
-// Replaceable returns the files of [OfInstaller] of which a new host may have its own, such as the settings of kubelet.
-func Replaceable(root string, i *installer.Installer) []string {
-	if i.Recovery == nil {
-		return nil
-	}
-	files, _ := OfInstaller(root, i)
-	ofCluster := slices.Concat(i.Keep, i.Recovery.Generated, essentialOf(i))
-	return slices.DeleteFunc(files, func(name string) bool { return slices.Contains(ofCluster, name) })
-}
-
 // seeHost is the [View] of a process on the host. A URL or a key in base64 can look like a path, and must not be reported as
 // missing. So the first element of a path has to exist.
 func (s *Search) seeHost(name string) string {

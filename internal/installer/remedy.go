@@ -73,3 +73,6 @@ const KeepKeys = "run as root on each control-plane node: etcdha init\n" +
 	"make sure that it lists all keys in use, and add its path to files in etcdha's configuration, or to --with-files\n" +
 	"a removed key may be in an older backup: etcdha restore files ID --print FILE\n" +
 	"then restart the daemons, and run: etcdha snapshot save && etcdha restore rehearse latest"
+
+// SetUpAgain ends a restore on new hosts.
+const SetUpAgain = "Once the cluster serves, bring back the service of etcdha: etcdha init --store URL --recovery-key FILE"

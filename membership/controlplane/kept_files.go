@@ -46,6 +46,11 @@ func CheckKeptFiles(ctx context.Context, names []string, clusterID uint64, endpo
 	if err != nil {
 		return nil //nolint:nilerr // no control plane that can be compared; kubeadm.Resolve needs the same file
 	}
+	return CheckUses(ctx, f, clusterID, endpoints)
+}
+
+// CheckUses is [CheckKeptFiles] for the files of one kube-apiserver.
+func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpoints []string) error {
 	servers, err := reachable(f)
 	if err != nil {
 		return err

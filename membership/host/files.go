@@ -22,6 +22,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
 // HasContent reports whether a file has content, which may be unreadable.
@@ -79,17 +80,29 @@ func KeptFiles(list []string) (names, omitted []string, err error) {
 	return names, append(omitted, skipped...), cmp.Or(err, unresolved)
 }
 
-// SplitKeptFiles separates the entries of a list for [KeptFiles] whose files can all be read on this host from the others.
-// present also has the readable files of the others.
-func SplitKeptFiles(list []string) (present, missing []string) {
+// MissingFiles returns the entries of a list for [KeptFiles] with a file that cannot be read on this host.
+func MissingFiles(list []string) []string {
 	isUnreadable := func(name string) bool { return unix.Faccessat(unix.AT_FDCWD, name, unix.R_OK, unix.AT_EACCESS) != nil }
-	for _, entry := range list {
-		if names, _, err := KeptFiles([]string{entry}); err != nil || slices.ContainsFunc(names, isUnreadable) {
-			missing = append(missing, entry)
-			present = append(present, slices.DeleteFunc(names, isUnreadable)...)
-		} else {
-			present = append(present, entry)
+	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool {
+		names, _, err := KeptFiles([]string{entry})
+		return err == nil && !slices.ContainsFunc(names, isUnreadable)
+	})
+}
+
+// KeysOfCA returns the files beside the certificate of a CA that have the name of its key, as kubeadm or cfssl write it.
+func KeysOfCA(certFile string) []string {
+	stem := strings.TrimSuffix(certFile, filepath.Ext(certFile))
+	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
+}
+
+// EssentialFiles returns the files that the unit of a kube-apiserver names and nothing can make again, with the keys of its CAs.
+func EssentialFiles(f *etcdservers.File) (all []string) {
+	unit := installer.Server{Args: f.Args}
+	for _, name := range unit.Values(append([]string{"etcd-cafile"}, filesearch.EssentialFlags...)...) {
+		if filepath.IsAbs(name) && HasContent(name) {
+			all = append(append(all, name), KeysOfCA(name)...)
 		}
 	}
-	return present, missing
+	slices.Sort(all)
+	return slices.Compact(all)
 }

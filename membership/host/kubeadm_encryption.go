@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"path"
@@ -119,4 +120,12 @@ func isPatched(dir, text string) bool {
 func KubeadmOmitsEncryption(f *etcdservers.File, clusterConfiguration, patches string) bool {
 	_, isEncrypting := f.Value("--" + encryptionFlag)
 	return isEncrypting && !strings.Contains(clusterConfiguration, encryptionFlag) && !isPatched(patches, encryptionFlag)
+}
+
+// EncryptionFile returns the path on this host of a kube-apiserver's keys for encryption at rest, or "". f may be nil.
+func EncryptionFile(f *etcdservers.File) string {
+	if name, _ := cmp.Or(f, new(etcdservers.File)).Value("--" + encryptionFlag); path.IsAbs(name) {
+		return f.HostPath(name)
+	}
+	return ""
 }

@@ -110,9 +110,7 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 
 // keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it.
 func keysOfCA(caFile string) []string {
-	stem := strings.TrimSuffix(caFile, filepath.Ext(caFile))
-	names := []string{stem + ".key", stem + "-key.pem", filepath.Join(host.CertificatesDir(), "etcd/ca.key")}
-	return slices.DeleteFunc(names, func(name string) bool { return !exists(name) })
+	return append(host.KeysOfCA(caFile), host.KeysOfCA(filepath.Join(host.CertificatesDir(), "etcd/ca.crt"))...)
 }
 
 // issuer returns the CA that has signed the model's certificate, if this host has its key.

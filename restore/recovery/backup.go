@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
@@ -34,8 +35,6 @@ type Backup struct {
 	Misdated bool    `json:"misdated,omitempty"` // Started is in the future
 	Store    Store   `json:"store"`
 	Copies   []Store `json:"copies,omitempty"` // other stores with the same backup and changes
-
-	LacksFiles bool `json:"lacksFiles,omitempty"` // some could not be read when it was taken
 
 	// Installation is nil if none is known.
 	Installation *Installation `json:"installation,omitempty"`
@@ -77,8 +76,12 @@ type Content struct {
 	State
 	KubernetesCAs []string `json:"kubernetesCAs,omitempty"` // fingerprints of public keys
 
-	KeptFiles  []string            `json:"keptFiles,omitempty"`  // none if they cannot be read
-	Encryption []kubernetes.KeyUse `json:"encryption,omitempty"` // tried with the kept files
+	KeptFiles   []string            `json:"keptFiles,omitempty"`   // none if they cannot be read
+	HostKeys    clusterkeys.Set     `json:"hostKeys,omitempty"`    // among them
+	FilesErr    string              `json:"filesErr,omitempty"`    // why they cannot be read
+	KeysIn      string              `json:"keysIn,omitempty"`      // if some are missing: an earlier backup that has them
+	KubeadmKeys string              `json:"kubeadmKeys,omitempty"` // the kept file that decrypts ConfigMaps, if they are encrypted
+	Encryption  []kubernetes.KeyUse `json:"encryption,omitempty"`  // tried with the kept files
 }
 
 // Log is how far the captured changes lead from a backup. Without any, it ends where the backup does.
@@ -158,6 +161,9 @@ func (v *View) NeedsContent() bool {
 		return true
 	}
 	s := v.sourceOnHosts()
+	if s.state.KubeadmUnread && len(v.Target) > 0 {
+		return true
+	}
 	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
 }
 

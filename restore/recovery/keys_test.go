@@ -48,12 +48,3 @@ func TestPlanComparesKeys(t *testing.T) {
 		}
 	}
 }
-
-func TestIncompleteFilesMayLackTheCAs(t *testing.T) {
-	for last, want := range map[string]bool{"/pki/ca.key": true, "/pki/etcd/ca.key": false} {
-		b := Backup{Files: true, LacksFiles: true, Content: &Content{KeptFiles: []string{"/pki/sa.key", "/pki/front-proxy-ca.key", last}}}
-		if b.mayKeepCAs() != want {
-			t.Errorf("with %s: want %t", last, want)
-		}
-	}
-}

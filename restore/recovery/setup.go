@@ -1,10 +1,12 @@
 package recovery
 
 import (
+	"cmp"
 	"net"
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadmversion"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -72,40 +74,64 @@ func (v *View) certify(s *source) (*Step, error) {
 			return nil, fail.WithHint(fail.Unsafef("cannot set up host %s: kubeadm's settings must come from a backup, "+
 				"and that host cannot read the backup", h.Name),
 				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
-		case !v.Backup.mayKeepCAs() && !hasCAs:
-			return nil, fail.WithHint(fail.Unsafef("%s lacks the cluster's CAs, and the backup does not include them", h.Name),
-				"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
-					"if the certificatesDir is not %s, also create %[1]s as a link to the certificatesDir, "+
-					"because etcdha looks for the CAs there", host.KubeadmPKI)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
+		case !hasCAs && v.Backup.lacksKeys(s.state) != "":
+			return nil, v.Backup.errWithoutKeys(h, s.state)
 		}
 	}
 	return newStep(Certify, bare, v.certifyCommands), nil
 }
 
-// mayKeepCAs reports whether the backup has files, and has not missed a key that kubeadm would replace with a new one.
-func (b *Backup) mayKeepCAs() bool {
-	if !b.LacksFiles || b.Content == nil {
-		return b.Files
+// lacksKeys names the keys that the backup does not have, and that kubeadm would replace with new ones.
+func (b *Backup) lacksKeys(s *State) string {
+	keys := cmp.Or(b.Content, new(Content)).HostKeys
+	if s.isExternal() {
+		return keys.Lacks(clusterkeys.FrontProxyCA)
 	}
-	has := func(name string) bool { return slices.Contains(b.Content.KeptFiles, name) }
-	return slices.ContainsFunc(b.Content.KeptFiles, func(name string) bool {
-		dir, isCA := strings.CutSuffix(name, "/ca.key")
-		return isCA && has(dir+"/sa.key") && has(dir+"/front-proxy-ca.key")
-	})
+	return keys.Lacks(clusterkeys.FrontProxyCA, clusterkeys.EtcdCA)
+}
+
+func (b *Backup) errWithoutKeys(h *Host, s *State) error {
+	c := cmp.Or(b.Content, new(Content))
+	why := "the backup does not include " + b.lacksKeys(s)
+	if c.FilesErr != "" {
+		why = "the files in the backup cannot be read: " + c.FilesErr
+	}
+	err := fail.Unsafef("%s lacks the cluster's CAs, and %s", h.Name, why)
+	if c.KeysIn != "" {
+		return fail.WithHint(err, "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, "+
+			"with the same --store and --identity: etcdha restore files %s --apply", c.KeysIn)
+	}
+	return fail.WithHint(err,
+		"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
+			"if the certificatesDir is not %s, also create %[1]s as a link to the certificatesDir, because etcdha looks for the CAs there",
+		host.KubeadmPKI)
+}
+
+// kubeadmKeys returns [Content.KubeadmKeys] of the backup, or "".
+func (v *View) kubeadmKeys() string {
+	return cmp.Or(cmp.Or(v.Backup, new(Backup)).Content, new(Content)).KubeadmKeys
+}
+
+// withKeys adds the kept keys to the arguments of restore kubeadm-config, for a host without a kube-apiserver that names them.
+func (v *View) withKeys(args ...string) []string {
+	if file := v.kubeadmKeys(); file != "" {
+		return append(slices.Clip(args), "--encryption-config="+file)
+	}
+	return args
 }
 
 func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
-	if v.Backup.Files {
+	if v.Backup.Files && cmp.Or(v.Backup.Content, new(Content)).FilesErr == "" {
 		commands = append(commands, etcdha("restore files", v.Backup.ID, "--apply"))
 	}
-	commands = append(commands, h.kubeadmConfig(v.BackupArgs()...), phase("certs", "all"), phase("kubeconfig", "all"))
+	commands = append(commands, h.kubeadmConfig(v.withKeys(v.BackupArgs()...)...), phase("certs", "all"), phase("kubeconfig", "all"))
 	if h.Etcd.Service == "" { // kubelet must not see the manifest before the host has its data
 		write, move := kubeadmversion.DryRun(phase("etcd", "local").Args, "etcd.yaml", staticpod.AsideDir)
 		commands = append(commands, command(write...), command(move...))
 	}
-	return append(commands, phase("kubelet-start"))
+	return append(commands, command("mkdir", "-p", staticpod.Dir), phase("kubelet-start"))
 }
 
 // setUpEtcd writes what starts the etcd of hosts that have its data.
@@ -135,7 +161,7 @@ func (v *View) setUpAPIServers(s *source) (*Step, error) {
 			return nil, err
 		}
 	}
-	args := []string{"--now"}
+	args := v.withKeys("--now")
 	if s.state.isExternal() {
 		args = append(args, "--etcd-servers="+strings.Join(v.externalServers(s), ","))
 	}

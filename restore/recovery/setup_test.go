@@ -118,7 +118,7 @@ func TestAnUnreadConfigurationIsNotTakenForStacked(t *testing.T) {
 // A bare host looks for CAs only in the default directory, and kubeadm only in the certificatesDir.
 func TestAdviceForMissingCAsFitsAnyCertificatesDir(t *testing.T) {
 	v := externalWorld()
-	v.Backup.Files = false
+	v.Backup.Files, v.Backup.Content.HostKeys = false, "none"
 	if got := v.describe(); !strings.Contains(got, "is not /etc/kubernetes/pki, also create /etc/kubernetes/pki as a link") {
 		t.Error(got)
 	}

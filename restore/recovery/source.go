@@ -39,6 +39,10 @@ func (v *View) source() source {
 	if s.way == lost && v.Backup != nil {
 		s.way, s.state = restores, v.Backup.state()
 	}
+	if s.state.KubeadmUnread && v.kubeadmKeys() != "" { // a new host does not know its keys yet
+		s.state = new(*s.state)
+		s.state.KubeadmServers, s.state.KubeadmUnread = v.Backup.Content.KubeadmServers, v.Backup.Content.KubeadmUnread
+	}
 	if s.way != serves {
 		s.state = v.withAttributes(*s.state)
 	}

@@ -27,7 +27,7 @@ func world(description string) *View {
 	for i := range hosts {
 		cluster.Members, b.Members = append(cluster.Members, member(i+1)), append(b.Members, member(i+1).Name)
 	}
-	b.Content = &Content{State: cluster}
+	b.Content = &Content{State: cluster, HostKeys: "ca,etcd-ca,front-proxy-ca,service-accounts"}
 	v := &View{Backup: b, Options: Options{LoseAfter: installed}}
 	for i, words := range hosts {
 		v.Hosts = append(v.Hosts, newHost(member(i+1), cluster, strings.Fields(words)))

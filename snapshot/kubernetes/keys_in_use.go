@@ -130,3 +130,10 @@ func (d *Decrypter) addKeys(file string, content []byte) {
 		d.keys = append(d.keys, found.keys...)
 	}
 }
+
+// KeysIn returns the keys in the content of a file. It has none unless that is an EncryptionConfiguration.
+func KeysIn(content []byte) *Decrypter {
+	d := new(Decrypter)
+	d.addKeys("", content)
+	return d
+}

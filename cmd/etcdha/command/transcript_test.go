@@ -106,7 +106,7 @@ func newTeller(t *testing.T) *teller {
 	swap(t, &cmdline.Operator, func() string { return "ops@cp-1 (pid 4711)" })
 	swap(t, &console.CanAsk, func() bool { return len(tell.answers) > 0 })
 	swap(t, &console.Ask, tell.answer)
-	swap(t, &membercmd.TakeBackup, func(context.Context, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
+	swap(t, &membercmd.TakeBackup, func(context.Context, *option.Writer, etcdclient.Config, snapshot.SaveOptions) ([]string, error) {
 		if tell.backup != nil {
 			return nil, tell.backup
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -27,6 +28,10 @@ func Backup(b *snapshot.Backup) status.Backup {
 		seen.Members = append(seen.Members, m.Name)
 	}
 	seen.Members = append(seen.Members, b.Member.Name)
+	seen.Kubernetes, seen.HostKeys = b.Values.HasKubernetes(), string(clusterkeys.None)
+	if b.Files != nil {
+		seen.HostKeys = b.Files.Keys
+	}
 	if !b.Trusted() {
 		seen.Suspicious = b.Suspicious
 	}

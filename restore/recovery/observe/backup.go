@@ -116,8 +116,7 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 		ID: b.ID, Name: catalog.Cluster, Cluster: cluster, Started: b.Started, Revision: b.Revision, Size: b.DB.Size,
 		Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}, Opens: true, Files: b.Files != nil,
 		Lineage: b.Cluster.Lineage, Misdated: catalog.IsFuture(b.Started), Hidden: hidden.Describe(hidden.In(catalog.Store)),
-		LacksFiles: b.Files != nil && b.Files.Incomplete,
-		Members:    []string{b.Member.Name}, // the db can lack its name
+		Members: []string{b.Member.Name}, // the db can lack its name
 	}
 	for _, m := range b.Members {
 		found.Members = append(found.Members, m.Name)

@@ -59,7 +59,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	}
 	h.Etcd.AddressErr = remote.NewFailure(host.CheckAddresses(setup))
 	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
-	_, h.MissingFiles = host.SplitKeptFiles(q.KeptFiles)
+	h.MissingFiles = host.MissingFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
 	if h.Etcd.WALDir != "" {
 		_, h.Etcd.WALFree = freeAt(h.Etcd.WALDir)

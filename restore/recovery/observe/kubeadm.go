@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"bytes"
 	"context"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 const kubeadmConfig = registry + "configmaps/kube-system/kubeadm-config"
@@ -37,6 +39,10 @@ func kubeadmOf() (k recovery.Kubeadm) {
 
 // setKubeadmServers sets the endpoints of etcd.external by kubeadm's ConfigMap.
 func setKubeadmServers(s *recovery.State, value []byte) {
+	if kubeobject.Decode(value, new(corev1.ConfigMap)) != nil {
+		keys := kubernetes.KeysIn(readIfAny(host.EncryptionFile(host.FindAPIServer())))
+		value, _ = keys.Decrypt([]byte(kubeadmConfig), value) // nil cannot be decoded either
+	}
 	var config corev1.ConfigMap
 	undecoded := kubeobject.Decode(value, &config)
 	settings, err := (&host.KubeadmCluster{Configuration: config.Data["ClusterConfiguration"]}).Settings()
@@ -58,6 +64,27 @@ func readKubeadmServers(ctx context.Context, db *dbfile.File, s *recovery.State)
 	return db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		if string(r.Key) == kubeadmConfig {
 			setKubeadmServers(s, r.Value)
+		}
+		return nil
+	})
+}
+
+// decryptKubeadm reads kubeadm's settings with the kept files, if they are encrypted at rest. ConfigMaps are encrypted at their
+// next write, so either of the two can be.
+func decryptKubeadm(ctx context.Context, c *recovery.Content, db *dbfile.File, files map[string][]byte) error {
+	return db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
+		isKubeadm := string(r.Key) == kubeadmConfig
+		if !isKubeadm && string(r.Key) != registry+"configmaps/kube-system/kubelet-config" {
+			return nil
+		}
+		for _, name := range c.KeptFiles {
+			plain, err := kubernetes.KeysIn(files[name]).Decrypt(r.Key, r.Value)
+			if err == nil && !bytes.Equal(plain, r.Value) {
+				c.KubeadmKeys = name
+			}
+			if err == nil && isKubeadm {
+				setKubeadmServers(&c.State, plain)
+			}
 		}
 		return nil
 	})

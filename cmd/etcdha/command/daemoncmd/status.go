@@ -50,6 +50,7 @@ type verdictJSON struct {
 	Earlier  []lineageJSON `json:"earlierLineages"`
 	Daemons  []daemonJSON  `json:"daemons"` // that can work; null if they are not known
 	Keys     string        `json:"keysNote,omitempty"`
+	Files    string        `json:"filesNote,omitempty"`
 
 	offline bool // no election shows the daemon
 	daemons status.Daemons
@@ -119,7 +120,7 @@ func judge(fleet status.Fleet) (verdicts []verdictJSON, unsafe []string) {
 		}
 		verdicts = append(verdicts, verdictJSON{
 			cluster.Name, v.Level.String(), v.Headline, cluster.Active, reasons, earlierLineages(cluster),
-			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.Offline, cluster.KnownDaemons(),
+			daemonsJSON(cluster.KnownDaemons()), keysNote(cluster), cluster.KeysNote(), cluster.Offline, cluster.KnownDaemons(),
 		})
 		if v.Level != status.Safe {
 			unsafe = append(unsafe, cluster.Name)
@@ -157,8 +158,10 @@ func (v verdictJSON) print(w io.Writer) {
 	if len(v.daemons) > 0 {
 		console.Printf(w, "  daemons  %s\n", v.daemons.String())
 	}
-	if v.Keys != "" {
-		console.Printf(w, "  note     %s\n", v.Keys)
+	for _, note := range []string{v.Files, v.Keys} {
+		if note != "" {
+			console.Printf(w, "  note     %s\n", note)
+		}
 	}
 	printLineages(w, v.Earlier)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 func restoreCommand() *cli.Command {
@@ -43,6 +44,9 @@ func restoreByInstaller(ctx context.Context, c *cmdline.Call, _ struct{}) error 
 		return err
 	}
 	console.Printf(c.Stdout, "%s has restored %s\n", i.Name, file)
+	if !option.HasDefaultConfig() {
+		console.Printf(c.Stderr, "This host takes no backups. %s\n", installer.SetUpAgain)
+	}
 	console.PrintNext(c.Stderr, "%s", i.Recovery.StartRestored)
 	return nil
 }

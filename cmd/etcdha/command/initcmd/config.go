@@ -23,8 +23,6 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/installer"
-	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
 )
@@ -185,8 +183,9 @@ func (s *setup) findEtcd(ctx context.Context, set *settings) error {
 		set.DataDir = own.DataDir()
 	}
 	set.Kubernetes = host.FindAPIServer() != nil || own.Installer != nil
-	set.Files = strings.Join(keptFiles(ctx, own, cluster), ", ")
-	set.Audit = set.Files != "" && members >= 3
+	presets := keptPresets(ctx, own, cluster)
+	set.Files = strings.Join(append(presets, keptOfUnit(ctx, cluster)...), ", ")
+	set.Audit = len(presets) > 0 && members >= 3
 	s.ok("etcd", "%s, through %s", english.Plural(members, "member", ""), strings.Join(set.Etcd.Endpoints, ", "))
 	s.warnOfV2Keys(cluster)
 	return nil
@@ -201,18 +200,6 @@ func (s *setup) warnOfV2Keys(cluster *snapshot.Cluster) {
 		console.PrintCheck(s.out, snapshot.Check{Name: "v2 keys", Verdict: snapshot.NotComparable,
 			Detail: "etcd contains v2 API keys, which backups do not include; migrate the programs that use them to the v3 API"})
 	}
-}
-
-// keptFiles returns the installers whose files this host has for the cluster.
-func keptFiles(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cluster) []string {
-	words := []string{kubeadm.Word}
-	if i := own.Installer; i != nil && installer.IsWord(i.Word()) && own.Owner().Cluster == cluster.ID {
-		words = append(words, i.Word())
-	}
-	return slices.DeleteFunc(words, func(word string) bool {
-		_, _, err := host.KeptFiles([]string{word})
-		return err != nil || option.CheckKeptFiles(ctx, []string{word}, cluster) != nil
-	})
 }
 
 // connect takes a connection in the form that a configuration needs: with schemes, and with absolute paths.

@@ -95,6 +95,13 @@ func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error 
 
 // listMembers returns nil if no member of a cluster answers.
 func listMembers(ctx context.Context, c config.Cluster) *clientv3.MemberListResponse {
+	return askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*clientv3.MemberListResponse, error) {
+		return client.MemberList(ctx, clientv3.WithSerializable())
+	})
+}
+
+// askAny returns the answer of the first member that gives one, or nil.
+func askAny[T any](ctx context.Context, c config.Cluster, ask func(context.Context, *clientv3.Client) (*T, error)) *T {
 	etcd := option.Settings{Live: &c}.Client()
 	for _, endpoint := range endpoints.NewFinder(&c, slog.New(slog.DiscardHandler)).Complete(ctx, *etcd) {
 		client, err := etcd.Dial(endpoint)
@@ -102,11 +109,11 @@ func listMembers(ctx context.Context, c config.Cluster) *clientv3.MemberListResp
 			continue
 		}
 		ctx, cancel := context.WithTimeout(ctx, listLimit)
-		list, err := client.MemberList(ctx, clientv3.WithSerializable())
+		answer, err := ask(ctx, client)
 		cancel()
 		_ = client.Close() // nothing is in flight
 		if err == nil {
-			return list
+			return answer
 		}
 	}
 	return nil
@@ -128,14 +135,17 @@ func otherHosts(ctx context.Context, f *config.File) (all []string) {
 			continue
 		}
 		var others []string
+		own := ""
 		for _, m := range list.Members {
 			names := etcdclient.Hosts(m.PeerURLs...)
 			if len(names) > 0 && !slices.ContainsFunc(names, func(name string) bool { return host.IsNamed(ctx, name) }) {
 				others = append(others, names[0])
+			} else if len(names) > 0 {
+				own = names[0]
 			}
 		}
 		if len(others) < len(list.Members) {
-			all = append(all, others...)
+			all = append(all, withKeys(ctx, c, own, others)...)
 		}
 	}
 	slices.Sort(all)

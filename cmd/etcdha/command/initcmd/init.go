@@ -251,6 +251,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 	if err := s.prove(ctx); err != nil {
 		return f, err
 	}
+	s.reportKeys(ctx, f)
 	s.readAsRecover(ctx, f)
 	return f, nil
 }

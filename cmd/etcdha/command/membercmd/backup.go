@@ -80,12 +80,13 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) (backupFunc, 
 	if err != nil || lost != nil {
 		return nil, errors.Join(err, lost)
 	}
-	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.store.Settings.KeptFiles(c, nil)); err != nil {
-		c.Log.Warn("the backup will not include the control-plane files", "error", err)
+	for _, catalog := range s.Catalogs {
+		option.ShowHidden(c, catalog)(ctx)
 	}
+	writer, _ := o.store.Settings.NewWriter(c, nil) // only typed files are refused
 	return func(ctx context.Context, config etcdclient.Config) error {
 		fmt.Fprintln(c.Stderr, "-> take a backup")
-		kept, err := TakeBackup(ctx, config, s)
+		kept, err := TakeBackup(ctx, writer, config, s)
 		for _, backup := range kept {
 			fmt.Fprintf(c.Stderr, "   backup %s\n", backup)
 		}
@@ -94,16 +95,8 @@ func (o *backupOptions) open(ctx context.Context, c *cmdline.Call) (backupFunc, 
 }
 
 // TakeBackup saves a backup, and returns what is now in which store. Tests have no real member.
-var TakeBackup = func(ctx context.Context, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
-	cluster, err := snapshot.Connect(ctx, config, o.Log)
-	if err != nil {
-		return nil, err
-	}
-	defer cluster.Close()
-	if o.Member, err = cluster.Choose(ctx, false); err != nil {
-		return nil, err
-	}
-	saved, err := snapshot.Save(ctx, o)
+var TakeBackup = func(ctx context.Context, w *option.Writer, config etcdclient.Config, o snapshot.SaveOptions) ([]string, error) {
+	saved, err := w.SaveFrom(ctx, config, o)
 	var kept []string
 	if saved != nil {
 		for _, stored := range saved.Stores {

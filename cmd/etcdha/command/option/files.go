@@ -1,13 +1,10 @@
 package option
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -15,9 +12,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/controlplane"
-	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/snapshot"
 )
 
 // OutFlag returns --out, which needs --render.
@@ -76,49 +70,4 @@ func WithFilesFlag(files *cli.StringSlice) cli.Flag {
 	return &cli.StringSliceFlag{Name: "with-files", Destination: files, Action: cmdline.NoneEmpty("with-files"),
 		Usage: "`FILE` to include in an encrypted backup; may be repeated. Instead of a file, name an installer " +
 			"(kubeadm, k3s, rke2, k0s or kubespray) to include its CAs, private keys and configuration"}
-}
-
-// ReadKeptFiles reads the files of [Settings.KeptFiles]; nil if there are none. If that has skipped some, they are marked as incomplete.
-func (s Settings) ReadKeptFiles(c *cmdline.Call, values []string) (*snapshot.Files, error) {
-	names, omitted, err := host.KeptFiles(values)
-	if err != nil && !c.IsSet("with-files") {
-		err = fail.As(fail.ErrUsage, fmt.Errorf("cannot back up the files listed in the configuration: %w", err))
-		return nil, fail.ReplaceHint(err,
-			"run this on a control-plane host of the configured cluster, or name other files with --with-files")
-	}
-	if err != nil {
-		return nil, fail.As(fail.ErrUsage, fmt.Errorf("--with-files: %w", err))
-	}
-	if len(names) == 0 {
-		return nil, nil
-	}
-	level := slog.LevelInfo
-	if !c.IsSet("with-files") { // init has shown them
-		level = slog.LevelDebug
-	}
-	for _, name := range names {
-		c.Log.Log(context.Background(), level, "adding a file to the backup", "file", name)
-	}
-	for _, name := range omitted {
-		c.Log.Warn("the control plane uses a file that the backup does not include", "file", name)
-	}
-	files, err := snapshot.ReadFiles(names...)
-	areConfigured := !c.IsSet("with-files") && s.Cluster != nil
-	if err == nil && areConfigured && !slices.Equal(values, s.Cluster.WithFiles) {
-		files = snapshot.ReadRemainingFiles(names...)
-	}
-	return files, err
-}
-
-// CheckKeptFiles refuses the files of a host whose control plane uses another etcd.
-func CheckKeptFiles(ctx context.Context, values []string, cluster *snapshot.Cluster) error {
-	var endpoints []string
-	for _, m := range cluster.Members {
-		endpoints = append(endpoints, m.Endpoint)
-	}
-	err := controlplane.CheckKeptFiles(ctx, values, cluster.ID, endpoints)
-	if err != nil {
-		return fmt.Errorf("--with-files: %w", err)
-	}
-	return nil
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
 	"github.com/etcdha/etcdha/storage/kinds"
@@ -148,23 +147,6 @@ func (o *Seal) use(s Settings) {
 		setDefault(&o.RecipientFiles, file.RecipientsFiles)
 	}
 	o.SignKey = cmp.Or(o.SignKey, file.SignKeyFile)
-}
-
-// KeptFiles returns the values of --with-files: the given ones, or else those of the file. A line that works without the file
-// skips missing files.
-func (s Settings) KeptFiles(c *cmdline.Call, given []string) []string {
-	isOther := s.IsDefault && s.Live != s.Cluster
-	if len(given) > 0 || s.Cluster == nil || isOther {
-		return given
-	}
-	if s.isRequired {
-		return s.Cluster.WithFiles
-	}
-	present, missing := host.SplitKeptFiles(s.Cluster.WithFiles)
-	for _, name := range missing {
-		c.Log.Warn("a file listed in "+s.File+" cannot be read on this host, so the backup omits it", "file", name)
-	}
-	return present
 }
 
 // IsImplied reports whether only the default file names the stores. A command that can do without them then only warns if they fail.

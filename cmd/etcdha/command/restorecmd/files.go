@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/snapshot"
@@ -58,6 +60,12 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		return err
 	}
 	b := src.Backup
+	if b.Files == nil {
+		if id := source.WithKeys(ctx, src.Catalog, b); id != "" {
+			return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID),
+				"unless the CAs were replaced since, use an earlier backup: etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
+		}
+	}
 	var kept *snapshot.Files
 	err = o.source.TryCopies(c, src, func(src *source.Source) (err error) {
 		kept, err = src.Catalog.Files(ctx, src.Backup)
@@ -75,6 +83,9 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 	}
 	if !b.Files.AreComplete() {
 		c.Log.Warn("some files could not be read when this backup was taken: check that all CAs and keys are listed, or try an older backup")
+	}
+	if lacks := clusterkeys.Set(kept.Keys()).Lacks(); lacks != "" && b.Values.HasKubernetes() {
+		c.Log.Warn("the files of this backup lack " + lacks)
 	}
 	return o.placeAll(ctx, c, files, b.ID)
 }
@@ -94,8 +105,10 @@ func (o *restoreFilesOptions) printFile(c *cmdline.Call, files []snapshot.HostFi
 func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, files []snapshot.HostFile, id string) error {
 	p := newPlacer(c.Log, o.apply)
 	files = p.adaptConfig(ctx, files, id)
-	tab, differ, missing := console.NewColumns(c.Stdout), 0, 0
+	var differ []string
+	tab, missing := console.NewColumns(c.Stdout), 0
 	for _, f := range files {
+		f.Data = forThisNode(f)
 		state, err := p.place(f)
 		if state == fileDiffers { // A new placer sees the restored configuration, which comes before the files that it names.
 			state, err = newPlacer(c.Log, o.apply).reconcile(&f, files, id)
@@ -105,7 +118,7 @@ func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, fil
 		}
 		switch state {
 		case fileDiffers:
-			differ++
+			differ = append(differ, f.Name)
 		case fileMissing:
 			missing++
 		}
@@ -115,9 +128,9 @@ func (o *restoreFilesOptions) placeAll(ctx context.Context, c *cmdline.Call, fil
 	if missing > 0 {
 		console.PrintNext(c.Stdout, "etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
 	}
-	if differ > 0 && o.apply {
-		return fail.WithHint(fmt.Errorf("files not restored because this host has different files with the same names: %d", differ),
-			"move the existing files elsewhere if you do not need them, then run the command again")
+	if len(differ) > 0 && o.apply {
+		return fail.WithHint(fmt.Errorf("this host has other certificates or keys than the backup: %s", strings.Join(differ, ", ")),
+			"if they are not those of this cluster, move these files elsewhere, then run the command again")
 	}
 	return nil
 }

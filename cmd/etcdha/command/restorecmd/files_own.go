@@ -5,12 +5,14 @@ import (
 	"context"
 	"crypto/x509"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdha/etcdha/internal/filesearch"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
@@ -18,8 +20,23 @@ import (
 
 // beside returns a file of a backup under a name that no program reads.
 func beside(f snapshot.HostFile, id string) snapshot.HostFile {
+	if pod, err := staticpod.Parse(f.Name, f.Data); err == nil && len(pod.Containers) > 0 { // kubelet skips only hidden files
+		f.Name = path.Join(path.Dir(f.Name), "."+path.Base(f.Name))
+	}
 	f.Name += ".from-" + id
 	return f
+}
+
+// vipIdentity matches the name under which kube-vip takes part in its election. Two nodes with one name would both hold the address.
+var vipIdentity = regexp.MustCompile(`(vip_nodename["']?,?\s+value:\s*["']?)[\w.-]+`)
+
+// forThisNode returns the content of a file, without the identity of another node.
+func forThisNode(f snapshot.HostFile) []byte {
+	name, err := host.NodeName()
+	if err != nil || isOnHost(f) {
+		return f.Data
+	}
+	return vipIdentity.ReplaceAll(f.Data, []byte("${1}"+name))
 }
 
 func isOnHost(f snapshot.HostFile) bool {
@@ -90,7 +107,7 @@ func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id str
 	switch {
 	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
 		return fileReissued, nil
-	case slices.Contains(filesearch.Replaceable("/", p.installer), f.Name):
+	case !clusterkeys.IsKey(f.Name, f.Data):
 		*f = beside(*f, id)
 		p.log.Warn("an existing file on this host was not replaced. The version in the backup gets the suffix .from-ID instead: "+
 			"compare the two files", "kept", f.Name)

@@ -22,9 +22,11 @@ import (
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
+	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
 
 // kubeadmConfigOptions are the flags of restore kubeadm-config.
@@ -215,6 +217,10 @@ func (o *kubeadmConfigOptions) clusterIn(ctx context.Context, db *dbfile.File, r
 	keys, err := o.encryption.Read()
 	if err != nil {
 		return nil, err
+	}
+	if o.encryption == "" {
+		own, _ := textfile.Read(host.EncryptionFile(host.FindAPIServer())) // most ConfigMaps are not encrypted
+		keys = kubernetes.KeysIn(own)
 	}
 	prefix, err := o.look.Prefix.In(ctx, db)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/salvage"
 	"github.com/etcdha/etcdha/snapshot"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // salvageOptions are the flags of restore salvage.
@@ -157,11 +158,27 @@ func (o *salvageOptions) write(ctx context.Context, c *cmdline.Call, plan *optio
 	}
 	if len(save.Catalogs) > 0 {
 		save.Member = snapshot.Gone(file, best.Cluster, best.Member, best.Name, result.Report)
-		if saved, err = snapshot.Save(ctx, save); saved == nil && o.out == "" {
+		if saved, err = o.save(ctx, c, save, result.Report.Members); saved == nil && o.out == "" {
 			result = nil
 		}
 	}
 	return newSalvaged(ctx, plan.Plan, result, file), saved, errors.Join(err, lost)
+}
+
+func (o *salvageOptions) save(
+	ctx context.Context, c *cmdline.Call, s snapshot.SaveOptions, members []dbfile.Member,
+) (*snapshot.Saved, error) {
+	for _, catalog := range s.Catalogs {
+		option.ShowHidden(c, catalog)(ctx)
+	}
+	var endpoints []string
+	for _, m := range members {
+		endpoints = append(endpoints, m.ClientURLs...)
+	}
+	settings := o.store.Settings
+	settings.Live = settings.Cluster        // it connects to no member
+	writer, _ := settings.NewWriter(c, nil) // only typed files are refused
+	return writer.Save(ctx, s, endpoints)
 }
 
 // applySeal refuses to put plain Secrets beside encrypted backups. The store may have been named only as a source.

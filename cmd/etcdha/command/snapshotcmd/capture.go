@@ -58,7 +58,6 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if _, err := o.store.KeepOne(c); err != nil {
 		return err
 	}
-	o.files = *cli.NewStringSlice(o.store.Settings.KeptFiles(c, o.files.Value())...)
 	if err := changelog.CheckInterval(o.interval); err != nil {
 		return fail.Usagef("--interval %v", err)
 	}
@@ -66,7 +65,8 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	if err := o.seal.Apply(&s); err != nil {
 		return err
 	}
-	if _, err := o.store.Settings.ReadKeptFiles(c, o.files.Value()); err != nil { // now, and not at the first hole
+	writer, err := o.store.Settings.NewWriter(c, o.files.Value())
+	if err != nil {
 		return err
 	}
 	if c.Would("capture into %s every %s", o.store.URLs.Value()[0], o.interval) {
@@ -82,7 +82,11 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	var status capture.Status
 	err = capture.Run(ctx, capture.Options{
 		Etcd: config, Catalog: s.Catalogs[0], Seal: s.Seal, SignKey: s.SignKey, Interval: o.interval, Now: cmdline.Now, Log: c.Log,
-		Save:       func(ctx context.Context, newLineage bool) error { return o.save(ctx, c, config, s, newLineage) },
+		Save: func(ctx context.Context, newLineage bool) error {
+			s := s
+			s.NewLineage, s.Progress = newLineage, c.Progress("snapshot")
+			return saveBase(ctx, c, writer, config, s)
+		},
 		FindHidden: option.ShowHidden(c, s.Catalogs[0]),
 		Report:     func(s capture.Status) { status = s },
 	})
@@ -98,24 +102,9 @@ func captureChanges(ctx context.Context, c *cmdline.Call, o *captureOptions) err
 	return nil
 }
 
-// save takes the backup that a log continues.
-func (o *captureOptions) save(ctx context.Context, c *cmdline.Call, config etcdclient.Config, s snapshot.SaveOptions, newLineage bool) error {
-	cluster, err := snapshot.Connect(ctx, config, c.Log)
-	if err != nil {
-		return err
-	}
-	defer cluster.Close()
-	if s.Files, err = o.store.Settings.ReadKeptFiles(c, o.files.Value()); err == nil && s.Files != nil {
-		err = option.CheckKeptFiles(ctx, o.files.Value(), cluster)
-	}
-	if err != nil {
-		return err
-	}
-	if s.Member, err = option.ChooseMember(ctx, cluster, &snapshot.Host{From: snapshot.FromAuto}, false); err != nil {
-		return err
-	}
-	s.NewLineage, s.Progress = newLineage, c.Progress("snapshot")
-	saved, err := snapshot.Save(ctx, s)
+// saveBase takes the backup that a log continues.
+func saveBase(ctx context.Context, c *cmdline.Call, w *option.Writer, config etcdclient.Config, s snapshot.SaveOptions) error {
+	saved, err := w.SaveFrom(ctx, config, s)
 	if err != nil {
 		return err
 	}

@@ -105,11 +105,11 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if s.Out != nil {
 		signal.Ignore(syscall.SIGPIPE) // a closed pipe is an error, and the stores still get their backup
 	}
-	files := o.store.Settings.KeptFiles(c, o.files.Value())
-	var err error
-	if s.Files, err = o.store.Settings.ReadKeptFiles(c, files); err != nil {
+	writer, err := o.store.Settings.NewWriter(c, o.files.Value())
+	if err != nil {
 		return err
 	}
+	writer.Fails = true
 	if c.Would("save a snapshot to %s", strings.Join(slices.Concat(c.Args, o.store.URLs.Value()), ", ")) {
 		return nil
 	}
@@ -124,7 +124,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		if s.File == "" && s.Out == nil {
 			return lost
 		}
-		s.Files = nil // FILE still gets the snapshot, and lost is reported at the end
+		writer = new(option.Writer) // FILE still gets the snapshot, and lost is reported at the end
 	}
 	config, err := o.etcd.Config(ctx, c)
 	if err != nil {
@@ -135,11 +135,6 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 		return err
 	}
 	defer cluster.Close()
-	if s.Files != nil {
-		if err := option.CheckKeptFiles(ctx, files, cluster); err != nil {
-			return err
-		}
-	}
 	if s.Emergency && len(urls) > 0 {
 		var refused error
 		urls, refused = o.joinBackups(ctx, c, cluster.ID, &s, urls)
@@ -153,7 +148,7 @@ func save(ctx context.Context, c *cmdline.Call, o *saveOptions) error {
 	if !s.Member.OnHost() {
 		c.Log.Info("streaming", "member", s.Member.String(), "role", console.Role(s.Member), "size", console.Size(s.Member.Status.DbSize))
 	}
-	saved, err := snapshot.Save(ctx, s)
+	saved, err := writer.Save(ctx, s, option.EndpointsOf(cluster))
 	if saved != nil {
 		o.result.add(saved, s.File)
 		err = errors.Join(err, o.print(c, s, saved, urls))

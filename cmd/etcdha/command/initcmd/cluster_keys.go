@@ -1,0 +1,95 @@
+package initcmd
+
+import (
+	"cmp"
+	"context"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/cronjobs/backup"
+	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
+	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// keptPresets returns the installers whose files this host has for the cluster.
+func keptPresets(ctx context.Context, own *etcdflags.Setup, cluster *snapshot.Cluster) []string {
+	words := []string{kubeadm.Word}
+	if i := own.Installer; i != nil && installer.IsWord(i.Word()) && own.Owner().Cluster == cluster.ID {
+		words = append(words, i.Word())
+	}
+	return slices.DeleteFunc(words, func(word string) bool {
+		_, _, err := host.KeptFiles([]string{word})
+		return err != nil || controlplane.CheckKeptFiles(ctx, []string{word}, cluster.ID, option.EndpointsOf(cluster)) != nil
+	})
+}
+
+// keptOfUnit returns the files of a kube-apiserver that systemd runs for the cluster, quoted for the configuration.
+func keptOfUnit(ctx context.Context, cluster *snapshot.Cluster) (quoted []string) {
+	f := host.FindAPIServer()
+	if f == nil || f.Form == etcdservers.StaticPod || controlplane.CheckUses(ctx, f, cluster.ID, option.EndpointsOf(cluster)) != nil {
+		return nil
+	}
+	for _, name := range host.EssentialFiles(f) {
+		quoted = append(quoted, strconv.Quote(strings.ReplaceAll(name, "$", "$$")))
+	}
+	return quoted
+}
+
+// lackedKeys returns what the backups of a cluster lack if this host takes them.
+func lackedKeys(c config.Cluster) string {
+	files, _ := backup.Contents{Files: c.WithFiles, Log: slog.New(slog.DiscardHandler)}.ReadFiles() // the proof reports an error
+	return clusterkeys.Set(files.Keys()).Lacks()
+}
+
+// reportKeys says if a new control plane could not be built from the backups, and where its keys are.
+func (s *setup) reportKeys(ctx context.Context, f *config.File) {
+	for _, c := range f.Clusters {
+		lacks := lackedKeys(c)
+		if lacks == "" {
+			continue
+		}
+		switch nodes := apiServersOf(ctx, c); {
+		case len(nodes) == 0: // it is not of Kubernetes
+		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
+			s.doubt("files", "the backups lack %s. Unless you keep copies elsewhere, add the paths to files in %s", lacks, s.config)
+		default:
+			s.doubt("files", "the backups lack %s. Unless you keep copies elsewhere, run etcdha init on a control-plane node instead: %s",
+				lacks, strings.Join(nodes, ", "))
+		}
+	}
+}
+
+// apiServersOf returns the addresses of the kube-apiservers that use a cluster.
+func apiServersOf(ctx context.Context, c config.Cluster) (all []string) {
+	const leases = apiserver.DefaultEtcdPrefix + "/masterleases/"
+	found := askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*clientv3.GetResponse, error) {
+		return client.Get(ctx, leases, clientv3.WithPrefix(), clientv3.WithKeysOnly(), clientv3.WithSerializable())
+	})
+	for _, kv := range cmp.Or(found, new(clientv3.GetResponse)).Kvs {
+		all = append(all, strings.TrimPrefix(string(kv.Key), leases))
+	}
+	return all
+}
+
+// withKeys returns the hosts that have the files of a control plane, if the configuration keeps them. own is this host's peer address.
+func withKeys(ctx context.Context, c config.Cluster, own string, hosts []string) []string {
+	nodes := apiServersOf(ctx, c)
+	isNode := func(name string) bool { return host.IsAt(ctx, "ssh://"+net.JoinHostPort(name, "22"), nodes) }
+	if len(c.WithFiles) == 0 || !isNode(own) { // the members may use another network
+		return hosts
+	}
+	return slices.DeleteFunc(hosts, func(name string) bool { return !isNode(name) })
+}

@@ -1,0 +1,36 @@
+package status
+
+import (
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+)
+
+// withKeys returns the newest trusted backup from which a new control plane could be built, or nil.
+func (s *Store) withKeys() *Backup {
+	return s.last(func(b *Backup) bool {
+		return b.Suspicious == "" && b.Rung > Failed && clusterkeys.Set(b.HostKeys).Lacks() == ""
+	})
+}
+
+// lackedKeys names the keys that a new host needs, and that the newest backup is known to lack.
+func (c *Cluster) lackedKeys() string {
+	if b := c.Latest(Listed); b != nil && b.Kubernetes && b.HostKeys != "" {
+		return clusterkeys.Set(b.HostKeys).Lacks()
+	}
+	return ""
+}
+
+// KeysNote says which keys a new host would not get from the newest backup, or returns "". That is not a reason for a warning, because
+// many users keep them elsewhere.
+func (c *Cluster) KeysNote() string {
+	lacks := c.lackedKeys()
+	if lacks == "" {
+		return ""
+	}
+	note := "new hosts would need " + lacks + ", which the newest backup lacks"
+	for i := range c.Stores {
+		if b := c.Stores[i].withKeys(); b != nil {
+			return note + "; backup " + b.ID + " has a copy"
+		}
+	}
+	return note + "; keep a copy, or run etcdha init on a control-plane node"
+}

@@ -1,0 +1,34 @@
+package source
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/snapshot"
+)
+
+// searchedForKeys limits the manifests that [WithKeys] reads. Held backups come in addition.
+const searchedForKeys = 20
+
+// WithKeys returns the id of the newest trusted backup before b, in its lineage, whose files may have the cluster's keys, or "".
+// Nothing uses that backup unasked: the CAs may have been rotated since.
+func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) string {
+	listed, _ := c.Index(ctx) // it is only for a hint
+	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != b.Cluster.Lineage || l.ID >= b.ID || !l.HasFiles() })
+	slices.SortFunc(listed, func(x, y snapshot.Listing) int { return strings.Compare(y.ID, x.ID) })
+	for i, l := range listed {
+		if i >= searchedForKeys && !l.IsHeld() {
+			continue
+		}
+		older, err := c.Read(ctx, l)
+		if err != nil || !older.Trusted() || !older.Files.AreComplete() {
+			continue
+		}
+		if keys := clusterkeys.Set(older.Files.Keys); keys == "" || keys.Lacks() == "" {
+			return older.ID
+		}
+	}
+	return ""
+}
