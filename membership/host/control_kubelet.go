@@ -27,7 +27,7 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 		for s, unknown := was, error(nil); s.run == ""; s, unknown = p.manager.state(ctx) {
 			c.Waiting(p.Name + " is not running yet")
 			hasFailed := unknown != nil || s.exit != "" && s.exit != was.exit
-			if hasFailed || c.Now().Sub(began) >= kubeletPatience || timer.Sleep(ctx, pollInterval) != nil {
+			if hasFailed || c.Now().Sub(began) >= min(kubeletPatience, c.Wait) || timer.Sleep(ctx, pollInterval) != nil {
 				return false
 			}
 		}

@@ -79,9 +79,7 @@ func CheckPorts(flags []string) error {
 					"stop the process that uses the port, and repeat the command. To find the process: ss -ltnp sport = :%s", u.Port())
 			case errors.Is(err, unix.EADDRNOTAVAIL):
 				return fail.WithHint(fmt.Errorf("the host does not have the address %s, which is set in --%s", u.Hostname(), flag),
-					"if the address has changed for good, list all members with their present addresses in cluster.yaml:\n"+
-						"  members: [{name: NAME, peerURLs: [\"SCHEME://ADDRESS:2380\"]}, ...]\n"+
-						"and run: etcdha recover --target cluster.yaml")
+					"assign that address to the host or correct the flag, and repeat the command")
 			}
 		}
 	}
@@ -92,7 +90,12 @@ func CheckPorts(flags []string) error {
 func CheckAddresses(setup *etcdflags.Setup) error {
 	for _, address := range etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-peer-urls")...) {
 		if err := CheckPorts([]string{"--listen-peer-urls=http://" + net.JoinHostPort(address, "0")}); err != nil {
-			return err
+			if !slices.Contains(etcdclient.Hosts(etcdflags.Values(setup.Flags, "initial-advertise-peer-urls")...), address) {
+				return err
+			}
+			return fail.ReplaceHint(err, `if the address has changed for good, list all members with their present addresses in cluster.yaml:
+  members: [{name: NAME, peerURLs: ["SCHEME://ADDRESS:2380"]}, ...]
+and run: etcdha recover --target cluster.yaml`)
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -65,6 +66,9 @@ func syncUnitLinks() error {
 }
 
 func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
+	if grace == 0 && !u.runsDirectly(ctx) {
+		grace = etcdGrace
+	}
 	if err := systemctl(ctx, "stop", "--no-block", string(u)); err != nil {
 		return err
 	}
@@ -81,6 +85,12 @@ func (u unit) end(ctx context.Context, c *Control, grace time.Duration) error {
 		}
 	}
 	return nil
+}
+
+// runsDirectly reports whether the main process of the unit is the program. A container would outlive a docker run that is killed.
+func (u unit) runsDirectly(ctx context.Context) bool {
+	program, _ := os.Readlink("/proc/" + properties(ctx, string(u))["MainPID"] + "/exe")
+	return filepath.Base(program) == "etcd" || strings.HasPrefix(filepath.Base(program), "kube-")
 }
 
 func (u unit) state(ctx context.Context) (state, error) {

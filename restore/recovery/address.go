@@ -28,13 +28,19 @@ func (v *View) findMoves() {
 	for _, h := range v.Hosts {
 		maps.Copy(v.Moves, cmp.Or(h.Roster, new(Roster)).Moves)
 		for _, m := range v.Target {
-			if h.Etcd.Serving == nil {
-				note(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), first(etcdclient.Hosts(m.PeerURLs...)))
+			if h.Etcd.Serving != nil {
+				break
 			}
+			to := first(etcdclient.Hosts(m.PeerURLs...))
+			note(h, first(etcdclient.Hosts(h.Etcd.PeerURLs...)), to)
+			note(h, first(etcdclient.Hosts(h.Etcd.Data.ownPeerURLs()...)), to) // the settings may have been edited already
 		}
 	}
-	for _, h := range v.where(func(h *Host) bool { return len(v.Moves) > 0 && h.Etcd.Service == "" && !h.APIServer.Ready }) {
-		note(h, h.APIServer.Address, first(h.Aliases))
+	for _, h := range v.where(func(h *Host) bool { return h.Named && h.Etcd.Service == "" && !h.APIServer.Ready }) {
+		isShared := len(v.where(func(other *Host) bool { return other.APIServer.Address == h.APIServer.Address })) > 1
+		if len(v.Moves) > 0 && !isShared { // a shared address is that of a load balancer
+			note(h, h.APIServer.Address, first(h.Aliases))
+		}
 	}
 	for from, to := range v.Moves {
 		for _, h := range v.where(func(h *Host) bool { return slices.Contains(h.Addresses, to) }) {
@@ -46,16 +52,33 @@ func (v *View) findMoves() {
 func (v *View) moveHost(h *Host, from string) {
 	e := &h.Etcd
 	h.hasMoved, h.Aliases = true, append(slices.Clip(h.Aliases), from)
-	if v.isOld(e.PeerURLs...) { // these faults were found with the old settings
-		e.AddressErr, h.Certificates = nil, filter(h.Certificates, func(c Certificate) bool { return c.Expired })
+	if v.isOld(e.PeerURLs...) { // the fault was found with the old settings
+		e.AddressErr = nil
 	}
+	h.Certificates = filter(h.Certificates, func(c Certificate) bool { return c.Expired }) // the others are signed again
 	e.PeerURLs, e.ClientURLs = v.Moves.ApplyAll(e.PeerURLs), v.Moves.ApplyAll(e.ClientURLs)
 	if e.Data != nil {
 		e.Data = new(*e.Data)
-		e.Data.Displaced = slices.ContainsFunc(e.Data.Members, func(m dbfile.Member) bool {
-			return m.ID == e.Data.Member && v.isOld(m.PeerURLs...)
-		})
+		e.Data.Displaced = v.isOld(e.Data.ownPeerURLs()...)
 	}
+}
+
+// ownPeerURLs returns the peer URLs that data list for their member. d may be nil.
+func (d *Data) ownPeerURLs() []string {
+	return first(filter(cmp.Or(d, new(Data)).Members, func(m dbfile.Member) bool { return m.ID == d.Member })).PeerURLs
+}
+
+// checkNoOriginal refuses hosts that are clones of members which still run.
+func (v *View) checkNoOriginal() error {
+	for _, h := range v.Hosts {
+		for url, link := range h.Links {
+			if v.isOld(url) && (&Unreachable{link: link}).runsEtcd() {
+				return fail.WithHint(fail.Unsafef("an etcd still answers at the old address %s: a restore would make a second cluster", url),
+					"if these hosts are copies, first turn off the originals")
+			}
+		}
+	}
+	return nil
 }
 
 // isOld reports whether a URL has an address that its host has lost.

@@ -41,14 +41,17 @@ func (v *View) complete(s *source) (*Step, error) {
 // secure keeps the voters running, and stops what could serve another cluster.
 func (v *View) secure(s *source) *Step {
 	stray := v.where(func(h *Host) bool { return h.hasLostData(s.state) && !h.isLearner(s.state) })
-	moved := filter(stray, func(h *Host) bool { return h.hasMoved && !v.hasDone(Readdress) && h.unprepared() == nil })
+	moved := filter(stray, func(h *Host) bool {
+		isDue := h.hasMoved && !h.APIServer.Ready && !v.hasDone(Readdress)
+		return isDue && h.unprepared() == nil
+	})
 	return cmp.Or(
+		stop(moved), v.readdress(moved), // its certificates are for the keys from before a renewal
 		newStep(Renew, v.where((*Host).canRenew), renew),
 		newStep(AwaitEtcd, v.where(func(h *Host) bool { return h.isBusy() && v.obstacle(h, s.hosts) == nil }), nil), // it may be a slow voter
 		newStep(StartEtcd, filter(s.hosts, func(h *Host) bool { return h.Etcd.Aside }), startEtcd),
 		newStep(StopAPIServer, filter(stray, func(h *Host) bool { return h.APIServer.Stacked && h.APIServer.Enabled }), stopAPIServer),
 		newStep(StopEtcd, filter(stray, func(h *Host) bool { return h.Etcd.Enabled }), stopEtcd),
-		stop(moved), v.readdress(moved),
 	)
 }
 

@@ -124,7 +124,7 @@ func (v *View) checkRestore(s *source) error {
 		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
-	err := cmp.Or(v.checkAllSeen(), v.checkNotAlive(s), v.checkLogins(s))
+	err := cmp.Or(v.checkAllSeen(), v.checkNoOriginal(), v.checkNotAlive(s), v.checkLogins(s))
 	for _, h := range v.where(func(h *Host) bool { return h.unprepared() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}

@@ -114,10 +114,11 @@ func (v *View) mayHaveJoined(s *source) (all []dbfile.Member) {
 // Query returns which members the hosts are to ask. A host that is off costs a timeout, so it is not asked again while the cluster serves.
 func (v *View) Query() (q Query) {
 	q.KeptFiles = v.WithFiles
-	isServing := v.sourceOnHosts().way == serves
+	way := v.sourceOnHosts().way
 	for _, m := range v.knownMembers() {
 		u := v.unreachableOf(m)
-		if isOff := u != nil && u.link.State == Blocked; isOff && isServing || v.isOld(m.PeerURLs...) {
+		isOff, isLeft := u != nil && u.link.State == Blocked, v.isOld(m.PeerURLs...) && way >= starts
+		if isOff && way == serves || isLeft {
 			continue
 		}
 		q.PeerURLs = append(q.PeerURLs, m.PeerURLs...)

@@ -54,6 +54,7 @@ func (c *Choice) HasBranched() bool {
 	own := c.Backup
 	return slices.ContainsFunc(c.Later, func(b *snapshot.Backup) bool {
 		isBranch := !b.Trusted() && b.Cluster.ID == own.Cluster.ID && b.Cluster.Lineage != own.Cluster.Lineage
+		isBranch = isBranch && !b.IsRivalOf(own) // a clone has the same id
 		return isBranch && b.Revision >= own.Revision/2 && b.Started.After(c.Until)
 	})
 }

@@ -33,7 +33,8 @@ func (w *Watch) Ask(ctx context.Context) recovery.Witnesses {
 	for served < w.last.Revision && w.expectsPulse() && timer.Sleep(ctx, pulsePause) == nil {
 		w.read(ctx)
 	}
-	return recovery.Witnesses{Served: served, Stored: w.last.Revision, Grows: w.hasGrown && w.Now().Before(w.last.Due)}
+	isRecent := w.Now().Before(w.last.Due) && w.Now().Sub(w.last.Time) < 2*source.PulseGap
+	return recovery.Witnesses{Served: served, Stored: w.last.Revision, Grows: w.hasGrown && isRecent}
 }
 
 func (w *Watch) expectsPulse() bool {
