@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"log/slog"
 	"net/url"
 	"os"
@@ -59,11 +60,15 @@ func TestKeptFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &snapshot.Catalog{Store: store, Cluster: "production"}
-	key := filepath.Join(t.TempDir(), "ca.key")
-	if err := os.WriteFile(key, []byte("the key of the CA"), 0o600); err != nil {
+	key := filepath.Join(t.TempDir(), "server", "token")
+	if err := errors.Join(os.Mkdir(filepath.Dir(key), 0o700), os.WriteFile(key, []byte("the token of k3s"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	files, err := snapshot.ReadFiles(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other, err := snapshot.ReadFiles("stores_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +83,7 @@ func TestKeptFiles(t *testing.T) {
 	for i, save := range []struct {
 		files *snapshot.Files
 		want  bool
-	}{{nil, false}, {files, true}, {nil, true}} {
+	}{{other, false}, {files, true}, {nil, true}} {
 		at := func() time.Time { return now.Add(time.Duration(i) * time.Hour) }
 		_, err := snapshot.Save(t.Context(), snapshot.SaveOptions{
 			Member: cluster.Members[0], Catalogs: []*snapshot.Catalog{c}, Files: save.files, Seal: seal.Options{Recipients: recipients},

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage"
 )
 
@@ -109,6 +110,23 @@ func (s *save) findPast(ctx context.Context, c *Catalog) (past, error) {
 			"cluster", c.Cluster, "store", c.Store.String(), "newest", p.before.ID, "member", p.before.Member.Name)
 	}
 	return p, err
+}
+
+// isBehindLog reports whether the cluster lacks revisions that were captured in its lineage, as after its disks were reverted. A backup
+// in that lineage would be restored with the changes of another history.
+func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool {
+	isLive := !s.Emergency && s.Member.client != nil
+	if !isLive || s.NewLineage || lineage == "" {
+		return false
+	}
+	last, _ := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: lineage}).LastRevision(ctx) // the backup matters more
+	if last <= s.Member.Status.Header.Revision {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
+	now, err := s.Member.client.Get(ctx, "\x00") // linearizable, and after the log was read
+	return err == nil && now.Header.Revision < last
 }
 
 // newerProblem returns an unreadable backup that is newer than all readable ones, or

@@ -53,22 +53,31 @@ func (s *save) openTargets(ctx context.Context) error {
 	}
 	marks := s.Member.marks(ctx)
 	var asking sync.WaitGroup
+	var isReverted atomic.Bool
 	for _, c := range s.Catalogs {
 		t := &target{Stored: Stored{Catalog: c}}
 		s.targets = append(s.targets, t)
 		asking.Go(func() {
 			defer fail.Recover(s.Log, &t.Err)
 			t.past, t.Err = s.findPast(ctx, c)
-			if s.NewLineage {
-				t.lineage = ""
-			}
-			if t.Err == nil {
-				t.origin = s.originOf(ctx, t.past)
-				t.origin.Marks = marks
+			if t.Err == nil && s.isBehindLog(ctx, c, t.lineage) {
+				isReverted.Store(true)
 			}
 		})
 	}
 	asking.Wait()
+	if isReverted.Load() {
+		s.NewLineage, s.Lineage = true, ""
+	}
+	for _, t := range s.targets {
+		if s.NewLineage {
+			t.lineage = ""
+		}
+		if t.Err == nil {
+			t.origin = s.originOf(ctx, t.past)
+			t.origin.Marks = marks
+		}
+	}
 	if err := s.beginLineages(status); err != nil {
 		return err
 	}

@@ -95,6 +95,12 @@ func (v *View) checkMoves() error {
 			return fail.WithHint(fail.Unsafef("cannot change %s to an address of another family, %s", from, to), hint)
 		}
 	}
+	for _, h := range v.where(func(h *Host) bool { return h.hasMoved && h.Etcd.Service != "" }) {
+		if m := v.targetOf(h); m != nil && !intersect(m.PeerURLs, h.Etcd.PeerURLs) {
+			return fail.WithHint(fail.Usagef("--target has %s for %s, but only the address can change", first(m.PeerURLs), h.Name),
+				"write %s", first(h.Etcd.PeerURLs))
+		}
+	}
 	if with := v.where(func(h *Host) bool { return h.hasMoved && h.Events != nil }); len(with) > 0 {
 		return fail.WithHint(fail.Unsafef("cannot change the address of the second etcd on %s", names(with)), hint)
 	}

@@ -2,9 +2,12 @@ package recovery
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // LeftOut returns why hosts that were reached do not serve, in a view without a next step.
@@ -16,6 +19,13 @@ func (v *View) LeftOut() (all []error) {
 			all = append(all, v.joinObstacle(h, &s))
 		case h.APIServer.File != "" && !h.APIServer.Ready:
 			all = append(all, v.obstacle(h, nil))
+		}
+	}
+	for _, m := range v.Target {
+		u := v.unreachableOf(dbfile.Member{PeerURLs: m.PeerURLs})
+		if u != nil && len(v.done) == 0 && !v.isDeclaredGone(u) {
+			all = append(all, fail.WithHint(fmt.Errorf("cannot log in to %s at %s", m.Name, u.Addresses[0]),
+				"check its address in the file of --target, or start the host; then repeat the command"))
 		}
 	}
 	return filter(all, func(err error) bool { return err != nil })

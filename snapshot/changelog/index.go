@@ -100,6 +100,19 @@ func (l *Log) Index(ctx context.Context) (*Index, error) {
 	}
 }
 
+// LastRevision returns the revision at which the log ends, or 0. Unlike [Log.Index], it reads at most one header.
+func (l *Log) LastRevision(ctx context.Context) (int64, error) {
+	objects, err := l.objects(ctx)
+	if err != nil || len(objects) == 0 {
+		return 0, err
+	}
+	index, err := l.describe(ctx, objects[len(objects)-1:])
+	if err != nil {
+		return 0, err
+	}
+	return index.End.Last, nil
+}
+
 // gaps returns the first number of each run of missing segments.
 func gaps(objects []*object) (missing []int64) {
 	for i := 1; i < len(objects); i++ {
