@@ -67,7 +67,8 @@ func judgeKeptFiles(o *observation, r *Result) {
 	files = slices.Compact(files)
 	list := strings.Join(files, ", ")
 	const save = "etcdha snapshot save --with-files kubeadm --encrypt-to age1..."
-	if hosts := o.controlPlaneHosts(); len(hosts) == 1 {
+	mayHaveCopy := slices.ContainsFunc(o.stores, func(s store) bool { return s.anyFiles && !s.directory })
+	if hosts := o.controlPlaneHosts(); len(hosts) == 1 && !mayHaveCopy {
 		r.warn(fmt.Sprintf("on this host: %s --store s3://BUCKET/PREFIX\nwithout kubeadm, name each file: --with-files FILE\n"+
 			"for scheduled backups, add 'files: kubeadm' to the daemon's configuration. "+
 			"If the daemon cannot read a file, run: etcdha init\n"+

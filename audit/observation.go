@@ -234,11 +234,12 @@ type store struct {
 	mounted   bool          // from another host
 	volume    bool          // a file system of its own, other than that of the host
 	sealed    *sealed       // nil: not encrypted
-	files     bool          // a backup has files beside the snapshot
+	files     bool          // a backup has the keys of the control plane
 	lock      string        // how the store protects the backup from being deleted; "": not at all, as far as can be seen
 	lockErr   error         // why that cannot be seen
 	pruner    string        // the daemon that takes backups and also deletes them; "": none is known
 	saved     status.Record // of the last run of the job snapshot; zero: none is known
+	anyFiles  bool          // a backup has host files, which may not be the keys
 	tried     status.Record // of the last etcdha recover --dry-run; zero: none is known
 }
 

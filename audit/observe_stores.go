@@ -96,6 +96,7 @@ func (s Store) read(ctx context.Context) (seen storeContents, err error) {
 		return seen, err
 	}
 	for _, b := range backups {
+		seen.anyFiles = seen.anyFiles || b.Files.AreComplete() && b.Trusted()
 		hasKeys := b.Files.AreComplete() && clusterkeys.Set(b.Files.Keys).Lacks() == ""
 		seen.files = seen.files || hasKeys && b.Trusted()
 		seen.Backups = append(seen.Backups, observed.Backup(b))

@@ -119,12 +119,12 @@ func (s *save) isBehindLog(ctx context.Context, c *Catalog, lineage string) bool
 	if !isLive || s.NewLineage || lineage == "" {
 		return false
 	}
+	ctx, cancel := context.WithTimeout(ctx, endTimeout)
+	defer cancel()
 	last, _ := (&changelog.Log{Store: c.Store, Cluster: c.Cluster, Lineage: lineage}).LastRevision(ctx) // the backup matters more
 	if last <= s.Member.Status.Header.Revision {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, endTimeout)
-	defer cancel()
 	now, err := s.Member.client.Get(ctx, "\x00") // linearizable, and after the log was read
 	return err == nil && now.Header.Revision < last
 }

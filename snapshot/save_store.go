@@ -73,11 +73,15 @@ func (s *save) openTargets(ctx context.Context) error {
 		if s.NewLineage {
 			t.lineage = ""
 		}
-		if t.Err == nil {
-			t.origin = s.originOf(ctx, t.past)
-			t.origin.Marks = marks
-		}
+		asking.Go(func() {
+			defer fail.Recover(s.Log, &t.Err)
+			if t.Err == nil {
+				t.origin = s.originOf(ctx, t.past)
+				t.origin.Marks = marks
+			}
+		})
 	}
+	asking.Wait()
 	if err := s.beginLineages(status); err != nil {
 		return err
 	}

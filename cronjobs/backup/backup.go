@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/installation"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot"
@@ -49,6 +51,13 @@ func (c Contents) ReadFiles() (*snapshot.Files, error) {
 
 // CheckOwner returns an error if the files belong to another cluster than the etcd with this id and these client URLs.
 func (c Contents) CheckOwner(ctx context.Context, clusterID uint64, endpoints []string) error {
+	isListed := func(name string) bool { return slices.Contains(c.Files, name) }
+	if f := host.FindAPIServer(); f != nil && f.Form != etcdservers.StaticPod && slices.ContainsFunc(host.EssentialFiles(f), isListed) {
+		// The service may lack the certificate with which a unit connects, so only an answer of another cluster counts.
+		if err := controlplane.CheckUses(ctx, f, clusterID, endpoints); errors.Is(err, fail.ErrUsage) {
+			return err
+		}
+	}
 	return controlplane.CheckKeptFiles(ctx, c.Files, clusterID, endpoints)
 }
 

@@ -22,7 +22,8 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 		}
 	}
 	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. By default, it cannot read some "+
-		"places, such as /home and /root. To grant access, run as root on each host: etcdha init")
+		"places, such as /home and /root. To grant access, run as root on each host: etcdha init. "+
+		"If a host lacks a file, copy it there, or run no daemon on that host")
 }
 
 func (w *Worker) contents() backup.Contents {

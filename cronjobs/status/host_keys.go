@@ -32,5 +32,5 @@ func (c *Cluster) KeysNote() string {
 			return note + "; backup " + b.ID + " has a copy"
 		}
 	}
-	return note + "; keep a copy, or run etcdha init on a control-plane node"
+	return note + "; keep a copy, or see docs/storage.md#keys-of-the-cluster"
 }

@@ -19,7 +19,7 @@ func TestRewiring(t *testing.T) {
 	r := &rewiring{cluster: c, cp1: c.bootWithPatches("cp1"), cp2: c.bootWithPatches("cp2")}
 	r.members = c.newExternalEtcd(r.cp1, asUnit)
 	c.kubeadm = withEtcd(r.members[:2]...)
-	r.cp1.must("mount -t tmpfs -o size=128k,mode=0700 tmpfs /etc/kubernetes/manifests") // so that it can be filled
+	r.cp1.must("mount --mkdir -t tmpfs -o size=128k,mode=0700 tmpfs /etc/kubernetes/manifests") // so that it can be filled
 	c.init(r.cp1)
 	c.join(r.cp2, r.cp1)
 	r.cp1.lists(apiserverAddresses, r.cp1.address, r.cp2.address)

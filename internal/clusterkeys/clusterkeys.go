@@ -6,13 +6,14 @@ import (
 	"cmp"
 	"crypto"
 	"crypto/x509"
-	"github.com/dustin/go-humanize/english"
-	"k8s.io/client-go/util/cert"
-	"k8s.io/client-go/util/keyutil"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/dustin/go-humanize/english"
+	"k8s.io/client-go/util/cert"
+	"k8s.io/client-go/util/keyutil"
 
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -54,7 +55,11 @@ func In(files map[string][]byte) Set {
 	}
 	var found []string
 	for name, data := range files {
-		key := keyIn(name, data, certificates)
+		candidates, err := cert.ParseCertsPEM(textfile.Decode(files[strings.TrimSuffix(name, ".key")+".crt"]))
+		if err != nil { // it has no certificate under its own name
+			candidates = certificates
+		}
+		key := keyIn(name, data, candidates)
 		if issued := underExternalCA[path.Base(name)]; issued.key != "" && files[path.Join(path.Dir(name), issued.ca)] != nil {
 			key = issued.key
 		}

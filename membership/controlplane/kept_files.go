@@ -70,6 +70,9 @@ func CheckUses(ctx context.Context, f *etcdservers.File, clusterID uint64, endpo
 			"%x at %s, but the backup is from cluster %x",
 			answer.ClusterID, server, clusterID), keptHint)
 	}
+	if apiserver.TopologyOf(f.Servers, nil) == apiserver.Stacked && clusterID != 0 && etcdflags.OfHost("/").Owner().Cluster == clusterID {
+		return nil // as in a salvage of this host's data
+	}
 	for _, endpoint := range endpoints {
 		if slices.ContainsFunc(servers, func(server string) bool { return apiserver.SameServers([]string{server}, []string{endpoint}) }) {
 			return nil

@@ -36,8 +36,8 @@ func (c *Control) kubeletStarts(ctx context.Context, before map[*Program]state) 
 }
 
 // restartKubelet restarts kubelet so that it starts programs. A new kubelet mounts no volume while it waits for the status of its node
-// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver is ended, and
-// kubelet starts it with its etcd.
+// (updateReconstructedFromNodeStatus), and an apiserver without etcd lets it wait for a minute, again and again. So such an apiserver
+// is ended, and kubelet starts it with its etcd.
 func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error {
 	var hanging []*Program
 	for _, p := range managed(programs) {

@@ -95,13 +95,17 @@ func KeysOfCA(certFile string) []string {
 	return slices.DeleteFunc([]string{stem + ".key", stem + "-key.pem"}, func(name string) bool { return !HasContent(name) })
 }
 
-// EssentialFiles returns the files that the unit of a kube-apiserver names and nothing can make again, with the keys of its CAs.
+// EssentialFiles returns the files that the unit of a kube-apiserver names and nothing can make again, with the key of its CA.
+// The keys of other CAs are often on one node only.
 func EssentialFiles(f *etcdservers.File) (all []string) {
 	unit := installer.Server{Args: f.Args}
 	for _, name := range unit.Values(append([]string{"etcd-cafile"}, filesearch.EssentialFlags...)...) {
 		if filepath.IsAbs(name) && HasContent(name) {
-			all = append(append(all, name), KeysOfCA(name)...)
+			all = append(all, name)
 		}
+	}
+	for _, name := range unit.Values("client-ca-file") {
+		all = append(all, KeysOfCA(name)...)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

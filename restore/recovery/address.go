@@ -72,7 +72,8 @@ func (d *Data) ownPeerURLs() []string {
 func (v *View) checkNoOriginal() error {
 	for _, h := range v.Hosts {
 		for url, link := range h.Links {
-			if v.isOld(url) && (&Unreachable{link: link}).runsEtcd() {
+			isOther := link.Cluster != 0 && link.Cluster != v.source().state.Cluster
+			if v.isOld(url) && !isOther && (&Unreachable{link: link}).runsEtcd() {
 				return fail.WithHint(fail.Unsafef("an etcd still answers at the old address %s: a restore would make a second cluster", url),
 					"if these hosts are copies, first turn off the originals")
 			}

@@ -21,7 +21,7 @@ func (v *View) checkTopologyIsKnown(s *State, nodes []*Host) error {
 		return nil
 	}
 	return fail.WithHint(fail.Unsafef("cannot read the ConfigMap kubeadm-config, so kubeadm might point %s at the old etcd", names(nodes)),
-		"repeat the command\nif a KMS encrypts ConfigMaps, or they use another key prefix, that will not help. In that case:\n"+
+		"repeat the command\nif no backup has the key of ConfigMaps, or they use another prefix, that will not help. In that case:\n"+
 			"remove kubeadm from the PATH of the hosts, so that etcdha does not run it, and repeat the command;\n"+
 			"then set up each node yourself with the output of: etcdha restore kubeadm-config --now --etcd-servers URLS")
 }

@@ -130,6 +130,7 @@ type Kubeadm struct {
 	CA           bool `json:"ca"`           // of Kubernetes, with its key
 	Authorities  bool `json:"authorities"`  // that CA and the CA of etcd, with their keys
 	Certificates bool `json:"certificates"` // of kube-apiserver and of its connection to a stacked etcd
+	LacksShared  bool `json:"lacksShared"`  // the key of service accounts, or the front-proxy CA
 	Kubelet      bool `json:"kubelet"`      // its kubeconfig and its settings
 	Embedded     bool `json:"embedded"`     // kubelet renews a certificate, but its kubeconfig embeds another one
 

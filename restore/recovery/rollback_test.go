@@ -35,7 +35,8 @@ func TestRollbackPlans(t *testing.T) {
 		change func(*View)
 		want   string
 	}{
-		"it serves":          {"whole", nil, "stop apiserver\netcdha recover save \\S+\netcdha host stop --kill etcd\netcdha restore backup .*<nil>"},
+		"it serves": {"whole", nil,
+			"stop apiserver\netcdha recover save \\S+\netcdha host stop --kill etcd\netcdha restore backup .*<nil>"},
 		"it is down":         {"whole off", nil, "stop apiserver\netcdha host start etcd\netcdha recover save"},
 		"its data are lost":  {"empty", nil, "current state will not be backed up.*stop --kill apiserver etcd\netcdha restore backup "},
 		"a lost majority":    {"whole off, empty, empty", nil, "first run this command without --at"},

@@ -76,7 +76,7 @@ func (v *View) certify(s *source) (*Step, error) {
 				"use a --store that the host can read, or skip the host with --gone %s, and add it later with kubeadm join", h.Name)
 		case v.checkBackup() != nil:
 			return nil, v.checkBackup()
-		case !hasCAs && v.Backup.lacksKeys(s.state) != "":
+		case (!hasCAs || h.Kubeadm.LacksShared) && v.Backup.lacksKeys(s.state) != "":
 			return nil, v.Backup.errWithoutKeys(h, s.state)
 		}
 	}
@@ -99,14 +99,13 @@ func (b *Backup) errWithoutKeys(h *Host, s *State) error {
 		why = "the files in the backup cannot be read: " + c.FilesErr
 	}
 	err := fail.Unsafef("%s lacks the cluster's CAs, and %s", h.Name, why)
+	hint := "copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts"
 	if c.KeysIn != "" {
-		return fail.WithHint(err, "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, "+
-			"with the same --store and --identity: etcdha restore files %s --apply", c.KeysIn)
+		hint = "an earlier backup has host files. Unless the CAs were replaced since, run on each new host, " +
+			"with the same --store and --identity: etcdha restore files " + c.KeysIn + " --apply"
 	}
-	return fail.WithHint(err,
-		"copy the old certificatesDir to the same path on that host: new CAs would lock out all nodes and service accounts\n"+
-			"if the certificatesDir is not %s, also create %[1]s as a link to the certificatesDir, because etcdha looks for the CAs there",
-		host.KubeadmPKI)
+	return fail.WithHint(err, "%s\nif the certificatesDir is not %s, also create %[2]s as a link to the certificatesDir, "+
+		"because etcdha looks for the CAs there", hint, host.KubeadmPKI)
 }
 
 // kubeadmKeys returns [Content.KubeadmKeys] of the backup, or "".
@@ -131,7 +130,7 @@ func (v *View) certifyCommands(h *Host) (commands []remote.Command) {
 		write, move := kubeadmversion.DryRun(phase("etcd", "local").Args, "etcd.yaml", staticpod.AsideDir)
 		commands = append(commands, command(write...), command(move...))
 	}
-	return append(commands, command("mkdir", "-p", staticpod.Dir), phase("kubelet-start"))
+	return append(commands, command("mkdir", "-p", "-m", "700", staticpod.Dir), phase("kubelet-start"))
 }
 
 // setUpEtcd writes what starts the etcd of hosts that have its data.

@@ -30,8 +30,9 @@ type State struct {
 	// APIServers has the addresses of recent kube-apiservers. The value is false if one has ended.
 	APIServers map[string]bool `json:"apiServers,omitempty"`
 	// KubeadmServers are the endpoints of kubeadm's etcd.external. In a data directory, only the oldest records are searched.
-	KubeadmServers []string `json:"kubeadmServers,omitempty"`
-	KubeadmUnread  bool     `json:"kubeadmUnread,omitempty"` // they are unknown, as in an encrypted ConfigMap
+	KubeadmServers  []string `json:"kubeadmServers,omitempty"`
+	KubeadmUnread   bool     `json:"kubeadmUnread,omitempty"` // they are unknown, as in an encrypted ConfigMap
+	CertificatesDir string   `json:"-"`                       // of kubeadm; only for the host that has read it
 }
 
 // Data are the files of a member.

@@ -35,7 +35,7 @@ func (c *Cluster) hostsLost() Disaster {
 		first = append(first, `etcdha restore files "$BACKUP" --apply`+c.storeFlags)
 	}
 	if c.Kubernetes && c.Stacked && c.Etcd.Form == staticPod { // kubeadm writes no manifest for another etcd
-		if !c.Backup.Files {
+		if !c.Backup.Files || c.Backup.lacksKeys {
 			d.When += " The backup does not include the cluster's keys. First copy the old CAs, sa.key and sa.pub to the certificatesDir " +
 				"(by default " + kubeadm.PKI + ") of the first new host. Also copy the encryption-at-rest configuration to its old " +
 				"path. With new keys, nodes and service accounts are refused, and encrypted Secrets cannot be read."

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
@@ -60,6 +61,9 @@ func (c *Cluster) addAPIServers(endpoints []apiserver.Endpoint) {
 // catalogs are the stores that have the newest backup.
 func (c *Cluster) AddBackup(ctx context.Context, newest *snapshot.Backup, catalogs ...*snapshot.Catalog) error {
 	c.Backup = &Backup{ID: newest.ID, Lineage: newest.Cluster.Lineage, Revision: newest.Revision, Files: newest.Files != nil}
+	if f := newest.Files; f != nil && f.Keys != "" {
+		c.Backup.lacksKeys = clusterkeys.Set(f.Keys).Lacks() != ""
+	}
 	c.Backup.storage = newest.StorageVersion
 	if newest.Encryption != nil {
 		c.Backup.Recipients = newest.Encryption.Recipients

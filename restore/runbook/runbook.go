@@ -56,7 +56,8 @@ type Backup struct {
 	Rehearsed   string    // id of the newest one that was restored in a rehearsal; "": none
 	RehearsedAt time.Time // zero: none
 
-	storage string // the storage version of its db
+	lacksKeys bool   // its files are known not to have the CAs
+	storage   string // the storage version of its db
 }
 
 // Disaster is what can happen to a cluster, and the way out.

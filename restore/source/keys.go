@@ -12,11 +12,14 @@ import (
 // searchedForKeys limits the manifests that [WithKeys] reads. Held backups come in addition.
 const searchedForKeys = 20
 
-// WithKeys returns the id of the newest trusted backup before b, in its lineage, whose files may have the cluster's keys, or "".
-// Nothing uses that backup unasked: the CAs may have been rotated since.
-func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) string {
+// WithKeys returns the newest trusted backup before b whose files may have the cluster's keys, or nil. It is of the same lineage, or of
+// the lineage before. Nothing restores it unasked: the CAs may have been rotated since.
+func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) *snapshot.Backup {
 	listed, _ := c.Index(ctx) // it is only for a hint
-	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool { return l.Lineage != b.Cluster.Lineage || l.ID >= b.ID || !l.HasFiles() })
+	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
+		isOwn := l.Lineage == b.Cluster.Lineage || b.Origin != nil && l.Lineage == b.Origin.Replaces
+		return !isOwn || l.ID >= b.ID || !l.HasFiles()
+	})
 	slices.SortFunc(listed, func(x, y snapshot.Listing) int { return strings.Compare(y.ID, x.ID) })
 	for i, l := range listed {
 		if i >= searchedForKeys && !l.IsHeld() {
@@ -27,8 +30,8 @@ func WithKeys(ctx context.Context, c *snapshot.Catalog, b *snapshot.Backup) stri
 			continue
 		}
 		if keys := clusterkeys.Set(older.Files.Keys); keys == "" || keys.Lacks() == "" {
-			return older.ID
+			return older
 		}
 	}
-	return ""
+	return nil
 }

@@ -2,9 +2,10 @@ package source
 
 import (
 	"context"
-	"github.com/etcdha/etcdha/snapshot"
 	"slices"
 	"time"
+
+	"github.com/etcdha/etcdha/snapshot"
 )
 
 const (

@@ -2,10 +2,11 @@ package file
 
 import (
 	"errors"
-	"golang.org/x/sys/unix"
 	"os"
 	"path/filepath"
 	"runtime"
+
+	"golang.org/x/sys/unix"
 )
 
 // actAsOwner lets root use a directory from which it is locked out, as on NFS with root_squash. Until done is called, this goroutine

@@ -3,6 +3,7 @@ package observe
 import (
 	"bytes"
 	"context"
+	"maps"
 	"os"
 	"os/exec"
 	"slices"
@@ -30,6 +31,7 @@ func kubeadmOf() (k recovery.Kubeadm) {
 	}
 	k.Program, k.CA = err == nil, exists(dir+"/ca.key")
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
+	k.LacksShared = !exists(dir+"/sa.key", dir+"/front-proxy-ca.crt")
 	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both, or neither
 	k.Certificates = exists(dir+"/apiserver.crt") && hasEtcdClient
 	k.Kubelet = exists(host.KubeletKubeconfig, host.KubeletSettings)
@@ -47,6 +49,9 @@ func setKubeadmServers(s *recovery.State, value []byte) {
 	undecoded := kubeobject.Decode(value, &config)
 	settings, err := (&host.KubeadmCluster{Configuration: config.Data["ClusterConfiguration"]}).Settings()
 	s.KubeadmServers, s.KubeadmUnread = nil, undecoded != nil || err != nil
+	if !s.KubeadmUnread {
+		s.CertificatesDir = settings.CertificatesDir
+	}
 	if settings.External != nil {
 		s.KubeadmServers = settings.External.Endpoints
 	}
@@ -77,7 +82,7 @@ func decryptKubeadm(ctx context.Context, c *recovery.Content, db *dbfile.File, f
 		if !isKubeadm && string(r.Key) != registry+"configmaps/kube-system/kubelet-config" {
 			return nil
 		}
-		for _, name := range c.KeptFiles {
+		for _, name := range slices.Sorted(maps.Keys(files)) {
 			plain, err := kubernetes.KeysIn(files[name]).Decrypt(r.Key, r.Value)
 			if err == nil && !bytes.Equal(plain, r.Value) {
 				c.KubeadmKeys = name

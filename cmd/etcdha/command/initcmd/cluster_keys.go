@@ -3,12 +3,13 @@ package initcmd
 import (
 	"cmp"
 	"context"
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"log/slog"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/backup"
@@ -56,6 +57,7 @@ func lackedKeys(c config.Cluster) string {
 
 // reportKeys says if a new control plane could not be built from the backups, and where its keys are.
 func (s *setup) reportKeys(ctx context.Context, f *config.File) {
+	const advice = "the backups lack %s. Unless you keep copies elsewhere, "
 	for _, c := range f.Clusters {
 		lacks := lackedKeys(c)
 		if lacks == "" {
@@ -64,12 +66,24 @@ func (s *setup) reportKeys(ctx context.Context, f *config.File) {
 		switch nodes := apiServersOf(ctx, c); {
 		case len(nodes) == 0: // it is not of Kubernetes
 		case slices.ContainsFunc(nodes, func(address string) bool { return host.IsNamed(ctx, address) }):
-			s.doubt("files", "the backups lack %s. Unless you keep copies elsewhere, add the paths to files in %s", lacks, s.config)
+			s.doubt("files", advice+"add to files in %s: %s", lacks, s.config, unlisted(c))
 		default:
-			s.doubt("files", "the backups lack %s. Unless you keep copies elsewhere, run etcdha init on a control-plane node instead: %s",
-				lacks, strings.Join(nodes, ", "))
+			s.doubt("files", advice+"run the service on the control-plane nodes, and not here. To set them up: etcdha init --hosts %s",
+				lacks, strings.Join(nodes, ","))
 		}
 	}
+}
+
+// unlisted names the files of this host's kube-apiserver that a configuration does not keep.
+func unlisted(c config.Cluster) string {
+	var all []string
+	if f := host.FindAPIServer(); f != nil && f.Form == etcdservers.StaticPod {
+		all = []string{kubeadm.Word}
+	} else if f != nil {
+		all = host.EssentialFiles(f)
+	}
+	all = slices.DeleteFunc(all, func(name string) bool { return slices.Contains(c.WithFiles, name) })
+	return cmp.Or(strings.Join(all, ", "), "the paths of the private keys, which were not found on this host")
 }
 
 // apiServersOf returns the addresses of the kube-apiservers that use a cluster.

@@ -60,11 +60,14 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		return err
 	}
 	b := src.Backup
-	if b.Files == nil {
-		if id := source.WithKeys(ctx, src.Catalog, b); id != "" {
-			return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID),
-				"unless the CAs were replaced since, use an earlier backup: etcdha restore files %s --apply%s", id, o.source.Store.Repeat(c))
+	elsewhere := func() string {
+		if earlier := source.WithKeys(ctx, src.Catalog, b); earlier != nil {
+			return "unless the CAs were replaced since: etcdha restore files " + earlier.ID + " --apply" + o.source.Store.Repeat(c)
 		}
+		return "to include them in new backups, use snapshot save --with-files"
+	}
+	if b.Files == nil {
+		return fail.WithHint(fail.Usagef("backup %s includes no host files", b.ID), "%s", elsewhere())
 	}
 	var kept *snapshot.Files
 	err = o.source.TryCopies(c, src, func(src *source.Source) (err error) {
@@ -85,7 +88,7 @@ func restoreFiles(ctx context.Context, c *cmdline.Call, o *restoreFilesOptions) 
 		c.Log.Warn("some files could not be read when this backup was taken: check that all CAs and keys are listed, or try an older backup")
 	}
 	if lacks := clusterkeys.Set(kept.Keys()).Lacks(); lacks != "" && b.Values.HasKubernetes() {
-		c.Log.Warn("the files of this backup lack " + lacks)
+		c.Log.Warn("the files of this backup lack "+lacks, "hint", elsewhere())
 	}
 	return o.placeAll(ctx, c, files, b.ID)
 }

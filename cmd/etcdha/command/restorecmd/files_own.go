@@ -104,7 +104,12 @@ func (p placer) withoutOtherHost(ctx context.Context, config []byte) (_ []byte, 
 
 // reconcile accepts the host's own version of a file if the cluster does not depend on the kept one. It may rename f.
 func (p placer) reconcile(f *snapshot.HostFile, kept []snapshot.HostFile, id string) (state string, err error) {
-	switch {
+	plain := func(data []byte) string {
+		return strings.TrimSpace(strings.ReplaceAll(string(textfile.Decode(data)), "\r\n", "\n"))
+	}
+	switch there, _ := textfile.Read(f.Name); { // it was just read
+	case plain(there) == plain(f.Data):
+		return fileSame, nil
 	case p.installer.Reissues(f.Name), isValidEtcdClient(f.Name, kept):
 		return fileReissued, nil
 	case !clusterkeys.IsKey(f.Name, f.Data):
