@@ -6,14 +6,13 @@ import (
 	"cmp"
 	"crypto"
 	"crypto/x509"
+	"encoding/pem"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
-	"k8s.io/client-go/util/cert"
-	"k8s.io/client-go/util/keyutil"
 
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -50,13 +49,12 @@ func (s Set) Lacks(more ...Set) string {
 func In(files map[string][]byte) Set {
 	var certificates []*x509.Certificate
 	for _, data := range files {
-		chain, _ := cert.ParseCertsPEM(textfile.Decode(data)) // most files have none
-		certificates = append(certificates, chain...)
+		certificates = append(certificates, ParseCertificates(data)...)
 	}
 	var found []string
 	for name, data := range files {
-		candidates, err := cert.ParseCertsPEM(textfile.Decode(files[strings.TrimSuffix(name, ".key")+".crt"]))
-		if err != nil { // it has no certificate under its own name
+		candidates := ParseCertificates(files[strings.TrimSuffix(name, ".key")+".crt"])
+		if len(candidates) == 0 { // it has no certificate under its own name
 			candidates = certificates
 		}
 		key := keyIn(name, data, candidates)
@@ -92,9 +90,8 @@ var (
 
 // keyIn returns which key a file has, or "". A CA needs its certificate, too. Only its path says what it is for.
 func keyIn(name string, data []byte, certificates []*x509.Certificate) Set {
-	parsed, _ := keyutil.ParsePrivateKeyPEM(textfile.Decode(data))
-	key, isKey := parsed.(crypto.Signer)
-	if !isKey {
+	key := parseKey(data)
+	if key == nil {
 		return ""
 	}
 	public, _ := x509.MarshalPKIXPublicKey(key.Public())
@@ -117,4 +114,31 @@ func IsKey(name string, data []byte) bool {
 	text := string(textfile.Decode(data))
 	hasKey := strings.Contains(text, "-----BEGIN ") || strings.Contains(text, "EncryptionConfig")
 	return hasKey || isToken(name) || slices.Contains([]string{".crt", ".key", ".pem", ".pub"}, path.Ext(name))
+}
+
+// ParseCertificates returns the valid certificates among PEM blocks.
+func ParseCertificates(data []byte) (all []*x509.Certificate) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+// parseKey returns the first private key among PEM blocks, or nil. It keeps client-go out of the imports of package snapshot.
+func parseKey(data []byte) crypto.Signer {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
+		if key, err := x509.ParsePKCS1PrivateKey(block.Bytes); err == nil {
+			return key
+		}
+		if key, err := x509.ParseECPrivateKey(block.Bytes); err == nil {
+			return key
+		}
+		parsed, _ := x509.ParsePKCS8PrivateKey(block.Bytes)
+		if key, ok := parsed.(crypto.Signer); ok {
+			return key
+		}
+	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/kubeadm"
 	"github.com/etcdha/etcdha/internal/staticpod"
@@ -55,7 +56,7 @@ func (*Local) findOutdated(_ context.Context, moves Moves) (all []Certificate, _
 		c := Certificate{CertFile: file, CAFile: caFile}
 		c.Like, _ = publicPart(file) // a program without TLS has none
 		c.CAs, _ = publicPart(caFile)
-		chain := parseAll(c.Like)
+		chain := clusterkeys.ParseCertificates(c.Like)
 		if len(chain) == 0 {
 			continue
 		}

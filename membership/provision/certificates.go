@@ -21,6 +21,7 @@ import (
 
 	"k8s.io/client-go/util/keyutil"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
@@ -50,15 +51,6 @@ type Certificate struct {
 	Issued    []byte // from [Sign], in PEM
 }
 
-func parseAll(data []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, c)
-		}
-	}
-	return all
-}
-
 func poolOf(data []byte) *x509.CertPool {
 	if len(data) == 0 {
 		return nil // etcd then uses the CAs of the system
@@ -78,7 +70,7 @@ func (c Certificate) checkHere() error {
 		return errors.New("it " + fault)
 	}
 	chain, _ := publicPart(c.CertFile) // it was just read
-	for _, usage := range append(parseAll(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
+	for _, usage := range append(clusterkeys.ParseCertificates(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
 		o := x509.VerifyOptions{Roots: poolOf(c.CAs), Intermediates: poolOf(chain), KeyUsages: []x509.ExtKeyUsage{usage}}
 		if _, err := pair.Leaf.Verify(o); err != nil {
 			return err
@@ -90,7 +82,7 @@ func (c Certificate) checkHere() error {
 // makeKey returns the public key. The key is of the model's kind, because --cipher-suites may allow no other.
 func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	var key crypto.Signer
-	if like, isRSA := parseAll(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
+	if like, isRSA := clusterkeys.ParseCertificates(c.Like)[0].PublicKey.(*rsa.PublicKey); isRSA {
 		key, err = rsa.GenerateKey(rand.Reader, max(like.N.BitLen(), 2048))
 	} else {
 		key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -123,8 +115,8 @@ func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 			continue
 		}
 		public, _ := x509.MarshalPKIXPublicKey(key.Public())
-		for _, ca := range parseAll(slices.Concat(c.Like, c.CAs)) {
-			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && parseAll(c.Like)[0].CheckSignatureFrom(ca) == nil {
+		for _, ca := range clusterkeys.ParseCertificates(slices.Concat(c.Like, c.CAs)) {
+			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && clusterkeys.ParseCertificates(c.Like)[0].CheckSignatureFrom(ca) == nil {
 				return ca, key
 			}
 		}
@@ -157,7 +149,7 @@ func (l *Local) sign(_ context.Context, c Certificate) ([]byte, error) {
 }
 
 func (c Certificate) template(now time.Time) *x509.Certificate {
-	like := parseAll(c.Like)[0]
+	like := clusterkeys.ParseCertificates(c.Like)[0]
 	t := &x509.Certificate{
 		Subject: like.Subject, KeyUsage: like.KeyUsage &^ (x509.KeyUsageCertSign | x509.KeyUsageCRLSign), ExtKeyUsage: like.ExtKeyUsage,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(like.NotAfter.Sub(like.NotBefore)), BasicConstraintsValid: true,

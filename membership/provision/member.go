@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -78,8 +79,10 @@ func checkRoom(ctx context.Context, dir string, dbSize int64) error {
 func (m Member) checkFiles() error {
 	for name, wanted := range m.Shared {
 		there, _ := publicPart(name) // a missing file is written later
-		found := parseAll(there)
-		isWanted := func(ca *x509.Certificate) bool { return slices.ContainsFunc(parseAll(wanted), ca.Equal) }
+		found := clusterkeys.ParseCertificates(there)
+		isWanted := func(ca *x509.Certificate) bool {
+			return slices.ContainsFunc(clusterkeys.ParseCertificates(wanted), ca.Equal)
+		}
 		if len(found) > 0 && !slices.ContainsFunc(found, isWanted) {
 			return fail.WithHint(fail.Unsafef("%s is the CA of another cluster", name), "if it is no longer needed, remove it from that host")
 		}

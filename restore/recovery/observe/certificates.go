@@ -2,31 +2,20 @@ package observe
 
 import (
 	"crypto/sha256"
-	"crypto/x509"
 	"encoding/hex"
-	"encoding/pem"
 
+	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// parseCertificates returns the valid certificates among PEM blocks.
-func parseCertificates(data []byte) (all []*x509.Certificate) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			all = append(all, cert)
-		}
-	}
-	return all
-}
-
 // Fingerprints identifies the CAs in a file by their keys, which stay when a certificate is renewed. A missing file has none.
 func Fingerprints(file string) []string { return fingerprints(readIfAny(file)) }
 
 func fingerprints(data []byte) (all []string) {
-	for _, cert := range parseCertificates(data) {
+	for _, cert := range clusterkeys.ParseCertificates(data) {
 		sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 		all = append(all, hex.EncodeToString(sum[:6]))
 	}
@@ -42,7 +31,7 @@ func readIfAny(name string) []byte {
 // invalidCertificates returns the certificates of this host that are not valid now, or not for it.
 func invalidCertificates(setup *etcdflags.Setup, e *recovery.Etcd) (all []recovery.Certificate) {
 	check := func(c recovery.Certificate, data []byte, urls ...string) {
-		if chain := parseCertificates(data); len(chain) > 0 {
+		if chain := clusterkeys.ParseCertificates(data); len(chain) > 0 {
 			if c.Fault, c.Expired = host.CertificateFault(chain[0], urls); c.Fault != "" {
 				all = append(all, c)
 			}
