@@ -21,9 +21,9 @@ func (w *Worker) KeptFiles() (*snapshot.Files, error) {
 			files, err = nil, foreign
 		}
 	}
-	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. By default, it cannot read some "+
-		"places, such as /home and /root. To grant access, run as root on each host: etcdha init. "+
-		"If a host lacks a file, copy it there, or run no daemon on that host")
+	return files, fail.WithHint(err, "the daemon needs read access to these files on every host. If a host lacks one, copy it there, "+
+		"or run no daemon there. By default, it cannot read some places, such as /home and /root. "+
+		"To grant access, run as root on each host: etcdha init")
 }
 
 func (w *Worker) contents() backup.Contents {
