@@ -108,6 +108,8 @@ func checkPeerURLs(urls []string) error {
 	for _, s := range urls {
 		u, err := url.Parse(s)
 		switch {
+		case !strings.Contains(s, "://"):
+			return fail.WithHint(fail.Usagef("peer URL %q has no scheme", s), "write https://%s, or http://%[1]s if the members use no TLS", s)
 		case err != nil:
 			return fail.As(fail.ErrUsage, fmt.Errorf("peer URL: %w", err))
 		case u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", u.Port() == "",

@@ -43,6 +43,9 @@ func Parse(spec string, zone *time.Location) (Schedule, error) {
 	case strings.HasPrefix(spec, everyPrefix):
 		return parseEvery(strings.TrimSpace(strings.TrimPrefix(spec, everyPrefix)))
 	}
+	if _, err := parser.Parse("@" + spec); err == nil {
+		return Schedule{}, fail.WithHint(fmt.Errorf("invalid schedule %q", spec), "write %q", "@"+spec)
+	}
 	if !strings.HasPrefix(spec, "@") {
 		if err := checkFields(strings.Fields(spec)); err != nil {
 			return Schedule{}, err

@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 	"unsafe"
 
 	"github.com/dustin/go-humanize/english"
@@ -124,6 +125,19 @@ func (a arguments) checkFlags() error {
 	}
 	if own[a.lacksValue] {
 		return missingValue(a.command.HelpName, a.lacksValue)
+	}
+	return a.checkDurations()
+}
+
+// checkDurations explains what the parser only calls a parse error.
+func (a arguments) checkDurations() error {
+	for _, f := range a.command.Flags {
+		_, isDuration := f.(*cli.DurationFlag)
+		for _, value := range a.given[f.Names()[0]] {
+			if _, err := time.ParseDuration(value); isDuration && err != nil {
+				return fail.WithHint(fail.Usagef("--%s: invalid duration %q", f.Names()[0], value), "give a number and a unit, such as 30s, 5m or 1h")
+			}
+		}
 	}
 	return nil
 }

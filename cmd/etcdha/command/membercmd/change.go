@@ -24,7 +24,10 @@ var allKinds = []quorum.Kind{quorum.AddLearner, quorum.Promote, quorum.Remove, q
 
 func peerURLsFlag(urls *string, usage string) cli.Flag {
 	return &cli.StringFlag{Name: "peer-urls", Destination: urls, Usage: usage, Action: func(_ *cli.Context, urls string) error {
-		return cmdline.RefuseEmpty("peer-urls", strings.Join(cmdline.SplitLists(urls), ","))
+		if err := cmdline.RefuseEmpty("peer-urls", strings.Join(cmdline.SplitLists(urls), ",")); err != nil {
+			return fail.ReplaceHint(err, "for example --peer-urls=https://10.0.0.4:2380")
+		}
+		return nil
 	}}
 }
 
