@@ -3,7 +3,9 @@ package snapshotcmd
 import (
 	"context"
 	"encoding/json"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
@@ -11,6 +13,8 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 	"github.com/etcdha/etcdha/snapshot/objects"
 )
@@ -75,6 +79,11 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 	if d.Prefix, err = o.look.Prefix.In(ctx, before.DB); err != nil {
 		return err
 	}
+	if o.namespace == "" {
+		if err := tellOtherKeys(ctx, c, d.Prefix, before.DB, after.DB); err != nil {
+			return err
+		}
+	}
 	if o.format.ForPeople() {
 		return kubernetes.Diff(ctx, before.DB, after.DB, d, func(found kubernetes.Difference) error {
 			printDifference(c, found)
@@ -86,6 +95,27 @@ func compareSnapshots(ctx context.Context, c *cmdline.Call, o *diffOptions) erro
 		return err
 	}
 	return out.End()
+}
+
+// tellOtherKeys counts the keys that belong neither to Kubernetes nor to etcdha, because the comparison omits them.
+func tellOtherKeys(ctx context.Context, c *cmdline.Call, prefix string, before, after *dbfile.File) error {
+	var counts [2]int
+	for i, db := range []*dbfile.File{before, after} {
+		err := db.ForEachLive(ctx, func(r dbfile.Record) error {
+			key := string(r.Key)
+			if !strings.HasPrefix(key, path.Join("/", prefix)) && !strings.HasPrefix(key, apiserver.Prefix) && key != "compact_rev_key" {
+				counts[i]++
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if counts != [2]int{} {
+		console.Printf(console.Unheld(c.Stderr), "Keys outside of Kubernetes are not compared: %d before, %d after.\n", counts[0], counts[1])
+	}
+	return nil
 }
 
 func printDifference(c *cmdline.Call, d kubernetes.Difference) {
