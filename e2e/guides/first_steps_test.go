@@ -27,6 +27,7 @@ func TestFirstSteps(t *testing.T) {
 	s.repeats("etcdha status")
 	page := strings.TrimSpace(s.types("echo"))
 	daemon := s.starts("etcdha daemon")
+	s.repeatsUntilExit("etcdha status", 13)
 	deleted := regexp.MustCompile(`(\d+) +deleted`).FindStringSubmatch(s.types("etcdha snapshot log"))
 	if deleted == nil {
 		t.Fatal("the log has no deletion")

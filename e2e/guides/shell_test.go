@@ -78,11 +78,16 @@ func (s *shell) exits(prefix string, code int) string {
 }
 
 // repeats is like types, but repeats the command until it prints what the page shows.
-func (s *shell) repeats(prefix string) (printed string) {
+func (s *shell) repeats(prefix string) string {
+	s.t.Helper()
+	return s.repeatsUntilExit(prefix, 0)
+}
+
+func (s *shell) repeatsUntilExit(prefix string, code int) (printed string) {
 	s.t.Helper()
 	example := s.advance(prefix)
 	wait.Until(s.t, example.Command, func(context.Context) (err error) {
-		printed, err = s.try(example, 0)
+		printed, err = s.try(example, code)
 		return err
 	})
 	return printed
