@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // idleCompaction is the longest time without a compaction that settings for small databases cause: etcd itself then keeps the
@@ -17,7 +18,7 @@ func judgeCompaction(o *observation, r *Result) {
 	const remedy = "remove --etcd-compaction-interval=0 from the apiservers"
 	switch {
 	case o.inDatabase.idle > idleCompaction:
-		r.fail(remedy+", and check their logs for failed compactions",
+		r.fail(remedy+", and check their logs for failed compactions\n"+installer.NeverCompacted,
 			"etcd had not been compacted for %s when the newest backup was taken on %s",
 			status.Age(o.inDatabase.idle), status.Date(o.inDatabase.at))
 		return
@@ -25,6 +26,9 @@ func judgeCompaction(o *observation, r *Result) {
 		return
 	case o.lacks(r, etcdMembers):
 		return
+	}
+	if need, isUnseen := o.missing[kubernetes]; isUnseen {
+		r.needs("%s; without Kubernetes, etcd never compacts unless --auto-compaction-retention is set", need)
 	}
 	o.named(r, apiserverName)
 	o.etcdProcesses(r)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
@@ -181,7 +182,8 @@ func judgeVersions(o *observation, r *Result) {
 		versions = append(versions, v+" on "+strings.Join(members[v], ", "))
 	}
 	if len(versions) > 1 {
-		r.warn("finish the upgrade, one member at a time", "the members have different versions: %s", strings.Join(versions, "; "))
+		r.warn("finish the upgrade, one member at a time"+installer.Upgrade,
+			"the members have different versions: %s", strings.Join(versions, "; "))
 	}
 }
 
@@ -229,11 +231,8 @@ func judgePortCertificates(o *observation, r *Result) {
 		case p.cert == nil:
 			r.needs("the certificate of %s at %s", p.member, p.url)
 		default:
-			renew := "etcd-server"
-			if p.peer {
-				renew = "etcd-peer"
-			}
-			judgeExpiry(o, r, o.placeOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert, "the certificate of "+p.member+" at "+p.url, "kubeadm certs renew "+renew+", or renew it with your CA; then restart etcd")
+			judgeExpiry(o, r, o.placeOf(&membership.Member{Listed: membership.Listed{ClientURLs: []string{p.url}}}), p.cert,
+				"the certificate of "+p.member+" at "+p.url, installer.Renew)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -56,7 +57,7 @@ func (p port) judgeName(r *Result, host, user string) {
 	case p.cert == nil:
 		r.needs("the certificate of %s at %s", p.member, p.url)
 	case p.cert.VerifyHostname(host) != nil:
-		r.fail("issue a certificate that is also valid for "+host+", and restart etcd\n"+
+		r.fail("issue a certificate that is also valid for "+host+", and restart etcd: "+installer.Restart+"\n"+
 			"with kubeadm: add the address to etcd.local."+names+" in kubeadm's configuration. Remove etcd/"+file+".crt and "+
 			"etcd/"+file+".key, then: kubeadm init phase certs "+phase+" --config FILE",
 			"the certificate of %s at %s is not valid for %s%s", p.member, p.url, host, user)

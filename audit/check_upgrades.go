@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -127,7 +128,7 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 			name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 			value, _ := etcdflags.Value(m.Status.Flags, name) // nonsense for a flag without one
 			if strings.HasPrefix(arg, "-") && u.refused.MatchString(name+"="+value) {
-				r.fail("remove the flag, or replace it as the upgrade guide describes: "+u.guide(),
+				r.fail("replace the flag as the upgrade guide describes: "+u.guide()+"\nor remove it: "+installer.Restart+" --set "+name+"=",
 					"%s has %s, which etcd %s refuses", m.Label(), arg, u.to)
 			}
 		}
@@ -138,8 +139,8 @@ func judgeUpgradeFlags(o *observation, r *Result) {
 const deleteV2Keys = `delete the v2 keys with etcdctl 3.5, while etcd is running with --enable-v2:
 ETCDCTL_API=2 etcdctl ls
 ETCDCTL_API=2 etcdctl rm --recursive KEY
-then restart the members one at a time, with --snapshot-count=1 and without --enable-v2
-wait a minute, then restart the members again, one at a time, without these two flags
+then: etcdha member restart --ssh --set snapshot-count=1 --set enable-v2=
+a minute later: etcdha member restart --ssh --set snapshot-count=
 `
 
 // judgeV2Keys needs the files of one member: all have the same keys.

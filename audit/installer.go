@@ -2,6 +2,7 @@ package audit
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdflags"
@@ -32,7 +33,12 @@ func (o *observation) adapt(r *Result) {
 		r.Verdict, r.Findings, r.Note = Skipped, nil, "not applicable, because "+i.Name+" starts and restores etcd: see "+i.Page
 	}
 	for k := range r.Findings {
-		switch f := &r.Findings[k]; {
+		f := &r.Findings[k]
+		if i.RunsEtcd {
+			f.Remedy = i.Remedy("", f.Remedy)
+		}
+		switch {
+		case strings.Contains(f.Remedy, i.Configure):
 		case slices.Contains(changeSettings, r.ID):
 			f.Remedy += "\n" + i.Configure
 		case !slices.Contains(changeMembers, r.ID):

@@ -1,9 +1,17 @@
 package membership
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"net"
 	"net/url"
+	"os"
+	"syscall"
+
+	"github.com/etcdha/etcdha/internal/anonymous"
 )
 
 // Listens reports whether somebody accepts connections at a peer URL. It does not try a URL again where somebody did, because
@@ -30,4 +38,42 @@ func (c *EtcdClient) Listens(ctx context.Context, peerURL string) bool {
 // Silence finds out why an endpoint gave no answer in time; see [etcdclient.Config.Silence].
 func (c *EtcdClient) Silence(ctx context.Context, endpoint string, err error) error {
 	return c.config.Silence(ctx, endpoint, err)
+}
+
+// probePeer shows the client certificate and makes a request, so that etcd logs nothing if clients and peers have one CA.
+func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort) {
+	u, err := url.Parse(peerURL)
+	if err != nil {
+		return p
+	}
+	conn, err := (&net.Dialer{Timeout: asideTimeout}).DialContext(ctx, "tcp", u.Host)
+	if err != nil {
+		return peerPort{isClosed: errors.Is(err, syscall.ECONNREFUSED), isSlow: os.IsTimeout(err)}
+	}
+	var shown *x509.Certificate
+	if u.Scheme == "https" {
+		own, _ := c.config.TLS() // its errors come with the status
+		security := cmp.Or(own, new(tls.Config))
+		security.ServerName = u.Hostname()
+		security.InsecureSkipVerify = true // the request has no secret, and the certificate is the answer
+		security.VerifyConnection = func(s tls.ConnectionState) error {
+			shown = s.PeerCertificates[0]
+			return nil
+		}
+		conn = tls.Client(conn, security)
+	}
+	_, _, err = anonymous.Get(ctx, conn, "/version")
+	if shown != nil && shown.CheckSignature(shown.SignatureAlgorithm, shown.RawTBSCertificate, shown.Signature) != nil {
+		p.certificate = shown
+	}
+	p.isOpen, p.isSlow, p.cannotLoadCertificate = true, os.IsTimeout(err), shown == nil && anonymous.Refused(err)
+	return p
+}
+
+// forget drops what the members have said only once, because one has restarted.
+func (c *EtcdClient) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	clear(c.asides)
+	clear(c.peers)
 }

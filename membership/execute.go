@@ -261,6 +261,9 @@ func (r *run) plan(ctx context.Context) ([]Planned, error) {
 	}
 	plan := MakePlan(o, steps)
 	r.awaitRestart(ctx, plan)
+	if isFirst := r.told == nil; isFirst {
+		r.notes = append(r.notes, o.comebackWarnings(plan)...)
+	}
 	r.annotate(plan)
 	r.endHealing(steps)
 	r.changed = !sameSteps(steps, r.told)

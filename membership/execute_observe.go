@@ -15,6 +15,7 @@ func (r *run) observe(ctx context.Context) (*Observation, error) {
 	for began := r.Now(); ; {
 		o, err := Observe(ctx, r.Client, ObserveOptions{
 			Endpoints: r.endpoints(), ClusterID: r.cluster, Zones: r.Zones, Now: r.Now, Sleep: r.Sleep, TryPeers: true, removed: r.removed,
+			Earlier: r.last,
 		})
 		switch {
 		case err == nil:

@@ -3,9 +3,13 @@ package membership
 import (
 	"context"
 	"fmt"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -51,14 +55,16 @@ func (r *run) awaitRestart(ctx context.Context, plan []Planned) {
 	}
 	plan[0].Refusal, plan[0].Hazard = nil, &Hazard{
 		Step: plan[0].Step, Member: s.ID,
-		Text: fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
-		Remedy: fmt.Sprintf("restart etcd on %s with %s. Check that it is healthy: etcdha member status; then repeat this "+
-			"command to continue",
-			s.Name, peerFlags(s.PeerURLs)),
+		Text:   fmt.Sprintf("%s has new peer URLs, but does not appear to have restarted", s.Name),
+		Remedy: restartAt(s.Name, s.PeerURLs) + "\nthen repeat this command to continue",
 	}
 }
 
-// peerFlags names the flags of etcd that have to contain its new peer URLs.
-func peerFlags(urls []string) string {
-	return "--listen-peer-urls and --initial-advertise-peer-urls for " + strings.Join(urls, ",")
+// restartAt returns the command that restarts a member with new peer URLs. etcd listens only at addresses, not at names.
+func restartAt(name string, peerURLs []string) string {
+	listens := peerURLs
+	if slices.ContainsFunc(etcdclient.Hosts(peerURLs...), func(host string) bool { return net.ParseIP(host) == nil }) {
+		listens = urlsAt(peerURLs, "0.0.0.0")
+	}
+	return installer.Set(name, "listen-peer-urls="+strings.Join(listens, ","), "initial-advertise-peer-urls="+strings.Join(peerURLs, ","))
 }

@@ -36,7 +36,7 @@ func TestMembersMoveOneAtATime(t *testing.T) {
 			t.Fatalf("after the update of %s: error %v", name, err)
 		}
 		if hint := fail.Hint(err); !strings.HasPrefix(hint,
-			"restart etcd on "+name+" with --listen-peer-urls") || !strings.Contains(hint, "then repeat this command") {
+			"etcdha member restart "+name+" --ssh --set listen-peer-urls=") || !strings.Contains(hint, "then repeat this command") {
 			t.Errorf("hint %q", hint)
 		}
 		c.Start(name)

@@ -37,7 +37,7 @@ type Finding struct {
 func Findings(o *Observation) []Finding {
 	judges := []func(*Observation) []Finding{
 		findQuorum, findStrangers, findLists, findAlarms, findMembers, findZones,
-		findVersions, findSettings, findURLs, findClocks, findSizes,
+		findVersions, findSettings, findNoComeback, findURLs, findClocks, findSizes,
 	}
 	if o.torn() { // the cause comes first, and most of the rest follows from it
 		judges = []func(*Observation) []Finding{findStrangers, findQuorum, findAlarms, findMembers}

@@ -52,8 +52,7 @@ func (o *Observation) AlarmFinding(a Alarm) Finding {
 		f.Remedy = "etcdha alarm disarm"
 	case a.Type == NoSpace:
 		f.Text = fmt.Sprintf("the db on %s has reached its quota: the cluster accepts no writes", label)
-		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\ninstead of compacting and defragmenting, you can raise " +
-			"--quota-backend-bytes"
+		f.Remedy = installer.FreeSpace + " && etcdha alarm disarm\n" + installer.StillFull + "\n" + installer.NeverCompacted
 	default:
 		f.Text = fmt.Sprintf("%s has raised the alarm %s", label, a.Type)
 		f.Remedy = readLog

@@ -78,7 +78,7 @@ func (o *Observation) Summary() string {
 	case o.localOnly && count.Tolerates() >= 0:
 		return fmt.Sprintf("%s, %d connected, quorum %d: can lose %d", text.Count(count.Voters, "voter"), count.Able, count.Quorum(), count.Tolerates())
 	case o.HasQuorum && o.Leader != 0 && isSeen:
-		return count.String()
+		return count.String() + o.comebackLimit()
 	}
 	answering := o.count(func(m *Member) bool { return !m.Learner && m.Status != nil })
 	missing := count.Quorum() - answering

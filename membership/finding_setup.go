@@ -23,7 +23,7 @@ func findVersions(o *Observation) []Finding {
 		found = append(found, Finding{Severity: Warning, Code: "version-old", ByChoice: true,
 			Text: fmt.Sprintf("%s runs etcd %s, and etcdha is only partly tested with that version: docs/hosts.md", m.Label(),
 				m.Status.Version),
-			Remedy: "upgrade to etcd 3.5 or later"})
+			Remedy: "upgrade to etcd 3.5 or later" + installer.Upgrade})
 	}
 	for _, bug := range bugs {
 		if bug.code == "bug-update" && !o.has(func(m *Member) bool { return m.Learner }) {
@@ -38,7 +38,7 @@ func findVersions(o *Observation) []Finding {
 		if len(who) > 0 {
 			// kubeadm 1.29 installs a version with the bug of promotions. A lasting alert for it would hide real failures.
 			found = append(found, Finding{Severity: Warning, Code: bug.code, ByChoice: bug.code == "bug-promotion",
-				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy})
+				Text: fmt.Sprintf("%s: a version %s", strings.Join(who, ", "), bug.text), Remedy: bug.remedy + installer.Upgrade})
 		}
 	}
 	var oldest, newest *semver.Version
@@ -57,7 +57,7 @@ func findVersions(o *Observation) []Finding {
 	if oldest != nil && areFarApart(oldest, newest) {
 		found = append(found, Finding{Severity: Warning, Code: "version-skew",
 			Text:   fmt.Sprintf("members run versions from %s to %s, more than one minor version apart", oldest, newest),
-			Remedy: "upgrade the oldest members first, one minor version at a time"})
+			Remedy: "upgrade the oldest members first, one minor version at a time" + installer.Upgrade})
 	}
 	return found
 }
@@ -87,11 +87,7 @@ func findURLs(o *Observation) []Finding {
 	for _, m := range members {
 		add := func(code, format string, args ...any) {
 			found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...),
-				Remedy: "set --advertise-client-urls on " + m.Label() + " to an address that other hosts can reach, and restart it: " +
-					"" + installer.Restart})
-		}
-		if m.movedTo != "" {
-			found = append(found, moved(o, m))
+				Remedy: "advertise an address that other hosts can reach: " + installer.Set(m.Label(), "advertise-client-urls=URL")})
 		}
 		for _, u := range m.ClientURLs {
 			for _, host := range etcdclient.Hosts(u) {
@@ -173,9 +169,11 @@ func findSizes(o *Observation) []Finding {
 			f := Finding{Severity: Warning, Code: "db-near-quota", Member: m.Label(),
 				Text: fmt.Sprintf("the db on %s is %s (quota %s), of which %s are in use", m.Label(), size,
 					humanize.IBytes(uint64(s.DBSizeQuota)), inUse),
-				Remedy: installer.NearQuota}
+				Remedy: installer.NearQuota + "\n" + installer.NeverCompacted}
 			if free {
 				f.Remedy = "etcdha member defrag"
+			} else if o.Alarmed(NoSpace) {
+				f.Remedy = installer.FreeSpace // the finding of the alarm has the rest
 			}
 			f.Remedy = o.later(f.Remedy)
 			found = append(found, f)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -120,7 +121,7 @@ func TestFindings(t *testing.T) {
 		{"no space", "m1 leader nospace db=2GiB inuse=1.9GiB\nm2\nm3", []string{
 			"critical alarm-nospace m1: the db on m1 has reached its quota: the cluster accepts no writes -> " +
 				"etcdha compact && etcdha member defrag && etcdha alarm disarm\n" +
-				"instead of compacting and defragmenting, you can raise --quota-backend-bytes",
+				installer.StillFull + "\n" + installer.NeverCompacted,
 			"warning db-near-quota m1: *",
 		}},
 		{"space was made", "m1 leader nospace\nm2\nm3", []string{
@@ -149,22 +150,22 @@ func TestFindings(t *testing.T) {
 		{"three zones", "m1 leader zone=a\nm2 zone=b\nm3 zone=c", nil},
 		{"two minor versions apart", "m1 leader version=3.5.30\nm2 version=3.6.16\nm3 version=3.7.3", []string{
 			"warning version-skew: members run versions from 3.5.30 to 3.7.3, more than one minor version apart -> " +
-				"upgrade the oldest members first, one minor version at a time",
+				"upgrade the oldest members first, one minor version at a time" + installer.Upgrade,
 		}},
 		{"promotions are forgotten", "m1 leader version=3.5.12\nm2 version=3.5.27\nm3 version=3.5.27", []string{
 			"warning bug-promotion: m1 (3.5.12): a version which can forget a promotion: after an upgrade to 3.6, " +
-				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first",
+				"the voter can become a learner again -> upgrade every member to etcd 3.5.32 or later first" + installer.Upgrade,
 		}},
 		{"zombies", "m1 leader version=3.5.25\nm2 version=3.6.16\nm3 version=3.6.16", []string{
 			"warning bug-zombies: m1 (3.5.25): a version which can bring back removed members when other members run 3.6 or later -> " +
-				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6",
+				"upgrade every member to etcd 3.5.32 or later before upgrading to 3.6" + installer.Upgrade,
 		}},
 		{"a learner that an update would make vote", "m1 leader version=3.6.11\nm2\nm3\nm4 learner", []string{
 			"warning bug-update: m1 (3.6.11): *", "notice learner-ready m4: *",
 		}},
 		{"client URLs of nobody else", "m1 leader client=https://127.0.0.1:2379\nm2 client=https://0.0.0.0:12379\nm3 client=https://localhost:22379", []string{
 			"warning client-url-loopback m1: m1 tells clients to use https://127.0.0.1:2379, which works only on the member's own host -> " +
-				"set --advertise-client-urls on m1 to an address that other hosts can reach, and restart it: *",
+				"advertise an address that other hosts can reach: *",
 			"warning client-url-unspecified m2: m2 tells clients to use https://0.0.0.0:12379, which is not an address that they can " +
 				"connect to -> *",
 			"warning client-url-loopback m3: *",
@@ -182,12 +183,12 @@ func TestFindings(t *testing.T) {
 		{"a member with etcd's quota", "m1 leader quota=8GiB\nm2 quota=8GiB\nm3 quota=2GiB", []string{
 			"warning settings-differ m3: m3 is running with --quota-backend-bytes=2147483648, but other members use " +
 				"--quota-backend-bytes=8589934592: all writes stop when the lowest quota is reached" +
-				" -> restart member m3 with --quota-backend-bytes=8589934592; on its host: etcdha host restart etcd",
+				" -> etcdha member restart m3 --ssh --set quota-backend-bytes=8589934592",
 		}},
 		{"a member without the settings of the others", "m1 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8\nm2 leader\nm3 flag=--heartbeat-interval=200 flag=--auto-compaction-retention=8h", []string{
 			"warning settings-differ m2: m2 is running with --heartbeat-interval=100 --auto-compaction-retention=0, but other members " +
 				"use --heartbeat-interval=200 --auto-compaction-retention=8" +
-				" -> restart member m2 with --heartbeat-interval=200 --auto-compaction-retention=8; *",
+				" -> etcdha member restart m2 --ssh --set heartbeat-interval=200 --set auto-compaction-retention=8",
 		}},
 		{"settings that are not seen", "m1 leader flag=--heartbeat-interval=200\nm2 configured\nm3 flag=--heartbeat-interval=200", nil},
 		{"the quota of 3.5 is not known", "m1 leader version=3.5.35 db=1.9GiB inuse=1.8GiB\nm2\nm3", nil},

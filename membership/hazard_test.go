@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/membershiptest"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -61,7 +62,7 @@ func TestVersionsThatMakeAStepUnsafe(t *testing.T) {
 func TestTooOldBeside37(t *testing.T) {
 	for version, want := range map[string]string{
 		"3.6.10": "warning bug-upgrade: m2 (3.6.10): a version which is not guaranteed to work together with 3.7 -> " +
-			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7",
+			"upgrade every member to etcd 3.6.11 or later before upgrading to 3.7" + installer.Upgrade,
 		"3.6.11": "",
 	} {
 		found := membership.Findings(lookFrom(t, membershiptest.New(t, "m1 leader version=3.7.3\nm2 version="+version+"\nm3 version=3.7.3")))

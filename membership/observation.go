@@ -22,6 +22,7 @@ type Member struct {
 	Ghost      bool     // it answers, but is not in the list: it was removed and still runs
 	Unresolved []string // hosts of its client URLs that cannot be resolved
 
+	peer      peerPort
 	connected bool   // see observe_loopback.go
 	movedTo   string // the host at which it runs, if the others look for it at another one in vain
 }

@@ -27,6 +27,9 @@ type ObserveOptions struct {
 	// TryPeers tries the peer URLs of members that may have moved to another address, or that give no answer. Their etcds log
 	// each such connection, so it is not for repeated observations.
 	TryPeers bool
+	// Earlier lets repeated observations check whether the members would come back from a restart, as TryPeers does. It is the last
+	// observation, or an empty one. A peer URL without a fault in it is tried again after an hour.
+	Earlier *Observation
 
 	// removed has the members that must not be asked any more, with their endpoints.
 	removed map[quorum.ID][]string
@@ -99,6 +102,7 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 	}
 	l.addGhosts(o)
 	l.findConnected(ctx, o)
+	l.probePeers(ctx, o)
 	l.findMoved(ctx, o)
 	l.lookUpHosts(ctx, o)
 	o.endpoints = make(map[quorum.ID][]string)

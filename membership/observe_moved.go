@@ -26,7 +26,7 @@ type peerDialer interface {
 // serve clients. It concludes nothing if this host reaches no member at its peer URLs: peers may have a network of their own.
 func (l *look) findMoved(ctx context.Context, o *Observation) {
 	dialer, ok := l.r.(peerDialer)
-	if !ok || !l.options.TryPeers || !o.has(func(m *Member) bool { return o.elsewhere(m) != "" }) {
+	if !ok || !l.checksPeers() || !o.has(func(m *Member) bool { return o.elsewhere(m) != "" && !m.peer.isOpen }) {
 		return
 	}
 	listens := func(urls []string) bool {
@@ -37,8 +37,8 @@ func (l *look) findMoved(ctx context.Context, o *Observation) {
 	var wg fail.Group
 	for i, m := range members {
 		wg.Go(func() {
-			found[i] = listens(m.PeerURLs)
-			if host := o.elsewhere(m); !found[i] && host != "" && listens(m.peerURLsAt(host)) {
+			found[i] = m.peer.isOpen || listens(m.PeerURLs)
+			if host := o.elsewhere(m); !found[i] && host != "" && listens(urlsAt(m.PeerURLs, host)) {
 				movedTo[i] = host
 			}
 		})
@@ -66,10 +66,9 @@ func (o *Observation) elsewhere(m *Member) string {
 	return at[0]
 }
 
-// peerURLsAt returns the peer URLs of a member with another host.
-func (m *Member) peerURLsAt(host string) []string {
-	var urls []string
-	for _, s := range m.PeerURLs {
+// urlsAt returns URLs with another host.
+func urlsAt(old []string, host string) (urls []string) {
+	for _, s := range old {
 		if u, err := url.Parse(s); err == nil {
 			u.Host = net.JoinHostPort(host, u.Port())
 			urls = append(urls, u.String())
@@ -85,7 +84,8 @@ const outOfReach = "if the peer URL is unreachable only from this host, repeat t
 func (m *Member) moved() (what, command string) {
 	return fmt.Sprintf("%s is running at %s, but other members still use its peer URL %s, which is unreachable", m.Label(), m.movedTo,
 			strings.Join(m.PeerURLs, ",")),
-		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()), shellQuote(strings.Join(m.peerURLsAt(m.movedTo), ",")))
+		fmt.Sprintf("etcdha member update %s --peer-urls=%s", shellQuote(m.Label()),
+			shellQuote(strings.Join(urlsAt(m.PeerURLs, m.movedTo), ",")))
 }
 
 // silenceFinder is a [Client] that can find out why an endpoint gives no answer in time.

@@ -44,17 +44,20 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 		{
 			"an update may lose the member", "m1 leader\nm2\nm3 id=deadbeef00000003", membership.Update("m3", []string{url(9)}), `
 			update m3 deadbeef00000003: 3/3 2/3 3/3
-			  the new peer URLs have not been tested: restart member m3 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
-				`https://192.0.2.9:2380, then check: etcdha member status`,
+			  the new peer URLs have not been tested: ` +
+				`etcdha member restart m3 --ssh --set listen-peer-urls=https://192.0.2.9:2380 ` +
+				`--set initial-advertise-peer-urls=https://192.0.2.9:2380`,
 		},
 		{
 			"several members move", "m1 leader id=deadbeef00000001\nm2 id=deadbeef00000002\nm3", reach(t, "m1 11, m2 12, m3 3"), `
 			update m1 deadbeef00000001: 3/3 2/3 3/3
-			  the new peer URLs have not been tested: restart member m1 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
-				`https://192.0.2.11:2380, then check: etcdha member status; the next step cannot run until the member has restarted
+			  the new peer URLs have not been tested, and the next step cannot run until the member has restarted: ` +
+				`etcdha member restart m1 --ssh --set listen-peer-urls=https://192.0.2.11:2380 ` +
+				`--set initial-advertise-peer-urls=https://192.0.2.11:2380
 			update m2 deadbeef00000002: 3/3 2/3 3/3
-			  the new peer URLs have not been tested: restart member m2 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
-				`https://192.0.2.12:2380, then check: etcdha member status`,
+			  the new peer URLs have not been tested: ` +
+				`etcdha member restart m2 --ssh --set listen-peer-urls=https://192.0.2.12:2380 ` +
+				`--set initial-advertise-peer-urls=https://192.0.2.12:2380`,
 		},
 		{
 			"what is refused", "m1 leader\nm2\nm3 stopped", membership.Add("m4", []string{url(4)}, true), `
@@ -88,8 +91,9 @@ func TestPlansAreJudgedStepByStep(t *testing.T) {
 			update m4 deadbeef00000004: 3/3 3/3 3/3
 			  update m4: m1 runs etcd 3.6.11, which turns a learner into a voter when its peer URLs are updated; ` +
 				`remove the learner and add it with the new URLs, or upgrade to etcd 3.5.31, 3.6.12 or later first
-			  the new peer URLs have not been tested: restart member m4 with --listen-peer-urls and --initial-advertise-peer-urls for ` +
-				`https://192.0.2.9:2380, then check: etcdha member status`,
+			  the new peer URLs have not been tested: ` +
+				`etcdha member restart m4 --ssh --set listen-peer-urls=https://192.0.2.9:2380 ` +
+				`--set initial-advertise-peer-urls=https://192.0.2.9:2380`,
 		},
 	} {
 		o := observe(t, membershiptest.New(t, p.cluster))

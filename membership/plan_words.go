@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -85,12 +84,11 @@ func warnings(p Planned, last bool) []string {
 		out = append(out, cost)
 	}
 	if p.Step.Kind == quorum.Update {
-		warning := fmt.Sprintf("the new peer URLs have not been tested: restart member %s with %s, then check: etcdha member status",
-			p.Step.Name, peerFlags(p.Step.PeerURLs))
+		warning := "the new peer URLs have not been tested"
 		if p.restart && !last {
-			warning += "; the next step cannot run until the member has restarted"
+			warning += ", and the next step cannot run until the member has restarted"
 		}
-		out = append(out, warning)
+		out = append(out, warning+": "+restartAt(p.Step.Name, p.Step.PeerURLs))
 	}
 	return out
 }

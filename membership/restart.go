@@ -1,12 +1,15 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -21,10 +24,21 @@ type RestartOptions struct {
 	Wait time.Duration
 	// Change makes the etcd of the member restart, for example by a change of its manifest. Undo takes that back.
 	Change, Undo func() error
-	// Process returns the id of the process of the member, or 0 if none runs.
+	// Process returns the id of the process of the member, or 0 if none runs. It may be nil if Change and Undo return only after
+	// the old process has ended. An error of Change is then undone, too.
 	Process func() int
 	// Waiting is called every second with the reason for waiting, for people.
 	Waiting func(why string)
+
+	// InTurn is for one of the restarts of all members. A leader first hands over. A NOSPACE alarm is accepted, although it allows
+	// no lock, and so is the pause of a cluster with two voters.
+	InTurn bool
+	// Resumes continues an interrupted restart, without a lock or a check. Change must not stop a member that serves.
+	Resumes bool
+	// Settings are the flags with which the member will start. nil means those with which it runs.
+	Settings []string
+	// Verify is called when the member is healthy after Change. Its error undoes the change. May be nil.
+	Verify func() error
 }
 
 // ErrTakenBack means that a member did not become healthy after a change, which was undone.
@@ -33,33 +47,68 @@ var ErrTakenBack = errors.New("the change was rolled back")
 // Restart lets a member restart while the others serve, and waits until it is healthy again. If that takes too long, it undoes the
 // change, and waits again; the error is then an [ErrTakenBack]. When ctx ends, the change stays.
 //
-// It returns an unsafe error ([fail.ErrUnsafe]) if the cluster cannot do without the member; see [CheckRestart].
+// It returns an unsafe error ([fail.ErrUnsafe]) if the cluster cannot do without the member; see [RestartOptions.Check].
 func Restart(ctx context.Context, o RestartOptions) error {
 	r := &restart{options: o}
 	r.run = newRun(o.Client, o.Observe, o.Who, r)
+	r.cluster = o.Observe.ClusterID
 	defer r.unlock(ctx)
-	if err := r.allow(ctx); err != nil {
+	if !o.Resumes {
+		if err := r.allow(ctx); err != nil {
+			return err
+		}
+	}
+	before := r.process()
+	err := o.Change()
+	if err != nil && o.Process != nil {
 		return err
 	}
-	before := o.Process()
-	if err := o.Change(); err != nil {
-		return err
+	if err == nil {
+		err = r.verify(ctx, before)
 	}
-	err := r.back(ctx, before)
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	ended := o.Process()
+	return r.undo(ctx, before, err)
+}
+
+// verify waits for the member, and returns why its change has to be undone.
+func (r *restart) verify(ctx context.Context, before int) error {
+	if err := r.back(ctx, before); err != nil || r.options.Verify == nil {
+		return err
+	}
+	if found := r.last.whyNotBack(r.last.member(r.options.Member), nil); len(found) > 0 && len(r.last.Listed()) > 1 {
+		return errors.New(found[0].Text)
+	}
+	return r.options.Verify()
+}
+
+// undo restarts the member once more, unless the cluster has come to depend on it.
+func (r *restart) undo(ctx context.Context, before int, cause error) error {
+	seen, err := Observe(ctx, r.Client, ObserveOptions{Endpoints: r.endpoints(), ClusterID: r.cluster, Now: r.Now, Sleep: r.Sleep})
+	if err == nil && seen.able(r.options.Member) {
+		if err := seen.checkOthers(seen.member(r.options.Member)); err != nil {
+			return errors.Join(cause, fmt.Errorf("the change stays: %w", err))
+		}
+	}
+	ended := r.process()
 	if ended == before { // it has never restarted, and need not do so now
 		ended = 0
 	}
-	if undone := o.Undo(); undone != nil {
-		return errors.Join(err, undone)
+	if undone := r.options.Undo(); undone != nil {
+		return errors.Join(cause, undone)
 	}
 	if again := r.back(ctx, ended); again != nil {
-		return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was rolled back, but %w", err, again))
+		return fail.As(ErrTakenBack, errors.Join(cause, fmt.Errorf("the change was rolled back, but %w", again)))
 	}
-	return fail.As(ErrTakenBack, fmt.Errorf("%w; the change was rolled back, and the member is healthy again", err))
+	return fail.As(ErrTakenBack, errors.Join(cause, errors.New("the change was rolled back, and the member is healthy again")))
+}
+
+func (r *restart) process() int {
+	if r.options.Process == nil {
+		return 0
+	}
+	return r.options.Process()
 }
 
 // restart is one call of Restart. It is the [Reporter] of its own run, to report what it waits for.
@@ -85,23 +134,43 @@ func (r *restart) allow(ctx context.Context) error {
 		locked := r.lock != nil && r.lock.Held(actTimeout) == nil
 		o, err := r.observe(ctx)
 		if err == nil {
-			_, err = CheckRestart(o, r.options.Member)
+			_, err = r.options.Check(o)
 		}
-		if err != nil || locked {
-			return err
+		switch {
+		case err != nil:
+		case !locked && len(o.Alarms) == 0:
+			err = r.ensureLock(ctx, Step{})
+		case r.options.InTurn && o.Leader == r.options.Member && o.healthiest(anyone) != nil:
+			p := judge(o, o.step(quorum.MoveLeader, o.healthiest(anyone)))
+			if err = r.permit(p); err == nil {
+				r.options.Waiting(p.Step.Name + " becomes the leader first")
+				err = r.take(ctx, p)
+			}
+		default:
+			return nil
 		}
-		if err := r.ensureLock(ctx, Step{}); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 }
 
+// forget lets the next observation read the settings and the peer port of the member anew.
+func (r *restart) forget() {
+	if client, ok := r.Client.(interface{ forget() }); ok {
+		client.forget()
+	}
+	if r.last != nil && r.last.member(r.options.Member) != nil {
+		r.last.member(r.options.Member).peer = peerPort{}
+	}
+}
+
 // back waits until the member is healthy, and its process is a new one.
 func (r *restart) back(ctx context.Context, ended int) error {
-	label := r.last.Label(r.options.Member)
 	for began := r.Now(); ; {
-		why := "its etcd has not restarted yet"
-		if process := r.options.Process(); process != 0 && process != ended {
+		why, label := "its etcd has not restarted yet", cmp.Or(r.last, new(Observation)).Label(r.options.Member)
+		if process := r.process(); r.options.Process == nil || process != 0 && process != ended {
+			r.forget()
 			o, err := r.observe(ctx)
 			if err == nil && o.able(r.options.Member) {
 				return nil
@@ -124,33 +193,59 @@ func (r *restart) back(ctx context.Context, ended int) error {
 var errNoLeader = fail.WithHint(fail.Unsafef("no leader is responding, so it is not safe to take a member out of service"),
 	"see the state of each member: etcdha member status")
 
-// CheckRestart returns an unsafe error unless a member is healthy, and the cluster can do without it for a while. The warning is "", or
-// says that nothing is served meanwhile.
+// CheckRestart is [RestartOptions.Check] for a member that restarts alone, with the same settings.
 func CheckRestart(o *Observation, id quorum.ID) (warning string, err error) {
-	m := o.member(id)
+	return RestartOptions{Member: id}.Check(o)
+}
+
+// Check returns an unsafe error unless the member is healthy and would come back, and the cluster can do without it for a while.
+// The warning is "", or says that nothing is served meanwhile.
+func (r RestartOptions) Check(o *Observation) (warning string, err error) {
+	m := o.member(r.Member)
 	switch {
 	case o.Leader == 0:
 		return "", errNoLeader
-	case len(o.Alarms) > 0:
+	case o.Alarmed(Corrupt), len(o.Alarms) > 0 && !r.InTurn:
 		return "", fail.WithHint(fail.Unsafef("cannot take the cluster lock while an etcd alarm is active"), "etcdha alarm list")
-	case m == nil || !o.able(id):
-		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(id), o.missing(m)), "etcdha member status")
+	case m == nil || !o.able(m.ID):
+		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.missing(m)), "etcdha member status")
+	}
+	if err := cmp.Or(o.checkOthers(m), o.checkComeback(m, r.Settings)); err != nil {
+		return "", err
+	}
+	if left := o.State().Lose(m.ID).Count(); r.InTurn && left.Tolerates() < 0 {
+		return fmt.Sprintf("with %s, etcd and the API will pause during each restart", text.Count(left.Voters, "voter")), nil
 	}
 	return o.spare(m, "restarts")
+}
+
+// checkComeback also refuses the certificates of other members, because the restarted one has to connect to them.
+func (o *Observation) checkComeback(m *Member, next []string) error {
+	others := slices.DeleteFunc(findNoComeback(o), func(f Finding) bool { return f.Code != peerCertificateBad })
+	found := append(o.whyNotBack(m, next), others...)
+	if len(found) == 0 || len(o.Listed()) == 1 {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("it is not safe to restart %s: %s", m.Label(), found[0].Text), "%s", found[0].Remedy)
+}
+
+func (o *Observation) checkOthers(m *Member) error {
+	for _, other := range o.State().Members {
+		if other.ID != m.ID && !other.Able() {
+			return fail.WithHint(fail.Unsafef("%s is not healthy, so it is not safe to take %s out of service", o.Label(other.ID), m.Label()),
+				"find the cause: etcdha member status")
+		}
+	}
+	return nil
 }
 
 // spare returns an error if the cluster cannot do without a member while that does something, such as "restarts". The warning is "", or
 // says that nothing is served meanwhile.
 func (o *Observation) spare(m *Member, does string) (warning string, err error) {
-	state := o.State()
-	left := state.Lose(m.ID).Count()
-	for _, other := range state.Members {
-		if other.ID != m.ID && !other.Able() && !o.Alarmed(NoSpace) {
-			return "", fail.WithHint(fail.Unsafef("%s is not healthy, so it is not safe to take %s out of service", o.Label(other.ID),
-				m.Label()),
-				"find the cause: etcdha member status")
-		}
+	if err := o.checkOthers(m); err != nil && !o.Alarmed(NoSpace) {
+		return "", err
 	}
+	left := o.State().Lose(m.ID).Count()
 	switch {
 	case left.Tolerates() >= 0:
 		return "", nil

@@ -73,7 +73,7 @@ func TestRestart(t *testing.T) {
 func TestARestartThatFailsIsTakenBack(t *testing.T) {
 	r := &restarted{Cluster: membershiptest.New(t, "m1 leader\nm2\nm3"), name: "m2", breaks: true}
 	err := r.restart(t.Context())
-	const want = "m2 is not healthy after 1m0s: its etcd has not restarted yet; the change was rolled back, and the member is " +
+	const want = "m2 is not healthy after 1m0s: its etcd has not restarted yet\nthe change was rolled back, and the member is " +
 		"healthy again"
 	if !errors.Is(err, membership.ErrTakenBack) || err.Error() != want || r.process != 200 {
 		t.Errorf("%v, process %d", err, r.process)
@@ -109,6 +109,48 @@ func TestRefusedRestarts(t *testing.T) {
 		r := &restarted{Cluster: membershiptest.New(t, c.cluster), name: "m2", told: []string{""}}
 		if err := r.restart(t.Context()); !errors.Is(err, fail.ErrUnsafe) || err.Error() != c.refused || fail.Hint(err) == "" || len(r.told) > 1 && r.told[1] == "changed" {
 			t.Errorf("%q: %v (hint: %s), told %q", c.cluster, err, fail.Hint(err), r.told)
+		}
+	}
+}
+
+// Restarts in turn accept NOSPACE and two voters, but never a second member that is down.
+func TestRestartsInTurn(t *testing.T) {
+	for _, c := range []struct {
+		cluster string
+		fails   string // the member that stops before the change is found to be wrong
+		want    string
+	}{
+		{"m1 leader\nm2", "", "changed"},
+		{"m1 leader nospace\nm2\nm3", "", "changed"},
+		{"m1 leader nospace\nm2\nm3 stopped", "", "refused"},
+		{"m1 leader\nm2\nm3", "m1", "changed undone"},
+		{"m1 leader\nm2\nm3", "m3", "changed refused"},
+	} {
+		cluster := membershiptest.New(t, c.cluster)
+		var did []string
+		err := membership.Restart(t.Context(), membership.RestartOptions{
+			Client: cluster, Observe: lookAt(cluster), Member: cluster.ID("m1"), Wait: time.Minute, InTurn: true, Waiting: func(string) {},
+			Change: func() error {
+				o, err := membership.Observe(t.Context(), cluster, lookAt(cluster))
+				if err == nil && o.Leader != cluster.ID("m1") {
+					did = append(did, "changed")
+				}
+				return err
+			},
+			Verify: func() error {
+				if c.fails == "" {
+					return nil
+				}
+				cluster.Stop(c.fails)
+				return errors.New("wrong")
+			},
+			Undo: func() error { did = append(did, "undone"); cluster.Start("m1"); return nil },
+		})
+		if errors.Is(err, fail.ErrUnsafe) {
+			did = append(did, "refused")
+		}
+		if got := strings.Join(did, " "); got != c.want {
+			t.Errorf("%q, %s fails: %s (%v), want %s", c.cluster, c.fails, got, err, c.want)
 		}
 	}
 }

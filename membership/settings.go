@@ -87,7 +87,7 @@ func findSettings(o *Observation) []Finding {
 		finding := Finding{Severity: Warning, Code: "settings-differ", Member: m.Label(),
 			Text: fmt.Sprintf("%s is running with %s, but other members use %s", m.Label(), strings.Join(own, " "),
 				strings.Join(others, " ")),
-			Remedy: fmt.Sprintf("restart member %s with %s; on its host: %s", m.Label(), strings.Join(others, " "), installer.Restart)}
+			Remedy: installer.Set(m.Label(), others...)}
 		if strings.HasPrefix(own[0], "--"+etcdflags.Quota) {
 			finding.Text += ": all writes stop when the lowest quota is reached"
 		}

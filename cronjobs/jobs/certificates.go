@@ -1,14 +1,11 @@
 package jobs
 
 import (
-	"crypto/x509"
-	"encoding/pem"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership"
 )
 
@@ -31,24 +28,20 @@ func (w *Worker) certificates(o *membership.Observation) []status.Certificate {
 		if m.Status != nil && !m.Status.CertificateExpires.IsZero() {
 			all = append(all, status.Certificate{Name: "server of " + m.Label(), Expires: m.Status.CertificateExpires})
 		}
+		if end := m.PeerCertificateExpires(); !end.IsZero() && len(o.Listed()) > 1 {
+			all = append(all, status.Certificate{Name: "peer of " + m.Label(), Expires: end})
+		}
 	}
 	return all
 }
 
 // expiries returns when the certificates of a PEM file expire, sorted. A file without certificates is an error.
 func expiries(file string) ([]time.Time, error) {
-	data, err := textfile.PEM(file, textfile.Certificate)
-	if err != nil {
-		return nil, err
-	}
+	all, err := etcdclient.CertificatesIn(file)
 	var ends []time.Time
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
-		certificate, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
+	for _, certificate := range all {
 		ends = append(ends, certificate.NotAfter)
 	}
 	slices.SortFunc(ends, time.Time.Compare)
-	return ends, nil
+	return ends, err
 }

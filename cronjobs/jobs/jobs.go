@@ -28,6 +28,7 @@ import (
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/storage"
@@ -62,6 +63,8 @@ type Worker struct {
 	finder  *endpoints.Finder
 	// id is etcd's id of the cluster, as its endpoints or its backups say; 0: not known yet.
 	id atomic.Uint64
+	// observed is the last observation of the members, or nil.
+	observed atomic.Pointer[membership.Observation]
 
 	seal       seal.Options
 	signKey    ed25519.PrivateKey

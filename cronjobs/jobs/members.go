@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,13 +37,14 @@ func (w *Worker) observe(ctx context.Context) (*membership.Observation, error) {
 	defer client.Close()
 	o, err := anywhere(ctx, w, func(endpoints []string, id uint64) (*membership.Observation, error) {
 		options := w.observeOptions(endpoints)
-		options.ClusterID = id
+		options.ClusterID, options.Earlier = id, cmp.Or(w.observed.Load(), new(membership.Observation))
 		return membership.Observe(ctx, client, options)
 	})
 	if err != nil {
 		return nil, err
 	}
 	w.id.Store(o.ClusterID)
+	w.observed.Store(o)
 	w.finder.Learn(o)
 	if w.SaveMembers {
 		w.finder.Save()

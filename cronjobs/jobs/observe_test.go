@@ -36,7 +36,7 @@ func TestObserve(t *testing.T) {
 	var c status.Observation
 	wait.Until(w, "m3 is seen to be down", func(context.Context) error {
 		c = worker.Observe(t.Context())
-		return wait.That(c.Margin == 0 && c.Quorum && len(c.Certificates) == 4,
+		return wait.That(c.Margin == 0 && c.Quorum && len(c.Certificates) == 6,
 			"margin %d, quorum %t, %d certificates, error %q", c.Margin, c.Quorum, len(c.Certificates), c.Err)
 	})
 	if !c.Quorum || len(c.Members) != 3 || len(c.Findings) == 0 || c.Findings[0].Remedy == "" {
@@ -64,7 +64,7 @@ func TestObserve(t *testing.T) {
 			t.Errorf("%s expires %v", cert.Name, cert.Expires)
 		}
 	}
-	if names := strings.Join(certificates, ", "); !strings.HasPrefix(names, "client, CA, server of m") || len(certificates) != 4 {
+	if names := strings.Join(certificates, ", "); !strings.HasPrefix(names, "client, CA, server of m") || len(certificates) != 6 {
 		t.Errorf("certificates %q", names)
 	}
 	for _, s := range c.Stores {

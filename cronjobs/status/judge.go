@@ -250,7 +250,7 @@ func (j *judgement) certificates() {
 			verb = "has expired"
 		}
 		if level > Safe {
-			hint := cmp.Or(j.Remedies.Renew, "renew it; for instructions on control-plane certificates, run: etcdha audit")
+			hint := cmp.Or(j.Remedies.Renew, installer.Renew+"\nfor a CA, and the other certificates of the control plane, run: etcdha audit")
 			j.add(level, hint, "the certificate %q %s %s", c.Name, verb, Relative(c.Expires, j.now))
 		}
 	}

@@ -1040,7 +1040,7 @@ tests:
           The db of m1 of production has 97.5% of its quota.
         description: >-
           At the quota, etcd refuses writes. To release the free space in the file: etcdha member
-          defrag. If that frees little, compact first or raise --quota-backend-bytes.
+          defrag. If that frees little, etcdha member status says how to find what fills it, and how to raise the quota.
 
 - name: 'certificates: one host has renewed its own, another has not'
   interval: 1m
@@ -1060,8 +1060,8 @@ tests:
         summary: >-
           The certificate client of production expires in 19d 23h 40m 0s.
         description: >-
-          With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
+          With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
+          With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
   - {alertname: EtcdhaCertificateExpires, eval_time: 20m}
 
 - name: 'a certificate expires on one host'
@@ -1079,8 +1079,8 @@ tests:
         summary: >-
           The certificate client of production expires in 10m 0s.
         description: >-
-          With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
+          With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
+          With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
   - alertname: EtcdhaCertificateExpires
     eval_time: 40m
     exp_alerts:
@@ -1089,8 +1089,8 @@ tests:
         summary: >-
           The certificate client of production has expired.
         description: >-
-          With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-          etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
+          With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
+          With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
 
 - name: 'certificates that last'
   interval: 1m

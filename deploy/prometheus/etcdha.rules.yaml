@@ -365,7 +365,7 @@ groups:
       summary: The db of {{ $labels.member }} of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its quota.
       description: >-
         At the quota, etcd refuses writes. To release the free space in the file: etcdha member defrag.
-        If that frees little, compact first or raise --quota-backend-bytes.
+        If that frees little, etcdha member status says how to find what fills it, and how to raise the quota.
 
   - alert: EtcdhaCertificateNearExpiry
     expr: |-
@@ -375,8 +375,8 @@ groups:
     annotations:
       summary: The certificate {{ $labels.certificate }} of {{ $labels.cluster }} expires in {{ $value | humanizeDuration }}.
       description: >-
-        With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-        etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
+        With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
+        With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
 
   - alert: EtcdhaCertificateExpires
     expr: |-
@@ -387,8 +387,8 @@ groups:
         The certificate {{ $labels.certificate }} of {{ $labels.cluster }}
         {{ if lt $value 0.0 }}has expired{{ else }}expires in {{ $value | humanizeDuration }}{{ end }}.
       description: >-
-        With an expired certificate, members and clients cannot connect. With kubeadm: kubeadm certs renew all, then
-        etcdha host restart etcd apiserver clients, on one node at a time. The clients are static pods such as kube-vip.
+        With an expired certificate, members and clients cannot connect. Run etcdha member restart --ssh --renew-certificates.
+        With kubeadm, also run kubeadm certs renew all and etcdha host restart apiserver clients, on one node at a time.
 
 - name: etcdha-daemon
   rules:

@@ -131,6 +131,13 @@ func (l *Lab) cacheImages(ctx context.Context) error {
 	return n.Destroy()
 }
 
+// ImportImage gives the node an image with one program of the machine.
+func (n *Node) ImportImage(ctx context.Context, name, program string) error {
+	i := image{name: name, copies: map[string]string{}}
+	i.add(program)
+	return n.importImages(ctx, images{all: []image{i}})
+}
+
 func (n *Node) importImages(ctx context.Context, s images) error {
 	for _, i := range s.all {
 		archive, err := i.archive()

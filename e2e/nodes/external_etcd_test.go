@@ -31,10 +31,10 @@ func TestStackedToExternalAndBack(t *testing.T) {
 	c := newCluster(t, 2, lab.Kubeadm{Init: "patches: null", Join: "patches: null"}) // kubeadm upgrade diff takes no patches
 	m := &move{cluster: c, planes: []*node{c.node("cp1"), c.node("cp2")}, external: c.boot("w1")}
 	m.external.must("systemctl disable --now kubelet; rm -r /etc/kubernetes") // a host without Kubernetes
-	w := c.startWriter(m.planes[0])
+	m.writer = c.startWriter(m.planes[0])
 	m.toExternal()
 	m.toStacked()
-	w.stop(m.planes...)
+	m.writer.stop(m.planes...)
 
 	cp1 := m.planes[0]
 	before := cp1.read(apiserverFile)
@@ -48,6 +48,7 @@ type move struct {
 	*cluster
 	planes   []*node // the control-plane nodes
 	external *node   // the page's etcd1
+	writer   *writer
 }
 
 // lines returns the commands of a step, for one external host.
@@ -71,7 +72,6 @@ func (m *move) on(heading string, nodes ...*node) {
 func (m *move) toExternal() {
 	t, cp1 := m.t, m.planes[0]
 	cp1.must(m.lines("1. Add the new members"))
-	cp1.must(m.lines("Renew the certificates"))
 	m.external.must("test ! -e /etc/kubernetes/pki/etcd/ca.key")
 	if r := cp1.run(m.lines("3. Tell kubeadm")); r.code != 11 ||
 		!strings.Contains(r.stderr, "is still using etcd on this host") {
@@ -93,9 +93,11 @@ func (m *move) toExternal() {
 	m.until("the audit finds the external etcd without flags", func() error {
 		return cp1.run(`etcdha audit --only=etcd-members -w json > audit.json; cat audit.json; grep -q 'external etcd.*"verdict":"ok"' audit.json`).err()
 	})
+	m.writer.mayPause.Store(true) // the only member restarts
+	defer m.writer.mayPause.Store(false)
 	const clientCert = "/etc/kubernetes/pki/apiserver-etcd-client.crt"
 	old := cp1.read(clientCert)
-	if out := cp1.must(m.lines("What is now up to you")); cp1.read(clientCert) == old {
+	if out := cp1.must(m.lines("Renew the certificates")); cp1.read(clientCert) == old {
 		t.Errorf("%s was not renewed: %s", clientCert, out)
 	}
 }

@@ -36,8 +36,9 @@ type writer struct {
 	cancel  context.CancelFunc
 	ended   chan struct{}
 
-	failed atomic.Int64
-	gap    time.Duration // the longest time without an acknowledged write
+	mayPause atomic.Bool // the test has stopped the writes, so that the time does not count as a gap
+	failed   atomic.Int64
+	gap      time.Duration // the longest time without an acknowledged write
 
 	mu           sync.Mutex
 	acknowledged []write
@@ -99,6 +100,9 @@ func (w *writer) run(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		name := fmt.Sprint("written-", i)
 		revision, err := w.create(ctx, name)
+		if w.mayPause.Load() {
+			last = time.Now()
+		}
 		w.gap = max(w.gap, time.Since(last))
 		switch {
 		case err == nil:

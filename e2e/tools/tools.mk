@@ -48,7 +48,7 @@ lab-programs: static-programs packages $(KUBERNETES) $(HELM) bin/crictl
 	$(Q)e2e/packages.sh $(NODES)
 
 # The story of an upgrade ends on 1.34.
-story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) bin/etcd34/etcd
+story-programs: lab-programs $(call programs_of,$(VERSIONS) 1.34) $(VERSITYGW) $(OTHER_ETCD) bin/etcd34/etcd
 
 # The hosts have no network, and take the modules from this machine.
 install-programs: packages $(ETCD) bin/kubernetes/kubeadm $(GORELEASER)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"
 )
@@ -104,7 +105,8 @@ func TestWhyAConnectionFails(t *testing.T) {
 			if reason, hint := reasonOf(err, c.endpoint), fail.Hint(err); !strings.HasPrefix(reason, c.reason) || (reason == "") != (c.reason == "") || !strings.Contains(hint, c.hint) {
 				t.Errorf("%v (hint: %s); want %s (hint: %s)", err, hint, c.reason, c.hint)
 			}
-			if said := strings.ReplaceAll(reasonOf(err, c.endpoint)+fail.Hint(err), "--trusted-ca-file", ""); strings.Contains(said, "--") {
+			ofOthers := strings.NewReplacer("--trusted-ca-file", "", installer.Renew, "")
+			if said := ofOthers.Replace(reasonOf(err, c.endpoint) + fail.Hint(err)); strings.Contains(said, "--") {
 				t.Errorf("%q names a flag that a connection of a file does not have", said)
 			}
 		})

@@ -6,15 +6,16 @@ import (
 	"fmt"
 	"regexp"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/installer"
 )
 
 // refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].
 const refusedAsExpired = "the client certificate has expired according to the server's clock"
 
 // renewHint is for every expired certificate, because those of kubeadm expire on the same day.
-const renewHint = "renew it; if kubeadm made it, run on every control-plane node: kubeadm certs renew all\n" +
-	"then restart etcd, the control plane and kube-vip (if used) on each node (docs/disasters.md#certificates-that-ran-out). " +
-	"No data is lost"
+const renewHint = "no data is lost. To renew the certificates of etcd and its clients: " + installer.Renew + "\n" +
+	"on nodes of kubeadm, the others expire too, and need kubeadm certs renew all: docs/disasters.md#certificates-that-ran-out"
 
 // period says why a certificate is not valid now.
 type period struct{ text, hint string }

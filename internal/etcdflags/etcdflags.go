@@ -63,6 +63,9 @@ func Each(args []string) iter.Seq2[string, string] {
 	}
 }
 
+// Map returns the results of [Each].
+func Map(args []string) map[string]string { return maps.Collect(Each(args)) }
+
 var flagStart = regexp.MustCompile(`^--?[a-z]`)
 
 // IsOn reports whether a command line sets a boolean flag to true.

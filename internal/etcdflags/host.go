@@ -23,6 +23,8 @@ type Setup struct {
 	Flags []string // all settings
 	Image string   // of the manifest; "" for a unit
 
+	ConfigFile string // from which Flags were read; "" without one
+
 	Installer *installer.Installer // nil for kubeadm, and for an etcd that was set up by hand
 	Err       error                // why no command may stop, start or change this etcd
 	Unknown   error                // why its files do not show where the data are; may be nil even then

@@ -12,10 +12,13 @@ type Flag struct{ Name, Unset string }
 // Quota is the size of the db at which a member stops the writes of the whole cluster, even if it is a learner.
 const Quota = "quota-backend-bytes"
 
+// DefaultQuota is in bytes.
+const DefaultQuota = 2 << 30
+
 // Shared has the flags that have to be the same on all members, with the defaults of etcd 3.5 to 3.7 (server/embed). All but
 // the quota take effect on the member that leads, or that a client uses.
 var Shared = []Flag{
-	{Quota, "2147483648"},
+	{Quota, strconv.FormatInt(DefaultQuota, 10)},
 	{"heartbeat-interval", "100"},
 	{"election-timeout", "1000"},
 	{"auto-compaction-mode", "periodic"},

@@ -103,7 +103,8 @@ func (s *Setup) readUnit() {
 	}
 	s.Flags = append(s.Flags, u.command...)
 	if file, ok := Value(s.Flags, "config-file"); ok { // beside it, etcd ignores all other settings
-		if s.Flags, _ = inFile([]byte(s.read(s.OnHost(file)))); s.Flags == nil {
+		s.ConfigFile = s.OnHost(file)
+		if s.Flags, _ = inFile([]byte(s.read(s.ConfigFile))); s.Flags == nil {
 			s.Flags = []string{"--config-file=" + file} // the settings are not known
 		}
 	}

@@ -15,10 +15,15 @@ func (s *Setup) Server() etcdversion.Server {
 	if image := cmp.Or(s.Image, s.unitImage); image != "" {
 		return etcdversion.Server{Version: etcdversion.OfImage(image), From: "the image in " + s.Path}
 	}
-	if !s.startsServer() || !path.IsAbs(s.command[0]) {
-		return etcdversion.Server{}
+	return etcdversion.Server{Version: s.builtVersion(s.Program()), From: s.Program()}
+}
+
+// Program returns the path of the binary that a unit starts, or "" if a script or a container is in between.
+func (s *Setup) Program() string {
+	if s.unitImage != "" || !s.startsServer() || !path.IsAbs(s.command[0]) {
+		return ""
 	}
-	return etcdversion.Server{Version: s.builtVersion(s.command[0]), From: s.command[0]}
+	return s.command[0]
 }
 
 // ProgramVersion returns the version of an etcd binary on this host, or "".

@@ -1,6 +1,11 @@
 package installer
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
 
 // The methods of this file take nil for a cluster whose etcd no installer runs.
 
@@ -10,16 +15,37 @@ const Recover = "run on a host of the cluster: etcdha recover"
 // Commands for the etcd of one host. Each ends a line of a remedy, so that [Installer.Remedy] can put its own in that place.
 const (
 	ReadLog = "etcdha host log etcd"
-	Restart = "etcdha host restart etcd"
 	Stop    = "etcdha host stop etcd"
 )
 
+// Commands for all members in turn, which also end a line. Upgrade follows a remedy that names the version.
+const (
+	Restart = "etcdha member restart --ssh"
+	Renew   = Restart + " --renew-certificates"
+	Upgrade = "\nfor an external etcd: " + Restart + " --etcd BINARY"
+)
+
+var restartLine = regexp.MustCompile(`etcdha member restart .*`)
+
+// Set returns the command that restarts a member with settings, each as NAME=VALUE or as a flag.
+func Set(member string, settings ...string) string {
+	line := "etcdha member restart " + text.Quote(member) + " --ssh"
+	for _, s := range settings {
+		line += " --set " + text.Quote(strings.TrimPrefix(s, "--"))
+	}
+	return line
+}
+
 // Remedies that the findings of the members and the verdict share.
 const (
-	FreeSpace    = "etcdha compact && etcdha member defrag"
-	NearQuota    = FreeSpace + "\nor raise --quota-backend-bytes"
-	CheckPeers   = "check the network between the members, and their peer certificates"
-	AskElsewhere = "on a host that reaches every member: etcdha member status"
+	FreeSpace = "etcdha compact && etcdha member defrag"
+	NearQuota = FreeSpace + "\n" + StillFull
+	StillFull = "if that frees little, live keys fill the db. To see which: etcdha snapshot inspect --now\n" +
+		"raise the quota: " + Restart + " --set quota-backend-bytes=BYTES\n" +
+		"or stop what writes them, delete them, and compact again: etcdctl del --prefix PREFIX"
+	NeverCompacted = "without Kubernetes, etcd never compacts unless you set: " + Restart + " --set auto-compaction-retention=1h"
+	CheckPeers     = "check the network between the members, and their peer certificates"
+	AskElsewhere   = "on a host that reaches every member: etcdha member status"
 )
 
 // RecoverHint returns [Recover], or what takes its place where etcdha recover refuses.
@@ -64,7 +90,8 @@ func (i *Installer) Remedy(code, usual string) string {
 	if i.Recovery != nil {
 		stop = strings.Join(i.Recovery.Stop, " && ")
 	}
-	return strings.NewReplacer(ReadLog, i.Log, Restart, i.Configure, Stop, stop).Replace(usual)
+	usual = strings.NewReplacer(ReadLog, i.Log, Renew, i.Renew, Stop, stop, Upgrade, "", "\n"+NeverCompacted, "").Replace(usual)
+	return restartLine.ReplaceAllLiteralString(usual, i.Configure)
 }
 
 // KeepKeys is the hint for a backup whose files do not decrypt its objects.

@@ -100,6 +100,9 @@ func (f *Failure) Error() string { return f.Message }
 // kinds are the kinds of error by exit code; see docs/command-line.md.
 var kinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: storage.ErrUnavailable}
 
+// IsUsage reports whether the command has refused its input. [Failure.Err] omits that kind, because the input is seldom the user's.
+func (f *Failure) IsUsage() bool { return f.Code == 2 }
+
 // Err returns the failure with its kind and hint, or nil if f is nil.
 func (f *Failure) Err() (err error) {
 	if f == nil {

@@ -23,17 +23,11 @@ const podsPrefix = "pods/kube-system/kube-apiserver-"
 // if the list is still that of the last report. While an agent or a user changes the list, only the report shows that the
 // apiserver is ready with it. The user may lack the right to read pods, so errors are ignored: the hosts then have to report.
 func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {
-	var found *clientv3.GetResponse
-	if err := r.do(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
-		found, err = kv.Get(ctx, r.prefix+podsPrefix, clientv3.WithPrefix())
-		return err
-	}); err != nil {
-		return
-	}
+	pods := r.pods(ctx)
 	r.mu.Lock()
 	m := &Membership{ClusterID: r.cluster, Members: membersOf(r.members)}
 	r.mu.Unlock()
-	for _, kv := range found.Kvs {
+	for _, kv := range pods {
 		report, port := podReport(kv, m)
 		for i := range endpoints {
 			e := &endpoints[i]
@@ -48,6 +42,29 @@ func (r *EtcdRegistry) addPods(ctx context.Context, endpoints []Endpoint) {
 			}
 		}
 	}
+}
+
+func (r *EtcdRegistry) pods(ctx context.Context) (pods []*mvccpb.KeyValue) {
+	_ = r.do(ctx, func(ctx context.Context, kv clientv3.KV) error {
+		found, err := kv.Get(ctx, r.prefix+podsPrefix, clientv3.WithPrefix())
+		if err == nil {
+			pods = found.Kvs
+		}
+		return err
+	})
+	return pods
+}
+
+// PodHosts returns the addresses of the nodes that have the pod of an apiserver, as far as the pods can be read. Unlike
+// [EtcdRegistry.Endpoints], it includes apiservers that cannot connect to etcd.
+func (r *EtcdRegistry) PodHosts(ctx context.Context) (addresses []string) {
+	for _, kv := range r.pods(ctx) {
+		var pod corev1.Pod
+		if kubeobject.Decode(kv.Value, &pod) == nil && pod.Name == "kube-apiserver-"+pod.Spec.NodeName && pod.Status.HostIP != "" {
+			addresses = append(addresses, pod.Status.HostIP)
+		}
+	}
+	return addresses
 }
 
 func membersOf(list []*pb.Member) []Member {

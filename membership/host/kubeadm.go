@@ -2,8 +2,8 @@ package host
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 
@@ -16,20 +16,28 @@ import (
 //
 // kubeadm init for a new cluster fails with it, unless there are data already.
 func GuardedByKubeadm(configuration string) (string, error) {
+	return SetByKubeadm(configuration, "initial-cluster-state", "existing")
+}
+
+// SetByKubeadm is [GuardedByKubeadm] for any setting of etcd. The value "" removes it.
+func SetByKubeadm(configuration, name, value string) (string, error) {
+	set := func(text string, doc *yaml.Node) (hasChanged bool, _ error) {
+		etcd, err := etcdSection(text, doc)
+		return err == nil && keyIn(etcd, "external") < 0 && setArgument(etcdArguments(doc.Content[0]), name, value), err
+	}
 	var doc yaml.Node
-	changes, err := guardKubeadm(configuration, &doc)
-	if err != nil || !changes {
+	if changes, err := set(configuration, &doc); !changes {
 		return configuration, err
 	}
-	guarded, err := encodeKubeadm(&doc)
+	changed, err := encodeKubeadm(&doc)
 	if err != nil {
 		return "", err
 	}
-	if again, err := guardKubeadm(guarded, new(yaml.Node)); again || err != nil {
+	if again, err := set(changed, new(yaml.Node)); again || err != nil {
 		return "", fail.WithHint(fail.Unsafef("etcdha cannot safely edit kubeadm's configuration in the cluster: edit it by hand"),
-			"kubectl -n kube-system edit configmap kubeadm-config: set initial-cluster-state to existing in etcd.local.extraArgs")
+			"kubectl -n kube-system edit configmap kubeadm-config: set %s to %s in etcd.local.extraArgs", name, value)
 	}
-	return guarded, nil
+	return changed, nil
 }
 
 // encodeKubeadm returns a document with the indentation of kubeadm.
@@ -42,21 +50,6 @@ func encodeKubeadm(doc any) (string, error) {
 		return "", fmt.Errorf("write kubeadm's configuration: %w", err)
 	}
 	return out.String(), nil
-}
-
-// guardKubeadm reads a configuration into doc, and reports whether it has changed that.
-func guardKubeadm(configuration string, doc *yaml.Node) (bool, error) {
-	if err := yaml.Unmarshal([]byte(configuration), doc); err != nil {
-		return false, fmt.Errorf("read kubeadm's configuration: %w", err)
-	}
-	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
-		return false, errors.New("kubeadm's configuration is not a YAML mapping")
-	}
-	root := doc.Content[0]
-	if keyIn(valueIn(root, "etcd", yaml.MappingNode), "external") >= 0 {
-		return false, nil
-	}
-	return setArgument(etcdArguments(root), "initial-cluster-state", "existing"), nil
 }
 
 func localEtcd(root *yaml.Node) *yaml.Node {
@@ -74,8 +67,22 @@ func extraArguments(root, program *yaml.Node) *yaml.Node {
 	return valueIn(program, "extraArgs", kind)
 }
 
-// setArgument sets an argument of a program, and reports whether that changes anything.
+func removeArgument(arguments *yaml.Node, name string) (hasChanged bool) {
+	before := len(arguments.Content)
+	if arguments.Kind != yaml.MappingNode {
+		isIt := func(argument *yaml.Node) bool { return valueIn(argument, "name", yaml.ScalarNode).Value == name }
+		arguments.Content = slices.DeleteFunc(arguments.Content, isIt)
+	} else if i := keyIn(arguments, name); i >= 0 {
+		arguments.Content = slices.Delete(arguments.Content, i, i+2)
+	}
+	return len(arguments.Content) < before
+}
+
+// setArgument sets an argument of a program, and reports whether that changes anything. The value "" removes it.
 func setArgument(arguments *yaml.Node, name, value string) bool {
+	if value == "" {
+		return removeArgument(arguments, name)
+	}
 	if arguments.Kind == yaml.MappingNode {
 		return setScalar(valueIn(arguments, name, yaml.ScalarNode), value)
 	}

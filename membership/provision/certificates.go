@@ -102,7 +102,8 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 
 // keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it.
 func keysOfCA(caFile string) []string {
-	return append(host.KeysOfCA(caFile), host.KeysOfCA(filepath.Join(host.CertificatesDir(), "etcd/ca.crt"))...)
+	own, _ := host.OwnConnection()
+	return slices.Concat(host.KeysOfCA(caFile), host.KeysOfCA(filepath.Join(host.CertificatesDir(), "etcd/ca.crt")), host.KeysOfCA(own.CACert))
 }
 
 // issuer returns the CA that has signed the model's certificate, if this host has its key.
@@ -115,7 +116,9 @@ func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
 			continue
 		}
 		public, _ := x509.MarshalPKIXPublicKey(key.Public())
-		for _, ca := range clusterkeys.ParseCertificates(slices.Concat(c.Like, c.CAs)) {
+		cas := clusterkeys.ParseCertificates(slices.Concat(c.Like, c.CAs))
+		slices.SortStableFunc(cas, func(a, b *x509.Certificate) int { return b.NotAfter.Compare(a.NotAfter) }) // a CA may be renewed, too
+		for _, ca := range cas {
 			if bytes.Equal(ca.RawSubjectPublicKeyInfo, public) && clusterkeys.ParseCertificates(c.Like)[0].CheckSignatureFrom(ca) == nil {
 				return ca, key
 			}
@@ -131,15 +134,18 @@ func (*Local) canSign(_ context.Context, c Certificate) (bool, error) {
 
 // sign returns the chain for [Certificate.PublicKey]. It lasts as long as that of the model, but not longer than the CA.
 func (l *Local) sign(_ context.Context, c Certificate) ([]byte, error) {
-	ca, key := c.issuer()
-	if ca == nil {
-		return nil, errors.New("the key of the CA is gone")
-	}
 	public, err := x509.ParsePKIXPublicKey(c.PublicKey)
 	if err != nil {
 		return nil, err
 	}
-	template := c.template(l.Control.Now())
+	return c.issue(c.template(l.Control.Now()), public)
+}
+
+func (c Certificate) issue(template *x509.Certificate, public any) ([]byte, error) {
+	ca, key := c.issuer()
+	if ca == nil {
+		return nil, errors.New("the key of the CA is gone")
+	}
 	if template.NotAfter.After(ca.NotAfter) {
 		template.NotAfter = ca.NotAfter
 	}

@@ -3,6 +3,7 @@ package provision
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"maps"
 	"os"
 	"runtime"
@@ -14,7 +15,9 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 // Report is the state of a host.
@@ -50,9 +53,12 @@ type Etcd struct {
 	Version    string        // with which it will start; "": not known
 	Owner      datadir.Owner // of its data; zero without any
 	NeedsGuard bool
+	IsPod      bool
+	Program    string // see [etcdflags.Setup.Program]
 
-	Refusal *remote.Failure // why etcdha may not change it
-	Warning string          // about an installer whose next run can undo a change
+	Refusal   *remote.Failure // why etcdha may not change it
+	Warning   string          // about an installer whose next run can undo a change
+	Configure string          // how that installer changes settings
 }
 
 // look takes the peer URL of a member. It first waits for a kubeadm join that an interrupted command has started.
@@ -84,10 +90,10 @@ func lookAtEtcd() Etcd {
 	setup := etcdflags.OfHost("/")
 	e := Etcd{
 		File: setup.Path, Flags: onHost(setup, setup.Flags), Version: setup.Server().Version, Owner: setup.Owner(),
-		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err),
+		NeedsGuard: host.NeedsGuard(setup), Refusal: remote.NewFailure(setup.Err), IsPod: setup.Image != "", Program: setup.Program(),
 	}
 	if setup.Installer != nil {
-		e.Warning = setup.Installer.Members
+		e.Warning, e.Configure = setup.Installer.Members, setup.Installer.Configure
 	}
 	return e
 }
@@ -101,4 +107,12 @@ func onHost(setup *etcdflags.Setup, flags []string) (settings []string) {
 		settings = append(settings, "--"+name+"="+value)
 	}
 	return settings
+}
+
+// listMembers reads the members from the db, for a cluster that does not answer.
+func (*Local) listMembers(ctx context.Context, _ None) (all []membership.Listed, _ error) {
+	for _, m := range host.ReadDB(ctx, slog.Default(), datadir.In(etcdflags.OfHost("/").DataDir()).DB).Members {
+		all = append(all, membership.Listed{ID: quorum.ID(m.ID), Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs})
+	}
+	return all, nil
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -66,7 +65,7 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	m.CommandLine, _ = process.CmdLine() // both were just read
 	variables, _ := process.Environ()
 	m.Variables = slices.DeleteFunc(variables, func(v string) bool { return !runtimeVariable.MatchString(v) })
-	m.Flags, m.Image, m.Program = onHost(setup, flags), setup.Image, fmt.Sprintf("/proc/%d/exe", pid)
+	m.Flags, m.Image, m.Program = onHost(setup, flags), setup.Image, programOf(pid)
 	if m.ProgramSum, err = sumOf(m.Program); err != nil {
 		return m, err
 	}

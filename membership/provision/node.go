@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -203,4 +204,35 @@ func (l *Local) resetNode(ctx context.Context, _ None) (None, error) {
 		stopped = append(stopped, staticpod.Aside(program))
 	}
 	return None{}, setAside(l.suffix(), stopped...)
+}
+
+// KubeadmChange is the request for [SetForKubeadm].
+type KubeadmChange struct {
+	Settings map[string]string
+	IsDryRun bool
+}
+
+// setForKubeadm writes settings of etcd into kubeadm's configuration in the cluster, and reports whether it has lacked them.
+func (*Local) setForKubeadm(ctx context.Context, c KubeadmChange) (differs bool, _ error) {
+	client, err := apiserver.OpenKube(AdminConfig)
+	if err != nil {
+		return false, err
+	}
+	_, err = client.ChangeClusterConfiguration(ctx, func(before string) (after string, err error) {
+		after = before
+		for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
+			if after, err = host.SetByKubeadm(after, name, c.Settings[name]); err != nil {
+				return "", err
+			}
+		}
+		differs = after != before
+		if c.IsDryRun {
+			return before, nil
+		}
+		return after, nil
+	})
+	if errors.Is(err, apiserver.ErrNoKubeadm) {
+		return false, nil
+	}
+	return differs, err
 }

@@ -1,4 +1,5 @@
-// Package provision has the steps that prepare a host for a new member or address, and that clean up after a removed member.
+// Package provision has the steps that prepare a host for a new member or address, restart its member with a change, and clean up
+// after a removed member.
 // Each [Step] runs as root on its host, takes a request, and returns a result. It can be repeated after an interruption.
 //
 // The private keys of etcd never leave their hosts: a new member's key is made there, and signed where the CA's key is.
@@ -16,6 +17,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/textfile"
@@ -30,13 +32,17 @@ type None struct{}
 
 // The steps that change nothing.
 var (
-	Look         = declare("look", (*Local).look)
-	Describe     = declare("describe", (*Local).describe)
-	Check        = declare("check", (*Local).check)
-	CanSign      = declare("can-sign", (*Local).canSign)
-	Sign         = declare("sign", (*Local).sign)
-	FindOutdated = declare("find-outdated", (*Local).findOutdated)
-	DescribeNode = declare("describe-node", (*Local).describeNode)
+	Look          = declare("look", (*Local).look)
+	Describe      = declare("describe", (*Local).describe)
+	Check         = declare("check", (*Local).check)
+	CanSign       = declare("can-sign", (*Local).canSign)
+	Sign          = declare("sign", (*Local).sign)
+	FindOutdated  = declare("find-outdated", (*Local).findOutdated)
+	ListMembers   = declare("list-members", (*Local).listMembers)
+	FindRenewable = declare("find-renewable", (*Local).findRenewable)
+	Reissue       = declare("reissue", (*Local).reissue)
+	PlanChange    = declare("plan-change", (*Local).planChange)
+	DescribeNode  = declare("describe-node", (*Local).describeNode)
 )
 
 // The steps that change their host.
@@ -52,6 +58,13 @@ var (
 	PrepareNode   = declare("prepare-node", (*Local).prepareNode)
 	JoinNode      = declare("join-node", (*Local).joinNode)
 	Readdress     = declare("readdress", (*Local).readdress)
+	StageEtcd     = declare("stage-etcd", (*Local).stageEtcd)
+	Renew         = declare("renew", (*Local).renew)
+	ApplyChange   = declare("apply-change", (*Local).applyChange)
+	ConfirmChange = declare("confirm-change", (*Local).confirmChange)
+	UndoChange    = declare("undo-change", (*Local).undoChange)
+	ForgetChange  = declare("forget-change", (*Local).forgetChange)
+	SetForKubeadm = declare("set-for-kubeadm", (*Local).setForKubeadm)
 	ResetNode     = declare("reset-node", (*Local).resetNode)
 )
 
@@ -92,9 +105,10 @@ type Local struct {
 
 // Service is the service of etcdha on this host.
 type Service struct {
-	Config    string   // its secrets are below the directory of this file
-	Clusters  int      // in the configuration; 0 without one
-	StoreDirs []string // its stores that are directories
+	Config    string              // its secrets are below the directory of this file
+	Clusters  int                 // in the configuration; 0 without one
+	StoreDirs []string            // its stores that are directories
+	Clients   []etcdclient.Config // its connections
 	// SetEndpoints changes the configuration, and reports whether that was necessary.
 	SetEndpoints func(removed, current []string) (bool, error)
 }

@@ -19,8 +19,13 @@ import (
 // balancerPause is a few health checks of a load balancer. It has to use an apiserver again before the next one restarts.
 const balancerPause = 10 * time.Second
 
-// checkApiservers logs in to the hosts of the apiservers that stay.
-func (r *Rollout) checkApiservers(ctx context.Context, w *Work) error {
+func (r *Rollout) awaitBalancer(ctx context.Context) error {
+	r.Progress.Waiting("the load balancer has to notice that the last apiserver is back")
+	return timer.Sleep(ctx, balancerPause)
+}
+
+// reachApiservers logs in to the hosts of the apiservers that stay.
+func (r *Rollout) reachApiservers(ctx context.Context, w *Work) error {
 	r.apiservers = nil
 	if r.Apiservers == nil {
 		return nil
@@ -45,6 +50,10 @@ func (r *Rollout) checkApiservers(ctx context.Context, w *Work) error {
 	}
 	slices.SortFunc(r.apiservers, func(a, b *machine) int { return strings.Compare(a.Name, b.Name) })
 	r.apiservers = slices.Compact(r.apiservers)
+	return nil
+}
+
+func (r *Rollout) planRewiring(_ context.Context, w *Work) error {
 	restarts := slices.DeleteFunc(slices.Clone(r.apiservers), (*machine).keepsOwnMember)
 	for _, h := range restarts {
 		w.add(h, "give kube-apiserver the new list of servers, which restarts it once")
@@ -112,8 +121,7 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 		}
 		r.Progress.Doing("rewire kube-apiserver on " + h.String())
 		if hasRestarted {
-			r.Progress.Waiting("the load balancer has to notice that the last apiserver is back")
-			_ = timer.Sleep(ctx, balancerPause) // the command reports an interrupt
+			_ = r.awaitBalancer(ctx) // the command reports an interrupt
 		}
 		var result struct {
 			Changed bool     `json:"changed"`

@@ -23,7 +23,10 @@ type Work struct {
 }
 
 // A Line says what happens on one host.
-type Line struct{ Host, What string }
+type Line struct {
+	Host string `json:"host"`
+	What string `json:"what"`
+}
 
 func (w *Work) add(host any, format string, args ...any) {
 	w.Lines = append(w.Lines, Line{fmt.Sprint(host), fmt.Sprintf(format, args...)})
@@ -41,7 +44,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	r.merge(plan)
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
-		r.reachMembers, r.checkDepartures, r.checkArrivals, r.checkApiservers, r.checkCertificates,
+		r.reachMembers, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.planRewiring, r.checkCertificates,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err
@@ -55,11 +58,16 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	return w, nil
 }
 
-func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
+func (r *Rollout) reachHere(ctx context.Context) (err error) {
 	if os.Geteuid() == 0 && runtime.GOOS == "linux" {
-		if r.here, err = r.reach(ctx, "this host", "localhost"); err != nil {
-			return err
-		}
+		r.here, err = r.reach(ctx, "this host", "localhost")
+	}
+	return err
+}
+
+func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
+	if err := r.reachHere(ctx); err != nil {
+		return err
 	}
 	for _, a := range r.journal.Arrivals {
 		if a.host, err = r.reachAt(ctx, a.address(), a.Name, a.Destination); err != nil {

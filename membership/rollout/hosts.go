@@ -86,7 +86,11 @@ func (h *machine) has(ctx context.Context, address string) bool {
 
 func (h *machine) look(ctx context.Context) error {
 	r, before := h.rollout, h.rollout.Now()
-	report, err := provision.Look.On(ctx, h, r.seen.Listed()[0].PeerURLs[0])
+	near := ""
+	if members := r.seen.Listed(); len(members) > 0 {
+		near = members[0].PeerURLs[0]
+	}
+	report, err := provision.Look.On(ctx, h, near)
 	if err == nil {
 		h.Report, h.ahead = report, max(report.Time.Sub(r.Now()), 0)+min(report.Time.Sub(before), 0)
 	}

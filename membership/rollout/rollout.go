@@ -4,6 +4,8 @@
 // A caller uses [Begin], makes the goal, and then calls [Rollout.Check] for the plan and [Rollout.Prepare] after its approval.
 // [Rollout.Finish] follows the last step. The work that remains is noted in etcd, so that the same calls continue after a crash.
 //
+// [Restarts] restarts the members in turn, each through [membership.Restart]. Its notes are on the hosts, because etcd may take no writes.
+//
 // It is not offered to other programs: see docs/testing.md.
 package rollout
 

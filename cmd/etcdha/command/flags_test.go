@@ -75,6 +75,8 @@ func TestEveryCommandRefusesAStrayArgument(t *testing.T) {
 		line := strings.Join(path, " ")
 		want := line + " takes no argument"
 		switch {
+		case line == "member restart": // only a cluster knows the names
+			return
 		case slices.Contains(lists, line):
 			line, want = line+" --dry-run stray stray", ""
 		case c.ArgsUsage != "":

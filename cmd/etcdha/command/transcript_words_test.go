@@ -63,6 +63,7 @@ var told = map[string]string{
 	"member-moved":           "but other members still use its peer URL",
 	"never-started":          "but has never started",
 	"other-cluster":          "belongs to another cluster",
+	"peer-url-closed":        untold("restart.txtar shows it with real ports"),
 	"quorum-at-limit":        "One more failure will stop the cluster",
 	"quorum-lost":            "voters can reach each other",
 	"quorum-not-seen":        "the cluster has quorum, but only",

@@ -11,7 +11,7 @@ import (
 var longestOnHosts = []string{
 	"TestThreeDaemons", "TestCauses", "TestAudit", "TestRestoredTwice", "TestAuditOfKeysAndDisks",
 
-	lives, "TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile",
+	lives, "TestOneLineChanges", "TestOneLineNodes", "TestRecoverWithOnlyAFile", "TestRestartsOfAnExternalEtcd", "TestQuotaOfAStackedEtcd",
 	"TestPowerCutsOfThreeNodes", "TestRewiring", "TestOneNode", "TestCertificatesAndNewHosts", "TestRunbookOfAnExternalEtcd",
 	"TestRecoverAnExternalEtcd", "TestUpgrade", "TestRandomDisasters", "TestPods", "TestStackedToExternalAndBack",
 	"TestFromOneNodeToThreeAndBack", "TestDistributions", "TestSecondSite", "TestHostsJoinByOneLine", "TestKubespray",

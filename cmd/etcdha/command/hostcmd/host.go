@@ -91,10 +91,11 @@ func restartCommand() *cli.Command {
 		Name:  "restart",
 		Usage: "restart a program, for example after renewing certificates",
 		UsageText: `etcdha host restart apiserver
-etcdha host restart etcd apiserver clients`,
+etcdha host restart apiserver clients`,
 		ArgsUsage: "etcd|apiserver|events|clients...",
 		Description: `The argument "clients" restarts the other static pods that mount a certificate or
-kubeconfig that kubeadm renews. An example is kube-vip.`,
+kubeconfig that kubeadm renews. An example is kube-vip. The command does not check quorum:
+for an etcd that serves, use etcdha member restart.`,
 	}, restart)
 }
 

@@ -13,7 +13,9 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -154,7 +156,7 @@ func (o *alarmOptions) warnForced(c *cmdline.Call, seen *membership.Observation,
 }
 
 // warnFull names the members that will raise a NOSPACE alarm again: each one does so with its next write.
-func warnFull(c *cmdline.Call, seen *membership.Observation) {
+func warnFull(c *cmdline.Call, seen *membership.Observation) (isFull bool) {
 	warn := func(format string, args ...any) {
 		console.Printf(console.Unheld(c.Stderr), "%s  %s\n", console.Paint(c.Stderr, console.Yellow, "warn"), option.AddTypedFlags(c, fmt.Sprintf(format, args...)))
 	}
@@ -169,9 +171,14 @@ func warnFull(c *cmdline.Call, seen *membership.Observation) {
 				"etcdha member remove %s, then add the member again",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota), text.Quote(m.Label()))
 		case m.Status.Full():
-			warn("the db on member %s is still %s (quota: %s), so the alarm will come back. First run etcdha compact, then etcdha "+
-				"member defrag",
+			warn("the db on member %s is still %s (quota: %s), so the alarm will come back",
 				m.Label(), console.Size(m.Status.DBSize), console.Size(m.Status.DBSizeQuota))
+			isFull = true
 		}
 	}
+	if isFull {
+		remedy := etcdflags.OfHost("/").ManagerOf(seen.ClusterID).Remedy("", "unless you have just done so: "+installer.NearQuota)
+		console.PrintIndented(console.Unheld(c.Stderr), "      ", option.AddTypedFlags(c, remedy))
+	}
+	return isFull
 }

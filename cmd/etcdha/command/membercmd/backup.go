@@ -18,6 +18,7 @@ import (
 // backupOptions are for the backup before a change.
 type backupOptions struct {
 	noBackup bool
+	isNeeded bool // the change cannot be undone
 	spoolDir string
 	seal     option.Seal
 	store    option.Store
@@ -58,7 +59,8 @@ func (o *backupOptions) prepare(ctx context.Context, c *cmdline.Call) (backupFun
 
 // tolerate turns an error into a warning if the user has not asked for a backup.
 func (o *backupOptions) tolerate(ctx context.Context, c *cmdline.Call, warning string, err error) error {
-	if err == nil || ctx.Err() != nil || !o.store.IsImplied() {
+	isWanted := o.isNeeded || !o.store.IsImplied()
+	if err == nil || ctx.Err() != nil || isWanted {
 		return err
 	}
 	c.Log.Warn(warning, "error", err)

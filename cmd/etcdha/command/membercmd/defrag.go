@@ -54,8 +54,10 @@ func printAfterDefrag(c *cmdline.Call, o *membership.Observation) {
 	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, o))
 	next := option.NextAfter(membership.Findings(o))
 	if o.Alarmed(membership.NoSpace) {
-		warnFull(c, o)
 		next = "etcdha alarm disarm" // etcd before 3.6 does not show whether there is room
+		if warnFull(c, o) {
+			next = "etcdha snapshot inspect --now"
+		}
 	}
 	if next != "" {
 		console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, next))

@@ -17,7 +17,7 @@ func Command() *cli.Command {
 		Subcommands: []*cli.Command{
 			memberListCommand(), memberStatusCommand(), whatIfCommand(), joinCommand(),
 			memberAddCommand(), promoteCommand(), removeCommand(), replaceCommand(), updateCommand(),
-			moveLeaderCommand(), memberApplyCommand(), memberGuardCommand(), defragCommand(), stepCommand(),
+			moveLeaderCommand(), memberApplyCommand(), restartCommand(), memberGuardCommand(), defragCommand(), stepCommand(),
 		},
 	}
 }

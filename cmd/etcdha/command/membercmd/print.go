@@ -29,7 +29,10 @@ func printMemberStatus(w io.Writer, o *membership.Observation, findings []member
 	if len(findings) > 0 {
 		fmt.Fprintln(w)
 	}
-	for _, f := range findings {
+	for i, f := range findings {
+		if i+1 < len(findings) && findings[i+1].Code == f.Code && findings[i+1].Remedy == f.Remedy {
+			f.Remedy = "" // it follows the last one
+		}
 		printFinding(w, f)
 	}
 	if next != "" {
@@ -52,19 +55,41 @@ func paintSummary(w io.Writer, o *membership.Observation) string {
 // printMemberTable prints a row for each member. It paints whole rows, because a colour in a cell would
 // count as width.
 func printMemberTable(w io.Writer, o *membership.Observation) {
-	withZones := slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Zone != "" })
+	var omitted []string
+	if !slices.ContainsFunc(o.Members, func(m membership.Member) bool { return m.Zone != "" }) {
+		omitted = []string{"ZONE"}
+	}
+	lines := memberTable(o, omitted)
+	isTooWide := func(line string) bool { return console.IsTerminal(w) && text.Width(line) > console.Width(w) }
+	for _, column := range []string{"APPLIED", "TERM", "ALARMS", "ID"} { // the findings have the alarms, and member list has the ids
+		if slices.ContainsFunc(lines, isTooWide) {
+			omitted = append(omitted, column)
+			lines = memberTable(o, omitted)
+		}
+	}
+	for i, line := range lines {
+		if colour := rowColour(o, i-1); colour != "" {
+			line = console.Paint(w, colour, line)
+		}
+		fmt.Fprintln(console.Verbatim(w), line)
+	}
+}
+
+// memberTable returns the header and the rows, without some columns.
+func memberTable(o *membership.Observation, omitted []string) []string {
+	header := []string{"NAME", "ID", "ROLE", "HEALTH", "VERSION", "DB (IN USE)", "TERM", "APPLIED", "LAG", "ALARMS", "ZONE"}
 	var table strings.Builder
 	tab := console.NewColumns(&table)
 	row := func(cells ...string) {
-		if !withZones {
-			cells = cells[:len(cells)-1]
-		}
+		var shown []string
 		for i, cell := range cells {
-			cells[i] = text.Line(cell)
+			if !slices.Contains(omitted, header[i]) {
+				shown = append(shown, text.Line(cell))
+			}
 		}
-		fmt.Fprintf(tab, "  %s\n", strings.Join(cells, "\t"))
+		fmt.Fprintf(tab, "  %s\n", strings.Join(shown, "\t"))
 	}
-	row("NAME", "ID", "ROLE", "HEALTH", "VERSION", "DB (IN USE)", "TERM", "APPLIED", "LAG", "ALARMS", "ZONE")
+	row(header...)
 	for _, m := range o.Members {
 		cells := []string{orDash(m.Name), m.ID.String(), memberRole(o, m), memberHealth(o, &m), "-", "-", "-", "-", "-", "-", orDash(m.Zone)}
 		if st := m.Status; st != nil {
@@ -80,13 +105,7 @@ func printMemberTable(w io.Writer, o *membership.Observation) {
 		row(cells...)
 	}
 	_ = tab.Flush() // into memory
-	for i, line := range strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n") {
-		line = strings.TrimRight(line, " ")
-		if colour := rowColour(o, i-1); colour != "" {
-			line = console.Paint(w, colour, line)
-		}
-		fmt.Fprintln(console.Verbatim(w), line)
-	}
+	return strings.Split(strings.TrimSuffix(table.String(), "\n"), "\n")
 }
 
 // rowColour returns the colour of a row, "" for none. Row -1 is the header.

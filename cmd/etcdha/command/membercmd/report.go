@@ -235,7 +235,8 @@ func (r *stepReporter) finish(o *membership.Observation) error {
 // next returns what to run after the command, and what to do before that, which may be "".
 func (r *stepReporter) next(o *membership.Observation) (first, command string) {
 	if r.last.Kind == quorum.Update && r.start.onStep == "" { // else the hook has restarted it
-		return "The new peer URLs were not tested. Restart etcd on " + r.last.Name + " with these URLs, then run:", "etcdha member status"
+		return "The new peer URLs were not tested. If etcd does not listen there yet, run the member restart above. Then:",
+			"etcdha member status"
 	}
 	if r.comes != nil {
 		if m := o.Member(idAt(o, r.comes.PeerURLs)); m != nil && m.Learner && m.Status == nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"slices"
@@ -17,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
@@ -110,10 +112,7 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	case err != nil:
 		return err
 	}
-	if len(r.left) > 0 {
-		console.Printf(r.Stderr, "\nLeft to do:\n")
-		console.PrintIndented(r.Stderr, "  - ", strings.Join(r.left, "\n"))
-	}
+	printLeft(r.Stderr, r.left)
 	r.repointNext(o)
 	return r.finish(o)
 }
@@ -127,8 +126,23 @@ func (r *stepReporter) repointNext(o *membership.Observation) {
 	r.Typed["endpoints"] = leader.ClientURLs
 }
 
-func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) error {
+// rolloutOptions returns the options that all work on other hosts has.
+func rolloutOptions(c *cmdline.Call, m *option.Cluster, settings option.Settings, wait time.Duration) (rollout.Options, error) {
 	self, err := os.Executable()
+	login := settings.Login()
+	if m.Config.User != "" {
+		login = cmp.Or(login, new(remote.Login))
+		login.User, login.Password = m.Config.User, m.Config.Password
+	}
+	return rollout.Options{
+		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
+		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
+		Login:   login, Etcd: m.Config, Wait: wait, Progress: c.NewStages(), Now: cmdline.Now,
+	}, err
+}
+
+func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) error {
+	o, err := rolloutOptions(ch.Call, m, ch.ssh.backup.store.Settings, ch.wait)
 	if err != nil {
 		return err
 	}
@@ -137,23 +151,13 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 		return err
 	}
 	m.ID = seen.ClusterID
-	login := ch.ssh.backup.store.Settings.Login()
-	if m.Config.User != "" {
-		login = cmp.Or(login, new(remote.Login))
-		login.User, login.Password = m.Config.User, m.Config.Password
+	o.Apiservers, o.WholeNodes, o.Gone = ch.apiservers, ch.ssh.controlPlane, cmdline.SplitLists(ch.ssh.gone.Value()...)
+	o.Observe = func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
+		m.Endpoints = endpoints
+		return m.Observe(ctx)
 	}
-	ch.rollout, err = rollout.Begin(ctx, rollout.Options{
-		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + ch.Version},
-		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
-		Login:   login, Etcd: m.Config, Apiservers: ch.apiservers,
-		Observe: func(ctx context.Context, endpoints []string) (*membership.Observation, error) {
-			m.Endpoints = endpoints
-			return m.Observe(ctx)
-		},
-		WholeNodes: ch.ssh.controlPlane, Gone: cmdline.SplitLists(ch.ssh.gone.Value()...), Wait: ch.wait,
-		InstallService: func(ctx context.Context, hosts []string) error { return ch.initHosts(ctx, self, hosts) },
-		Progress:       ch.NewStages(), Now: cmdline.Now,
-	}, seen)
+	o.InstallService = func(ctx context.Context, hosts []string) error { return ch.initHosts(ctx, o.Program.File, hosts) }
+	ch.rollout, err = rollout.Begin(ctx, o, seen)
 	return err
 }
 
@@ -215,6 +219,13 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 		fmt.Fprintln(w)
 	}
 	slices.SortStableFunc(work.Lines, func(a, b rollout.Line) int { return strings.Compare(a.Host, b.Host) })
+	printWork(w, work)
+	if !ch.dryRun {
+		fmt.Fprintln(w)
+	}
+}
+
+func printWork(w io.Writer, work *rollout.Work) {
 	tab := console.NewColumns(w)
 	for _, line := range work.Lines {
 		console.PrintRow(tab, "  on "+line.Host, line.What)
@@ -223,8 +234,12 @@ func (ch *memberChange) printWork(work *rollout.Work) {
 	for _, warning := range work.Warnings {
 		console.Printf(w, "  %s  %s\n", console.Paint(w, console.Yellow, "warn"), warning)
 	}
-	if !ch.dryRun {
-		fmt.Fprintln(w)
+}
+
+func printLeft(w io.Writer, left []string) {
+	if len(left) > 0 {
+		console.Printf(w, "\nLeft to do:\n")
+		console.PrintIndented(w, "  - ", strings.Join(left, "\n"))
 	}
 }
 
@@ -261,6 +276,9 @@ func runStep(ctx context.Context, c *cmdline.Call, _ struct{}) error {
 	}}
 	if f, err := option.ReadConfig(option.DefaultConfig); err == nil && option.HasDefaultConfig() {
 		service.Clusters, service.StoreDirs = len(f.Clusters), option.StoreDirs(f)
+		for _, cluster := range f.Clusters {
+			service.Clients = append(service.Clients, etcdclient.Config{CACert: cluster.CACert, Cert: cluster.Cert, Key: cluster.Key})
+		}
 	}
 	local := provision.Local{Control: option.HostControl(c, membership.DefaultWait), Service: service}
 	return local.Serve(ctx, strings.Join(c.Args, ""), console.DataWriter(c.Stdout))

@@ -12,9 +12,11 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/daemoncmd"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
@@ -62,7 +64,10 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.store.Settings, verdictWait)
 	before := o.readStore(ctx, c, nil)
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
-	if err != nil {
+	interrupted := provision.FindInterrupted(cmdline.Now())
+	if err != nil && interrupted != nil {
+		return fail.ReplaceHint(err, "%s; %s", interrupted[0].Text, interrupted[0].Remedy)
+	} else if err != nil {
 		return option.WithRecoveryOrder(err)
 	}
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
@@ -77,7 +82,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
 	registry := m.Client.Registry(m.Endpoints)
-	findings := slices.Concat(membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
+	findings := slices.Concat(interrupted, membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, findLost(seen, before))
 	membership.SortFindings(findings)
 	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)

@@ -71,10 +71,14 @@ const (
 )
 
 func (o *removalOptions) flags() []cli.Flag {
+	return o.flagsFor("`auto` (remove a member only after all kube-apiservers stop using it) or none (skip this check)")
+}
+
+func (o *removalOptions) flagsFor(usage string) []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "apiservers", Destination: &o.apiservers, Value: apiserversAuto, Action: cmdline.OneOf("apiservers",
 			apiserversAuto, apiserversNone),
-			Usage: "`auto` (remove a member only after all kube-apiservers stop using it) or none (skip this check)"},
+			Usage: usage},
 		&cli.StringSliceFlag{Name: "unconfirmed", Destination: &o.unconfirmed, Action: cmdline.NoneEmpty("unconfirmed"),
 			Usage: "do not wait for the kube-apiserver on this `HOST` (name or address); may be repeated"},
 	}

@@ -1,0 +1,179 @@
+package membercmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/etcdversion"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/rollout"
+)
+
+// restartOptions are the flags of member restart.
+type restartOptions struct {
+	ssh, renew  bool
+	dryRun, yes bool
+	set         cli.StringSlice
+	etcd        string
+	wait        time.Duration
+	apiservers  removalOptions
+	backup      backupOptions
+	format      option.Format
+	cluster     option.Members
+}
+
+func restartCommand() *cli.Command {
+	o := new(restartOptions)
+	o.backup.store.Need = func(*cmdline.Call) option.Need { return option.MayUseStore }
+	return &cli.Command{
+		Name:  "restart",
+		Usage: "restart members in turn, to change settings, certificates or the version",
+		UsageText: `etcdha member restart --ssh --set quota-backend-bytes=8589934592
+etcdha member restart --ssh --renew-certificates
+etcdha member restart --ssh --etcd ./etcd`,
+		ArgsUsage: "[NAME...]",
+		Description: `Without --ssh, only the member on this host restarts. A backup comes first, and the leader
+is last. If a member does not come back with the change, its old files return, and the
+command stops. After an interruption, repeat the command.`,
+		Flags: slices.Concat([]cli.Flag{
+			&cli.BoolFlag{Name: "ssh", Destination: &o.ssh, Usage: "log in to the hosts, and restart all members or the named ones"},
+			&cli.StringSliceFlag{Name: "set", Destination: &o.set,
+				Usage: "change a setting of etcd, as `NAME=VALUE`; NAME= removes it; may be repeated"},
+			&cli.BoolFlag{Name: "renew-certificates", Destination: &o.renew,
+				Usage: "renew the certificates of etcd and its clients, under the same CA"},
+			&cli.StringFlag{Name: "etcd", Destination: &o.etcd, Action: cmdline.NotEmpty("etcd"),
+				Usage: "upgrade an external etcd to this `BINARY`, or static pods to this image"},
+			waitFlag(&o.wait, restartWait, "`TIME` to wait for each member before its old files return"),
+			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only show the plan"},
+			cmdline.YesFlag(&o.yes), o.format.Flag(),
+		}, o.apiservers.flagsFor("`auto` (renew the certificates of all kube-apiservers that etcd lists) or none"),
+			o.backup.flags(), o.cluster.Etcd.Flags()),
+		Action: cmdline.Action(restartMembers, o),
+	}
+}
+
+func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error) {
+	r = rollout.Request{Members: cmdline.SplitLists(c.Args...), OnlyHere: !o.ssh, Renews: o.renew}
+	if !c.IsTyped("etcd") { // its variable is for rehearsals
+		o.etcd = ""
+	}
+	if r.Settings, err = rollout.ParseSettings(o.set.Value()); err != nil {
+		return r, fmt.Errorf("--set: %w", err)
+	}
+	switch sets := len(r.Settings) > 0; {
+	case len(r.Members) < len(c.Args):
+		return r, fail.Usagef("the name of a member is empty")
+	case sets && o.renew, o.etcd != "" && (sets || o.renew):
+		return r, fail.WithHint(fail.Usagef("--set, --renew-certificates and --etcd cannot be used together"), "make one change at a time")
+	case o.etcd == "":
+		return r, nil
+	}
+	switch info, err := os.Stat(o.etcd); {
+	case err == nil && info.Mode().IsRegular():
+		r.Binary, err = os.Open(o.etcd)
+		return r, err
+	case err != nil && etcdversion.OfImage(o.etcd) != "":
+		r.Image = o.etcd
+		return r, nil
+	}
+	return r, fail.WithHint(fail.Usagef("--etcd: %s is neither a file nor an image with a version in its tag", o.etcd),
+		"pass the etcd binary from the archive of a release")
+}
+
+func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) error {
+	request, err := o.request(c)
+	if err != nil {
+		return err
+	}
+	if request.Binary != nil {
+		defer request.Binary.Close()
+	}
+	m, err := o.cluster.Open(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer m.Client.Close()
+	options, err := rolloutOptions(c, m, o.backup.store.Settings, o.wait)
+	if err == nil {
+		options.Apiservers, err = o.apiservers.find(m, c.Stderr)
+	}
+	if err != nil {
+		return err
+	}
+	restarts := rollout.NewRestarts(options, request)
+	defer restarts.Close()
+	work, err := restarts.Check(ctx)
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		return o.printPlan(c, work)
+	}
+	backup, err := o.approve(ctx, c, work)
+	if err != nil {
+		return err
+	}
+	done, err := restarts.Run(ctx, backup)
+	switch {
+	case ctx.Err() != nil:
+		console.Printf(c.Stderr, "\nA member may be down, or have an untested change. To complete or undo it, repeat the command.\n")
+		return ctx.Err()
+	case err != nil:
+		return fail.WithHint(err, "fix the error, and repeat the command: it continues where it has stopped")
+	}
+	return o.printResult(c, work, done)
+}
+
+const alreadyRuns = "Nothing to do: the members already run with this change.\n"
+
+// approve shows the plan and asks. It returns the function that takes the backup, or nil.
+func (o *restartOptions) approve(ctx context.Context, c *cmdline.Call, work *rollout.Work) (backupFunc, error) {
+	if len(work.Lines) == 0 {
+		console.Printf(c.Stderr, alreadyRuns)
+		return nil, nil
+	}
+	o.backup.isNeeded = o.etcd != ""
+	backup, err := o.backup.prepare(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	printWork(c.Stderr, work)
+	fmt.Fprintln(c.Stderr)
+	return backup, console.Approve(ctx, o.yes, "Make this change?")
+}
+
+// restartJSON is the output of member restart. A dry run has only the plan.
+type restartJSON struct {
+	Plan      []rollout.Line `json:"plan"`
+	Warnings  []string       `json:"warnings,omitempty"`
+	Restarted []string       `json:"restarted,omitempty"`
+	Left      []string       `json:"left,omitempty"`
+}
+
+func (o *restartOptions) printPlan(c *cmdline.Call, work *rollout.Work) error {
+	isDone, err := o.format.Print(c.Stdout, restartJSON{Plan: work.Lines, Warnings: work.Warnings})
+	if !isDone && len(work.Lines) == 0 {
+		console.Printf(c.Stdout, alreadyRuns)
+	} else if !isDone {
+		printWork(c.Stdout, work)
+	}
+	return err
+}
+
+func (o *restartOptions) printResult(c *cmdline.Call, work *rollout.Work, done rollout.Restarted) error {
+	printLeft(c.Stderr, done.Left)
+	if isDone, err := o.format.Print(c.Stdout, restartJSON{work.Lines, work.Warnings, done.Members, done.Left}); isDone {
+		return err
+	}
+	fmt.Fprintf(c.Stderr, "\n%s\n", paintSummary(c.Stderr, done.Seen))
+	console.PrintNext(c.Stderr, "%s", option.AddTypedFlags(c, "etcdha member status"))
+	return nil
+}

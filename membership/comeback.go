@@ -1,0 +1,179 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// Open connections hide what the next restart will break. This file answers whether a running member would come back.
+
+const (
+	forceNewCluster    = "force-new-cluster"
+	peerCertificateBad = "peer-certificate-invalid"
+)
+
+// A peerPort is what a new connection to a peer URL has found. The zero value means that nothing is known.
+type peerPort struct {
+	at                    time.Time
+	isOpen, isClosed      bool
+	isSlow                bool              // no answer in time
+	certificate           *x509.Certificate // nil without TLS, and with --peer-auto-tls, whose certificates no member checks
+	cannotLoadCertificate bool
+}
+
+// peerProber is a [Client] that can connect to a peer URL as a member does.
+type peerProber interface {
+	probePeer(ctx context.Context, peerURL string) peerPort
+}
+
+// isCurrent reports whether a port need not be tried again: etcd logs each connection that it refuses. A certificate near its end
+// is read each time, so that its renewal shows at once.
+func (p peerPort) isCurrent(now time.Time) bool {
+	endsSoon := p.certificate != nil && p.certificate.NotAfter.Before(now.AddDate(0, 0, 31))
+	isFaulty := p.isClosed || p.certificateFault() != ""
+	life := time.Hour
+	if p.isSlow {
+		life = patience
+	}
+	return now.Sub(p.at) < life && !endsSoon && !isFaulty
+}
+
+func (p peerPort) certificateFault() string {
+	switch {
+	case p.cannotLoadCertificate:
+		return "or its key cannot be loaded"
+	case p.certificate == nil:
+		return ""
+	}
+	return etcdclient.OutOfDate(p.certificate)
+}
+
+// probePeers connects to the peer URLs of each member that answers, until one is open.
+func (l *look) probePeers(ctx context.Context, o *Observation) {
+	prober, ok := l.r.(peerProber)
+	if !ok || !l.checksPeers() {
+		return
+	}
+	earlier := cmp.Or(l.options.Earlier, new(Observation))
+	var all fail.Group
+	for _, m := range o.which(func(m *Member) bool { return m.Status != nil }) {
+		if was := earlier.withPeerURLs(m.PeerURLs); was != nil && was.peer.isCurrent(o.At) {
+			m.peer = was.peer
+			continue
+		}
+		limit := asideTimeout
+		if m.CaughtUp { // only the port shows its faults, and its host may be busy
+			limit = l.options.Timeout
+		}
+		all.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, limit)
+			defer cancel()
+			for _, url := range m.PeerURLs {
+				leadsThere := !etcdclient.OnLoopback(url) || etcdclient.OnLoopback(m.Endpoint)
+				if leadsThere && !m.peer.isOpen {
+					m.peer = prober.probePeer(ctx, url)
+				}
+			}
+			m.peer.at = o.At
+		})
+	}
+	all.Wait()
+}
+
+func (l *look) checksPeers() bool { return l.options.TryPeers || l.options.Earlier != nil }
+
+// PeerCertificateExpires returns when the certificate expires that the member shows to other members, or the zero time if none was seen.
+func (m *Member) PeerCertificateExpires() time.Time {
+	if m.peer.certificate == nil {
+		return time.Time{}
+	}
+	return m.peer.certificate.NotAfter
+}
+
+// whyNotBack returns why a member would not rejoin its cluster after a restart. next has the settings with which it will start,
+// or is nil if they stay.
+func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
+	if m.Status == nil {
+		return nil
+	}
+	add := func(code, remedy, format string, args ...any) {
+		found = append(found, Finding{Severity: Warning, Code: code, Member: m.Label(), Text: fmt.Sprintf(format, args...), Remedy: remedy})
+	}
+	flags := next
+	if next == nil {
+		flags = m.Status.Flags
+	}
+	if etcdflags.IsOn(flags, forceNewCluster) {
+		add(forceNewCluster, installer.Set(m.Label(), forceNewCluster+"="),
+			"%s has --force-new-cluster: its next start would remove all other members", m.Label())
+	}
+	if fault := m.peer.certificateFault(); fault != "" {
+		remedy := installer.Renew
+		if m.peer.cannotLoadCertificate {
+			remedy = "check that both files match, and that etcd's user can read them; " + readLog
+		}
+		add(peerCertificateBad, remedy, "the peer certificate of %s %s: no member can connect to it again", m.Label(), fault)
+	}
+	// Peers may have a network of their own, so a closed port needs a second sign.
+	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
+	hasOtherPort := len(listens) > 0 && !shareURL(urlsAt(listens, "::"), urlsAt(m.PeerURLs, "::"))
+	isSure := hasOtherPort || o.has(func(other *Member) bool { return other.peer.isOpen })
+	fitting := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
+	switch {
+	case shareURL(etcdflags.Values(next, "listen-peer-urls"), fitting) &&
+		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the restart mends it
+	case m.movedTo != "":
+		found = append(found, moved(o, m))
+	case m.peer.isClosed && isSure && o.able(m.ID):
+		add("peer-url-closed", fmt.Sprintf("if the URL is right: %s\notherwise: etcdha member update %s --peer-urls=URL\n%s",
+			restartAt(m.Label(), m.PeerURLs), shellQuote(m.Label()), outOfReach),
+			"%s does not listen at its peer URL %s: no member can connect to it again", m.Label(), strings.Join(m.PeerURLs, ","))
+	}
+	return found
+}
+
+// findNoComeback returns a finding for each reason why a member would not come back. A single member needs no peers yet.
+func findNoComeback(o *Observation) (found []Finding) {
+	for _, m := range o.Listed() {
+		for _, f := range o.whyNotBack(m, nil) {
+			if len(o.Listed()) == 1 && m.movedTo == "" {
+				f.Severity = Notice
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// comebackWarnings returns the reasons of the members that a plan neither removes nor updates.
+func (o *Observation) comebackWarnings(plan []Planned) (warnings []string) {
+	for _, m := range o.Listed() {
+		mends := func(p Planned) bool { return p.Step.ID == m.ID && (p.Destructive() || p.Step.Kind == quorum.Update) }
+		for _, f := range o.whyNotBack(m, nil) {
+			if remedy, _, _ := strings.Cut(f.Remedy, "\n"); !slices.ContainsFunc(plan, mends) {
+				warnings = append(warnings, f.Text+"; "+remedy)
+			}
+		}
+	}
+	return warnings
+}
+
+// comebackLimit qualifies "can lose 1". It is "" if no reason was seen.
+func (o *Observation) comebackLimit() string {
+	stuck := o.which(func(m *Member) bool { return len(o.whyNotBack(m, nil)) > 0 })
+	if len(stuck) == 0 || o.State().Count().Tolerates() <= 0 {
+		return ""
+	}
+	return ", but " + labels(stuck, " and ") + " must not restart"
+}

@@ -1,0 +1,121 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/anonymous"
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// Renewable is a certificate of a host. [Certificate.Like] is its own chain, and [Certificate.URLs] are set if etcd shows it there.
+type Renewable struct {
+	Certificate
+	Expires               time.Time
+	OfMember, OfApiserver bool
+}
+
+// Holders says whose certificates [FindRenewable] returns.
+type Holders struct {
+	IsMember          bool   // the etcd of the host belongs to the cluster
+	CAs               []byte // that its members trust, in PEM
+	Cert, Key, CAFile string // of the user's own connection, if they are on this host
+}
+
+// findRenewable omits the client certificates of other CAs, because a host can have clients of several clusters.
+func (l *Local) findRenewable(_ context.Context, h Holders) (all []*Renewable, _ error) {
+	add := func(cert, key, ca string, isClient bool) *Renewable {
+		c := &Renewable{Certificate: Certificate{CertFile: cert, KeyFile: key, CAFile: ca}}
+		c.Like, _ = publicPart(cert) // most settings are optional
+		chain := clusterkeys.ParseCertificates(c.Like)
+		if own, _ := publicPart(ca); !isClient {
+			h.CAs = append(h.CAs, own...)
+		}
+		if i := slices.IndexFunc(all, func(other *Renewable) bool { return other.CertFile == cert }); i >= 0 {
+			return all[i]
+		}
+		hasSigned := func(ca *x509.Certificate) bool { return chain[len(chain)-1].CheckSignatureFrom(ca) == nil }
+		if len(chain) > 0 && (!isClient || slices.ContainsFunc(clusterkeys.ParseCertificates(h.CAs), hasSigned)) {
+			c.CAs, c.Expires, c.OfMember = h.CAs, chain[0].NotAfter, !isClient
+			all = append(all, c)
+		}
+		return c
+	}
+	if flags := lookAtEtcd().Flags; h.IsMember {
+		s := etcdflags.Map(flags)
+		for _, p := range [][2]string{{"", "advertise-client-urls"}, {"peer-", "initial-advertise-peer-urls"}} {
+			ca := cmp.Or(s[p[0]+"trusted-ca-file"], s["peer-trusted-ca-file"], h.CAFile)
+			c := add(s[p[0]+"cert-file"], s[p[0]+"key-file"], ca, false)
+			c.URLs = append(c.URLs, slices.DeleteFunc(etcdflags.Values(flags, p[1]), host.IsNotHTTPS)...)
+			add(s[p[0]+"client-cert-file"], s[p[0]+"client-key-file"], ca, false)
+		}
+		add(healthcheckFile(flags)+".crt", healthcheckFile(flags)+".key", s["trusted-ca-file"], true)
+	}
+	if f := host.FindAPIServer(); f != nil {
+		ca, cert, key := apiserver.Certificates(f)
+		add(cert, key, ca, true).OfApiserver = true
+	}
+	own, _ := host.OwnConnection()
+	for _, c := range append(l.Service.Clients, own, etcdclient.Config{Cert: h.Cert, Key: h.Key, CACert: h.CAFile}) {
+		add(c.Cert, c.Key, c.CACert, true)
+	}
+	return all, nil
+}
+
+// minValidity is what kubeadm gives a certificate.
+const minValidity = 365 * 24 * time.Hour
+
+// reissue signs a certificate again, with its key, subject and extensions. Two files cannot be replaced at once, so a new key
+// would fail connections for a moment.
+func (l *Local) reissue(_ context.Context, c Certificate) ([]byte, error) {
+	old, now := clusterkeys.ParseCertificates(c.Like)[0], l.Control.Now()
+	return c.issue(&x509.Certificate{
+		RawSubject: old.RawSubject, ExtraExtensions: old.Extensions,
+		NotBefore: now.Add(-backdating), NotAfter: now.Add(max(old.NotAfter.Sub(old.NotBefore), minValidity)),
+	}, old.PublicKey)
+}
+
+// renew installs certificates without a restart. etcd and its clients read them for each new connection.
+func (*Local) renew(_ context.Context, all []*Renewable) (_ None, err error) {
+	for _, c := range all {
+		err = cmp.Or(err, rewrite(c.CertFile, c.replaceLeaf))
+	}
+	return None{}, err
+}
+
+// prove makes new connections: etcd has to show the certificate in the file, or to accept it at an endpoint.
+func (c *Renewable) prove(ctx context.Context, endpoint string) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
+	defer cancel()
+	if !c.OfMember {
+		err := etcdclient.Config{CACert: c.CAFile, Cert: c.CertFile, Key: c.KeyFile}.Answers(ctx, endpoint)
+		if err != nil {
+			return fmt.Errorf("connect with %s: %w", c.CertFile, err)
+		}
+	}
+	installed, err := etcdclient.CertificatesIn(c.CertFile)
+	if err != nil {
+		return err
+	}
+	for _, url := range slices.DeleteFunc(c.URLs, func(url string) bool { return !host.IsLocal(url) }) {
+		conn, shown, err := anonymous.Dial(ctx, strings.TrimPrefix(url, "https://"), "")
+		if err == nil {
+			_ = conn.Close()
+		}
+		if !installed[0].Equal(shown) {
+			return errors.Join(fmt.Errorf("%s does not show the new %s", url, c.CertFile), err)
+		}
+	}
+	return nil
+}

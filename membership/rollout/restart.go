@@ -1,0 +1,291 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// A Request says which members restart, and what changes. It has at most one of Settings, Renews, Binary and Image.
+type Request struct {
+	Members  []string // each as [USER@]NAME[:PORT]; none means all
+	OnlyHere bool     // no other host is logged in to
+
+	Settings map[string]string // from [ParseSettings]
+	Renews   bool              // the certificates
+	Binary   *os.File          // a new etcd for units
+	Image    string            // a new etcd for static pods
+}
+
+// Restarts restarts members one at a time. A caller uses [Restarts.Check], then [Restarts.Run] after the approval, and [Rollout.Close].
+type Restarts struct {
+	*Rollout
+	Request
+	turns     []*turn
+	endpoints []string
+	unseen    error    // why the cluster does not answer, or nil
+	version   string   // of the new etcd
+	kubeadm   *machine // changes kubeadm's configuration; nil if that is right
+	cas       []byte   // that the members trust
+
+	lacksClients bool // etcd could not be asked for its apiservers yet
+}
+
+// A turn is the work on one host.
+type turn struct {
+	provision.ChangePlan
+	host   *machine
+	member membership.Listed // zero on a host that has only clients
+	change provision.Change
+}
+
+func (t *turn) isDue() bool { return t.IsOpen || !t.IsApplied }
+
+// NewRestarts does not log in yet.
+func NewRestarts(o Options, request Request) *Restarts {
+	return &Restarts{
+		Rollout: &Rollout{Options: o, seen: new(membership.Observation), typed: make(map[string]string)},
+		Request: request, endpoints: o.Etcd.Endpoints,
+	}
+}
+
+// Check logs in to the hosts, and returns the work in its order. It changes nothing that etcd uses.
+func (r *Restarts) Check(ctx context.Context) (*Work, error) {
+	w := &Work{Lines: []Line{}}
+	for _, check := range []func(context.Context, *Work) error{
+		r.findMembers, r.chooseMembers, r.findCertificates, r.stageEtcd, r.planTurns, r.judge, r.checkUpgrade, r.describe, r.planSettings,
+	} {
+		err := check(ctx, w)
+		if f, is := errors.AsType[*remote.Failure](err); is && f.IsUsage() { // the hosts have checked the user's input
+			err = fail.As(fail.ErrUsage, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return w, nil
+}
+
+// observe keeps the last observation if the cluster does not answer. Its client is new, because the settings of members are cached.
+func (r *Restarts) observe(ctx context.Context) error {
+	client := membership.Connect(r.Etcd, r.Now)
+	defer client.Close()
+	seen, err := membership.Observe(ctx, client, r.observeOptions())
+	r.unseen = err
+	if err == nil {
+		r.learn(seen)
+	}
+	return err
+}
+
+func (r *Restarts) learn(seen *membership.Observation) {
+	r.seen = seen
+	for _, m := range seen.Listed() {
+		r.endpoints = etcdclient.Learn(r.endpoints, m.ClientURLs)
+	}
+}
+
+func (r *Restarts) observeOptions() membership.ObserveOptions {
+	return membership.ObserveOptions{Endpoints: r.endpoints, ClusterID: r.seen.ClusterID, Now: r.Now, TryPeers: true}
+}
+
+// findMembers reads the db at an endpoint if the cluster does not answer, as with expired certificates or in an interrupted restart.
+func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
+	if err := r.observe(ctx); errors.Is(err, fail.ErrUsage) {
+		return err
+	}
+	for _, argument := range r.Members {
+		r.user = cmp.Or(r.user, remote.ParseDestination(argument).User)
+	}
+	if err := r.reachHere(ctx); err != nil || r.unseen == nil {
+		return err
+	}
+	for _, endpoint := range r.endpoints {
+		address, port, _ := net.SplitHostPort(path.Base(endpoint))
+		h, _ := r.hostOf(ctx, address, address) // the error of etcd says more
+		if h == nil || !strings.Contains(cmp.Or(h.setting("listen-client-urls"), host.DefaultEndpoint), ":"+port) {
+			continue
+		}
+		listed, _ := provision.ListMembers.On(ctx, h, provision.None{})
+		stored := &membership.Observation{ClusterID: h.Etcd.Owner.Cluster}
+		for _, m := range listed {
+			stored.Members = append(stored.Members, membership.Member{Listed: m})
+		}
+		if len(listed) > 0 {
+			r.learn(stored)
+			return nil
+		}
+	}
+	return r.unseen
+}
+
+// hostOf returns the host that has an address.
+func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, error) {
+	isLoopback := etcdclient.IsLoopback(address)
+	switch {
+	case r.here != nil && (isLoopback || r.here.has(ctx, address)):
+		return r.here, nil
+	case r.OnlyHere, isLoopback:
+		return nil, errElsewhere
+	}
+	return r.reachAt(ctx, address, name, r.typed[name])
+}
+
+var errElsewhere = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
+	"run the command as root on the host of the member, or add --ssh")
+
+// chooseMembers also locks the hosts of the other members: during an alarm, nothing else keeps two operators apart.
+func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
+	var named []quorum.ID
+	for _, argument := range r.Members {
+		name, _ := r.leaver(argument)
+		m, err := r.seen.Named(name)
+		if err != nil {
+			return err
+		}
+		named = append(named, m.ID)
+	}
+	for _, m := range r.seen.Listed() {
+		h, err := r.hostOfMember(ctx, m)
+		isImplied := len(named) == 0 && (h != nil || !r.OnlyHere)
+		switch {
+		case errors.Is(err, errLocked):
+			return err
+		case !isImplied && !slices.Contains(named, m.ID):
+			continue
+		case err != nil:
+			return err
+		case h.Etcd.Refusal != nil:
+			return fail.ReplaceHint(fail.As(fail.ErrUnsafe, fmt.Errorf("%s: %w", h, h.Etcd.Refusal.Err())), "%s",
+				cmp.Or(h.Etcd.Configure, fail.Hint(h.Etcd.Refusal.Err())))
+		case h.Etcd.Owner != r.owner(m.ID):
+			return fail.WithHint(fail.Unsafef("the main unit or manifest of etcd on %s does not lead to the data of %s", h, m.Label()),
+				"check its --data-dir; if the data is lost, %s", installer.Recover)
+		}
+		r.turns = append(r.turns, &turn{host: h, member: m.Listed, change: provision.Change{
+			Member: r.owner(m.ID), Settings: r.Settings, Upgrades: r.upgrades(), Image: r.Image,
+		}})
+	}
+	if len(r.turns) == 0 {
+		return errElsewhere
+	}
+	return nil
+}
+
+// hostOfMember also tries the client URLs, because the peer URL may be the thing to mend.
+func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *machine, err error) {
+	if r.here != nil && r.here.Etcd.Owner == r.owner(m.ID) {
+		return r.here, nil
+	}
+	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
+	for _, address := range slices.DeleteFunc(addresses, etcdclient.IsLoopback) {
+		if h, err = r.hostOf(ctx, address, m.Name); err == nil || errors.Is(err, errLocked) {
+			return h, err
+		}
+	}
+	return nil, cmp.Or(err, errElsewhere)
+}
+
+func (t *turn) plan(ctx context.Context) (err error) {
+	t.ChangePlan, err = provision.PlanChange.On(ctx, t.host, t.change)
+	return err
+}
+
+func (r *Restarts) planTurns(ctx context.Context, _ *Work) error {
+	for _, t := range r.turns {
+		if err := t.plan(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// due returns the remaining turns: an interrupted one, the followers, the leader, and then the hosts of clients.
+func (r *Restarts) due() []*turn {
+	rank := func(t *turn) int {
+		switch {
+		case t.member.ID == 0:
+			return 3
+		case t.IsOpen:
+			return 0
+		case t.member.ID == r.seen.Leader:
+			return 2
+		}
+		return 1
+	}
+	due := slices.DeleteFunc(slices.Clone(r.turns), func(t *turn) bool { return !t.isDue() })
+	slices.SortFunc(due, func(a, b *turn) int { return cmp.Or(rank(a)-rank(b), strings.Compare(a.host.Name, b.host.Name)) })
+	return due
+}
+
+// resumes reports whether an interrupted turn can go on without stopping a member that serves.
+func (t *turn) resumes() bool {
+	needsNoStop := t.IsApplied || !t.HasProcess
+	return t.IsOpen && t.member.ID != 0 && needsNoStop
+}
+
+// judge refuses what the first restart would refuse. It cannot judge a cluster that this command has to mend first.
+func (r *Restarts) judge(_ context.Context, w *Work) error {
+	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.resumes() || len(r.expired(t)) > 0 }) {
+		if len(r.seen.Listed()) < 3 {
+			w.warn("etcd and the API will pause during each restart")
+		}
+		return nil
+	}
+	if r.unseen != nil {
+		return r.unseen
+	}
+	for _, t := range slices.DeleteFunc(r.due(), func(t *turn) bool { return t.member.ID == 0 }) {
+		warning, err := membership.RestartOptions{Member: t.member.ID, Settings: t.Flags, InTurn: true}.Check(r.seen)
+		if err != nil {
+			return err
+		}
+		w.warn(warning)
+	}
+	if len(r.seen.Alarms) > 0 && r.OnlyHere {
+		w.warn("during an alarm, etcd grants no lock: make sure that nobody else restarts a member")
+	}
+	return nil
+}
+
+func (r *Restarts) describe(_ context.Context, w *Work) error {
+	due := r.due()
+	for i, t := range due {
+		what := "restart etcd"
+		switch {
+		case t.resumes() && len(t.Files) == 0:
+			what = "finish the interrupted restart, or undo it"
+		case r.Renews:
+			what = t.describeRenewal()
+		case r.upgrades():
+			what = fmt.Sprintf("put etcd %s into %s, and restart it", r.version, cmp.Or(t.host.Etcd.Program, t.host.Etcd.File))
+		case len(t.Files) > 0:
+			what = t.describeSettings() + ", and restart etcd"
+			w.warn(t.host.Etcd.Configure)
+		}
+		if i == len(due)-1 && r.raisesCluster() {
+			what += ": POINT OF NO RETURN"
+			w.warn("after the last restart, the cluster raises its version, and the old etcd no longer starts")
+		}
+		w.add(t.host, "%s", what)
+		if t.host.IsStacked && t.member.ID != 0 {
+			w.warn("each kube-apiserver uses only the etcd of its node, and restarts with it")
+		}
+	}
+	return nil
+}

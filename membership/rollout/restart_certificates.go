@@ -1,0 +1,184 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/clusterkeys"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// findCertificates has the new certificates signed. They stay in memory until the plan is approved.
+func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
+	if !r.Renews {
+		return nil
+	}
+	if r.here == nil && r.Etcd.Cert != "" {
+		w.warn("only as root does the command also renew " + r.Etcd.Cert + " of this host")
+	}
+	r.lacksClients = !r.seen.HasQuorum && !r.OnlyHere
+	if r.lacksClients {
+		w.warn("as soon as etcd serves, the apiservers that it lists get new certificates too, and restart in turn")
+	} else if !r.OnlyHere {
+		client := membership.Connect(r.Etcd, r.Now)
+		defer client.Close()
+		r.journal.Apiservers = apiserver.NewRegistry(client.Conn, r.endpoints, apiserver.DefaultEtcdPrefix).PodHosts(ctx)
+		if err := r.reachApiservers(ctx, w); err != nil {
+			return err
+		}
+	}
+	r.addClients()
+	for _, t := range r.turns {
+		if err := r.reissue(ctx, t, w); err != nil {
+			return err
+		}
+	}
+	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.change.Certificates) == 0 })
+	if len(r.turns) == 0 {
+		return fail.WithHint(fail.Usagef("the members have no certificate files"), "a move to TLS has to be made by hand")
+	}
+	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host.IsNode }) {
+		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
+	}
+	if len(r.apiservers) == 1 {
+		w.warn("the API is down while its only apiserver restarts")
+	}
+	return nil
+}
+
+// addClients adds the hosts without a member, unless the user has named members.
+func (r *Restarts) addClients() {
+	for _, h := range append(r.apiservers, r.here) {
+		if h != nil && len(r.Members) == 0 && !slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host == h }) {
+			r.turns = append(r.turns, &turn{host: h})
+		}
+	}
+}
+
+func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
+	if t.change.Certificates != nil {
+		return nil
+	}
+	holders := provision.Holders{IsMember: t.member.ID != 0, CAs: r.cas, CAFile: absolute(r.Etcd.CACert)}
+	if t.host == r.here {
+		holders.Cert, holders.Key = absolute(r.Etcd.Cert), absolute(r.Etcd.Key)
+	}
+	if t.change.Certificates, err = provision.FindRenewable.On(ctx, t.host, holders); err != nil {
+		return err
+	}
+	for _, c := range t.change.Certificates {
+		r.cas = c.CAs
+		signer, err := r.findSigner(ctx, c.Certificate)
+		if signer == nil {
+			return fail.WithHint(fmt.Errorf("%s: %s: none of the hosts has the key of its CA", t.host, c.CertFile),
+				"run the command as root with --ssh on the host with that key, or put the key beside %s\n"+
+					"after a renewal by other means: %s", c.CAFile, installer.Restart)
+		}
+		if err == nil {
+			c.Issued, err = provision.Reissue.On(ctx, signer, c.Certificate)
+		}
+		if err != nil {
+			return err
+		}
+		if end := newEnd(c); end.Before(r.Now()) {
+			return fail.WithHint(fail.Unsafef("the CA %s expired on %s", c.CAFile, end.Format(time.DateOnly)), "see docs/restarts.md#limits")
+		} else if end.Before(r.Now().AddDate(0, 11, 0)) {
+			w.warn("the CA expires on " + end.Format(time.DateOnly) + ", and the new certificates with it")
+		}
+	}
+	return nil
+}
+
+func newEnd(c *provision.Renewable) time.Time {
+	return clusterkeys.ParseCertificates(c.Issued)[0].NotAfter
+}
+
+func absolute(name string) string {
+	if full, err := filepath.Abs(name); err == nil && name != "" {
+		return full
+	}
+	return name
+}
+
+func (t *turn) describeRenewal() string {
+	var files, programs []string
+	if t.member.ID != 0 {
+		programs = append(programs, "etcd")
+	}
+	for _, c := range t.change.Certificates {
+		files = append(files, filepath.Base(c.CertFile))
+		if c.OfApiserver {
+			programs = append(programs, "kube-apiserver")
+		}
+	}
+	first := slices.MinFunc(t.change.Certificates, func(a, b *provision.Renewable) int { return newEnd(a).Compare(newEnd(b)) })
+	what := "renew " + strings.Join(files, ", ") + " until " + newEnd(first).Format(time.DateOnly)
+	if len(programs) == 0 {
+		return what
+	}
+	return what + ", and restart " + strings.Join(programs, " and ")
+}
+
+// expired returns the certificates of a host that would not last until its turn.
+func (r *Restarts) expired(t *turn) []*provision.Renewable {
+	lasts := func(c *provision.Renewable) bool { return c.Expires.After(r.Now().Add(time.Hour)) }
+	return slices.DeleteFunc(slices.Clone(t.change.Certificates), lasts)
+}
+
+// renewExpired installs these certificates on all hosts first, because a restarted member needs those of the others.
+func (r *Restarts) renewExpired(ctx context.Context) error {
+	hasRenewed := false
+	for _, t := range r.turns {
+		expired := r.expired(t)
+		if len(expired) == 0 {
+			continue
+		}
+		r.Progress.Doing("replace the expired certificates on " + t.host.String())
+		if _, err := provision.Renew.On(ctx, t.host, expired); err != nil {
+			return err
+		}
+		for _, c := range expired {
+			c.Expires, hasRenewed = newEnd(c), true
+		}
+	}
+	if !hasRenewed {
+		return nil
+	}
+	err := r.await(ctx, func() error {
+		if err := r.observe(ctx); err != nil {
+			return err
+		}
+		if count := r.seen.State().Count(); count.Able < count.Voters {
+			return fail.WithHint(errors.New(r.seen.Summary()), "to start the missing members, %s", installer.Recover)
+		}
+		return nil
+	})
+	return cmp.Or(err, r.findLateClients(ctx))
+}
+
+// findLateClients adds the apiservers that the plan could not ask etcd for.
+func (r *Restarts) findLateClients(ctx context.Context) error {
+	if !r.lacksClients {
+		return nil
+	}
+	if err := r.observe(ctx); err != nil || !r.seen.HasQuorum {
+		return cmp.Or(err, errors.New(r.seen.Summary()))
+	}
+	if err := r.findCertificates(ctx, new(Work)); err != nil {
+		return err
+	}
+	if len(r.apiservers) > 0 { // a unit that cannot connect drops out of the list
+		r.leaveToUser("etcd has listed the apiservers %v; if there is another one, repeat the line on its host", r.apiservers)
+	}
+	return r.renewExpired(ctx)
+}

@@ -1,0 +1,151 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// Restarted is the result of [Restarts.Run].
+type Restarted struct {
+	Members []string                // that have restarted
+	Left    []string                // for the user to do
+	Seen    *membership.Observation // at the end
+}
+
+// Run does the work that [Restarts.Check] has returned. It calls backup before the first member stops, as soon as the cluster serves.
+// backup may be nil.
+func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdclient.Config) error) (done Restarted, _ error) {
+	if err := r.renewExpired(ctx); err != nil {
+		return done, err
+	}
+	for due := r.due(); len(due) > 0; due = r.due() {
+		_ = r.observe(ctx) // the restart reports a cluster that does not answer
+		t := r.due()[0]
+		if t.IsOpen { // its etcd may have started while the user read the plan
+			if err := t.plan(ctx); err != nil {
+				return done, err
+			}
+		}
+		if backup != nil && !t.resumes() {
+			if err := backup(ctx, r.Etcd); err != nil {
+				return done, fmt.Errorf("cannot take a backup before the first step: %w", err)
+			}
+			backup = nil
+		}
+		if err := r.take(ctx, t, len(due) == 1); err != nil {
+			return done, err
+		}
+		t.IsApplied, t.IsOpen = true, false
+		if t.member.ID != 0 {
+			done.Members = append(done.Members, t.member.Label())
+		}
+		if err := r.findLateClients(ctx); err != nil {
+			return done, err
+		}
+	}
+	for _, finish := range []func(context.Context) error{r.observe, r.awaitVersion, r.disarm, r.setForKubeadm, r.forget} {
+		if err := finish(ctx); err != nil {
+			return done, err
+		}
+	}
+	done.Left, done.Seen = r.left, r.seen
+	return done, nil
+}
+
+// take makes the change on one host, or undoes it.
+func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
+	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
+	hasApiserver := false
+	client := membership.Connect(r.Etcd, r.Now)
+	defer client.Close()
+	o := membership.RestartOptions{
+		Client: client, Observe: r.observeOptions(), Who: r.Holder.Operator, Member: t.member.ID, Wait: r.Wait,
+		InTurn: true, Resumes: t.resumes(), Settings: t.Flags, Waiting: r.Progress.Waiting,
+		Change: func() error {
+			_, err := provision.ApplyChange.On(ctx, t.host, t.change)
+			return err
+		},
+		Verify: func() (err error) {
+			hasApiserver, err = provision.ConfirmChange.On(ctx, t.host, t.change)
+			return err
+		},
+		Undo: func() error { return r.undo(ctx, t) },
+	}
+	if t.member.ID != 0 {
+		r.Progress.Doing("restart " + t.member.Label())
+		err = membership.Restart(ctx, o)
+	} else {
+		r.Progress.Doing("renew the certificates on " + t.host.String())
+		err = changeClients(o)
+	}
+	if err == nil && hasApiserver && !isLast {
+		return r.awaitBalancer(ctx)
+	}
+	return err
+}
+
+// changeClients is [membership.Restart] for a host without a member.
+func changeClients(o membership.RestartOptions) error {
+	err := o.Change()
+	if err == nil {
+		err = o.Verify()
+	}
+	if err != nil {
+		return errors.Join(err, o.Undo())
+	}
+	return nil
+}
+
+// endpointFor returns a client URL that a host can use.
+func (r *Restarts) endpointFor(t *turn) string {
+	return slices.Concat(t.member.ClientURLs, r.seen.Listed()[0].ClientURLs, r.endpoints)[0]
+}
+
+// undo stops an etcd that runs only if all other members answer. It may vote although this host does not reach it.
+func (r *Restarts) undo(ctx context.Context, t *turn) error {
+	if r.isPastReturn(ctx, t) {
+		return provision.ErrPastReturn
+	}
+	unseen := r.observe(ctx)
+	isSilent := func(m *membership.Member) bool { return m.ID != t.member.ID && (unseen != nil || m.Status == nil) }
+	if slices.ContainsFunc(r.seen.Listed(), isSilent) {
+		if now, err := provision.PlanChange.On(ctx, t.host, t.change); err != nil || now.HasProcess {
+			return fail.WithHint(fail.Unsafef("the change stays, because another member does not answer"), "etcdha member status")
+		}
+	}
+	r.Progress.Doing("put the old files back on " + t.host.String())
+	_, err := provision.UndoChange.On(ctx, t.host, t.change)
+	return err
+}
+
+// await calls check until it returns nil.
+func (r *Restarts) await(ctx context.Context, check func() error) error {
+	for began := r.Now(); ; {
+		err := check()
+		if err == nil || r.Now().Sub(began) >= r.Wait {
+			return err
+		}
+		r.Progress.Waiting(err.Error())
+		if err := timer.Sleep(ctx, time.Second); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *Restarts) forget(ctx context.Context) error {
+	for _, t := range r.turns {
+		if _, err := provision.ForgetChange.On(ctx, t.host, provision.None{}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,213 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdversion"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+func (r *Restarts) upgrades() bool { return r.Binary != nil || r.Image != "" }
+
+// stageEtcd puts the new etcd into a temporary directory of each host.
+func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
+	if !r.upgrades() {
+		return nil
+	}
+	for _, t := range r.turns {
+		h, staged := t.host, t.host.Etcd.StagedProgram()
+		if err := r.checkUpgradable(h); err != nil {
+			return err
+		}
+		r.Progress.Waiting(h.String() + " gets a copy of the new etcd")
+		if err = h.conn.TempDir(ctx, path.Dir(staged)); err == nil && r.Binary != nil {
+			err = h.conn.Send(ctx, staged, r.Binary)
+		}
+		if err != nil {
+			return fmt.Errorf("copy etcd to %s: %w", h, err)
+		}
+		if r.version, err = provision.StageEtcd.On(ctx, h, r.Image); err != nil {
+			return err
+		}
+		if path.Dir(h.Etcd.Program) == "/usr/bin" {
+			w.warn("if " + h.Etcd.Program + " is from a package, its next update replaces the new etcd")
+		}
+	}
+	return r.checkVersion()
+}
+
+func (r *Restarts) checkUpgradable(h *machine) error {
+	switch {
+	case h.keepsOwnMember():
+		return fail.WithHint(fail.Unsafef("%s is a control-plane node, whose etcd belongs to kubeadm", h), "kubeadm upgrade plan")
+	case h.Etcd.Configure != "":
+		return fail.WithHint(fail.Unsafef("an installer owns the etcd on %s, and its next run would put the old version back", h),
+			"upgrade etcd with that installer")
+	case h.Etcd.IsPod && r.Image == "":
+		return fail.WithHint(fail.Usagef("etcd on %s is a static pod", h), "pass an image, or name only the other members")
+	case !h.Etcd.IsPod && h.Etcd.Program == "":
+		return fail.WithHint(fail.Unsafef("%s on %s starts etcd through a script or a container", h.Etcd.File, h),
+			"see docs/external-etcd.md#upgrade")
+	case !h.Etcd.IsPod && r.Image != "":
+		return fail.WithHint(fail.Usagef("etcd on %s is a unit of systemd", h), "pass a binary, or name only the other members")
+	}
+	return nil
+}
+
+// running returns the versions of the members that answer.
+func (r *Restarts) running() (versions []string) {
+	for _, m := range r.seen.Listed() {
+		if m.Status != nil {
+			versions = append(versions, m.Status.Version)
+		}
+	}
+	return versions
+}
+
+// checkVersion allows an older etcd while a member still runs that minor version, because the cluster has the lowest one.
+func (r *Restarts) checkVersion() error {
+	running := r.running()
+	if len(running) > 0 && !slices.ContainsFunc(running, func(v string) bool { return !etcdversion.Older(r.version, v) }) {
+		return fail.WithHint(fail.Unsafef("etcd %s does not start in a cluster of etcd %s", r.version, running[0]),
+			"etcdha makes no downgrade: see etcdctl downgrade --help")
+	}
+	if err := r.seen.CheckNewVersion(r.version); err != nil {
+		return fail.ReplaceHint(fail.As(fail.ErrUnsafe, err), "upgrade by one minor version at a time")
+	}
+	return nil
+}
+
+func (r *Restarts) isOld(version string) bool { return etcdversion.Older(version, r.version) }
+
+// raisesCluster reports whether this command replaces the last etcd of an older minor version.
+func (r *Restarts) raisesCluster() bool {
+	staysOld := func(m *membership.Member) bool {
+		return m.Status != nil && r.isOld(m.Status.Version) && !slices.ContainsFunc(r.turns, func(t *turn) bool { return t.member.ID == m.ID })
+	}
+	return slices.ContainsFunc(r.running(), r.isOld) && !slices.ContainsFunc(r.seen.Listed(), staysOld)
+}
+
+func (r *Restarts) checkUpgrade(ctx context.Context, w *Work) error {
+	if !r.upgrades() {
+		return r.checkInstalled()
+	}
+	due := slices.DeleteFunc(r.due(), (*turn).resumes)
+	if len(due) == 0 || !r.seen.HasQuorum { // then an interrupted command has made the checks
+		return nil
+	}
+	return r.rehearse(ctx, due[0], w)
+}
+
+// checkInstalled refuses a restart that would be an unchecked upgrade, as after the update of a package.
+func (r *Restarts) checkInstalled() error {
+	for _, t := range r.due() {
+		m, e := r.seen.Member(t.member.ID), t.host.Etcd
+		if m == nil || m.Status == nil || e.Program == "" {
+			continue
+		}
+		if etcdversion.Older(m.Status.Version, e.Version) || etcdversion.Older(e.Version, m.Status.Version) {
+			return fail.WithHint(fail.Unsafef("%s runs etcd %s, but %s is now %s", m.Label(), m.Status.Version, e.Program, e.Version),
+				"put the old one back, or upgrade with all checks: %s --etcd %s", installer.Restart, e.Program)
+		}
+	}
+	return nil
+}
+
+// scratchStore is on the host of a member, which has the data already, and runs the new etcd whatever the user's host is.
+const scratchStore = "/var/lib/etcdha-upgrade"
+
+// rehearse takes a temporary backup for the audit, and restores it with the new etcd.
+func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
+	r.Progress.Doing(fmt.Sprintf("rehearse a snapshot with etcd %s on %s", r.version, t.host))
+	if err := t.host.conn.TempDir(ctx, scratchStore); err != nil {
+		return err
+	}
+	defer func() { _ = t.host.conn.TempDir(ctx, scratchStore) }() // which frees the disk
+	store, spool := "--store="+scratchStore+"/store", "--spool-dir="+scratchStore
+	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
+	// The audit judges each member for the version after its own, so it fits only until the first one is upgraded.
+	if err == nil && len(slices.DeleteFunc(r.running(), r.isOld)) == 0 {
+		err = r.audit(ctx, t, store, w)
+	}
+	if err == nil {
+		etcd := "--etcd=" + t.host.Etcd.StagedProgram()
+		_, err = t.host.command(ctx, "etcdha", "restore", "rehearse", "latest", store, spool, "--members=1", etcd)
+	}
+	return err
+}
+
+func (r *Restarts) audit(ctx context.Context, t *turn, store string, w *Work) error {
+	var report struct {
+		Results []struct {
+			ID, Note string
+			Findings []struct{ Text, Remedy string }
+		}
+	}
+	out, err := t.host.command(ctx, "etcdha", "audit", "--write-out=json", store, "--endpoints="+r.endpointFor(t))
+	if err := cmp.Or(err, json.Unmarshal([]byte(out), &report)); err != nil {
+		return err
+	}
+	for _, result := range report.Results {
+		if !strings.HasPrefix(result.ID, "upgrade-") {
+			continue
+		}
+		if len(result.Findings) > 0 {
+			return fail.WithHint(fail.Unsafef("%s: %s", result.ID, result.Findings[0].Text), "%s", result.Findings[0].Remedy)
+		}
+		if result.Note != "" && result.ID != "upgrade-flags" { // each host has asked the new etcd itself
+			w.warn("the check " + result.ID + " was not made: it needs " + result.Note)
+		}
+	}
+	return nil
+}
+
+// versions is the answer of a member to GET /version. etcd 3.5 has no storage version.
+type versions struct {
+	Cluster string `json:"etcdcluster"`
+	Storage string `json:"storage"`
+}
+
+func (r *Restarts) askVersions(ctx context.Context, endpoint string) (v versions) {
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	if response, err := r.Etcd.Get(ctx, endpoint, "/version"); err == nil {
+		defer response.Body.Close()
+		_ = json.NewDecoder(response.Body).Decode(&v) // then they are unknown
+	}
+	return v
+}
+
+// isPastReturn reports whether the cluster has a version with which the old etcd of a host does not start.
+func (r *Restarts) isPastReturn(ctx context.Context, t *turn) bool {
+	isNewer := func(endpoint string) bool {
+		return etcdversion.Older(t.OldVersion, r.askVersions(ctx, endpoint).Cluster)
+	}
+	return slices.ContainsFunc(r.endpoints, isNewer)
+}
+
+// awaitVersion waits until the cluster and each db have the new version. The next upgrade needs that.
+func (r *Restarts) awaitVersion(ctx context.Context) error {
+	if !r.upgrades() || slices.ContainsFunc(r.running(), r.isOld) {
+		return nil
+	}
+	return r.await(ctx, func() error {
+		for _, m := range r.seen.Listed() {
+			switch v := r.askVersions(ctx, m.Endpoint); {
+			case v.Cluster == "":
+				r.leaveToUser("%s does not report the version of the cluster over HTTP; check it: etcdha endpoint status", m.Label())
+			case r.isOld(v.Cluster), r.isOld(v.Storage):
+				return fmt.Errorf("%s has not raised the version of the cluster and of its db yet", m.Label())
+			}
+		}
+		return nil
+	})
+}
