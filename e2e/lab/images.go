@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path"
@@ -89,22 +90,34 @@ func describeImage(name, bin string, v Version, applets []string) image {
 	return i
 }
 
-// key changes with an image's programs. It is the same for all checkouts that link to the same programs.
+// key changes with an image's programs. It is the same for all checkouts that have built the same programs.
 func (s images) key() (string, error) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%v\n", FrugalGo)
 	for _, i := range s.all {
 		stamps := map[string]string{}
 		for place, source := range i.copies {
-			info, err := os.Stat(source)
+			stamp, err := stampOf(source)
 			if err != nil {
 				return "", err
 			}
-			stamps[place] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+			stamps[place] = stamp
 		}
 		fmt.Fprintf(h, "%v %v %v %v %v\n", i.name, i.entrypoint, stamps, i.scripts, i.links)
 	}
 	return fmt.Sprintf("%x", h.Sum(nil)[:8]), nil
+}
+
+// stampOf identifies a program by its size and its beginning, where the linker puts the build id.
+func stampOf(program string) (string, error) {
+	f, err := os.Open(program)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	head, readErr := io.ReadAll(io.LimitReader(f, 64<<10))
+	size, err := f.Seek(0, io.SeekEnd)
+	return fmt.Sprintf("%d %x", size, sha256.Sum256(head)), errors.Join(readErr, err)
 }
 
 // cacheImages lets a node import the images, unless they are in the cache, and keeps the state of its containerd.
