@@ -71,7 +71,7 @@ func (s *site) awaitAPI(ctx context.Context) error {
 // awaitVoters waits until each member is a voter, and serves linearizable reads. The first node comes last, because of its empty cluster.
 func (s *site) awaitVoters(ctx context.Context) error {
 	for _, n := range slices.Backward(s.nodes) {
-		if err := runOn(ctx, n, stock+"retry votes"); err != nil {
+		if err := runOn(ctx, n, stock+"retry still_votes"); err != nil {
 			return err
 		}
 	}

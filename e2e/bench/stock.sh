@@ -28,7 +28,8 @@ one_first() {
     retry ctl member add $node --learner --peer-urls="${peer[$node]}"
     id=$(ctl member list | grep -F "${peer[$node]}" | cut -d , -f 1)
     on $node put_back etcd
-    until ctl member promote "$id" 2>/dev/null; do sleep 1; done
+    # A promotion that times out can still take effect.
+    until ctl member promote "$id" 2>/dev/null || ctl member list | grep "^$id,.*false$"; do sleep 1; done
   done
   on "cp2 cp3" start_control_plane
 }
@@ -70,6 +71,9 @@ start_control_plane() { put_back "${control_plane[@]}"; }
 put_back() { mv "${@/%/.yaml}" manifests/; }
 
 votes() { curl -fs 'http://127.0.0.1:2381/readyz?verbose' | grep 'non_learner ok'; }
+
+# A learner can pass the check of votes once: with a request that has waited for its data.
+still_votes() { votes && votes; }
 
 ctl() { etcdctl --cacert=pki/etcd/ca.crt --cert=pki/etcd/peer.crt --key=pki/etcd/peer.key --command-timeout=2m "$@"; }
 
