@@ -202,15 +202,17 @@ func judgePorts(o *observation, r *Result) {
 		return
 	}
 	for _, p := range o.etcdPorts {
-		flags := "--client-cert-auth and --trusted-ca-file"
+		auth, ca := "--client-cert-auth", "--trusted-ca-file"
 		if p.peer {
-			flags = "--peer-client-cert-auth and --peer-trusted-ca-file"
+			auth, ca = "--peer-client-cert-auth", "--peer-trusted-ca-file"
 		}
+		flags := auth + " and " + ca
 		switch {
 		case p.plain:
 			r.fail("configure "+p.member+" with https:// URLs, certificates, "+flags, "%s answers without TLS at %s", p.member, p.url)
 		case p.open:
-			r.fail("configure "+p.member+" with "+flags, "%s accepts clients without a certificate at %s", p.member, p.url)
+			r.fail("configure "+p.member+" with "+flags+"\n"+installer.Set(p.member, auth+"=true", ca+"=FILE"),
+				"%s accepts clients without a certificate at %s", p.member, p.url)
 		case p.cert == nil:
 			r.needs("a response from %s at %s", p.member, p.url)
 		case !p.refused:

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/installer"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -45,16 +46,17 @@ func judgeListen(o *observation, r *Result) {
 }
 
 func (l listener) judge(o *observation, r *Result, host string, urls []string) {
+	how := "\n" + installer.Set("MEMBER", l.flag+"=URLS")
 	exposed := slices.DeleteFunc(slices.Clone(urls), loopbackURL)
 	for _, u := range exposed {
 		if strings.HasPrefix(u, "http://") && !o.knownPlain(host, u) {
-			r.fail("use https:// in --"+l.flag+", or a loopback address", "etcd on %s listens without TLS at %s", host, u)
+			r.fail("use https:// in --"+l.flag+", or a loopback address"+how, "etcd on %s listens without TLS at %s", host, u)
 		}
 	}
 	if len(urls) == 0 || len(exposed) > 0 || !o.spread() || o.reachable(host, l.peer) {
 		return
 	}
-	remedy := "add an https:// URL with the host's address to --" + l.flag
+	remedy := "add an https:// URL with the host's address to --" + l.flag + how
 	if l.peer {
 		r.fail(remedy, "etcd on %s listens for peers at %s only: members on other hosts cannot connect", host, strings.Join(urls, ",")).on(host)
 	} else if !o.isManaged() { // k0s does so by design
