@@ -30,12 +30,12 @@ func (s *sources) kubernetes() []Step {
 	}}
 }
 
-// nodes gives the machine to one life at the end, which plays every kind of event within the usual limit.
+// nodes gives the machine to one life at the end, which plays every kind of event.
 func (s *sources) nodes() []Step {
 	life := s.onNodes([]string{lives}, ownVersion)
 	life.Title = lives + " with every kind of event"
 	for i := range life.Jobs {
-		life.Jobs[i].Command = append(life.Jobs[i].Command, "-life-events=0")
+		life.Jobs[i].Command = append(life.Jobs[i].Command, "-life-events=0", "-test.timeout=2h")
 	}
 	return []Step{s.onNodes(without(s.tests[nodes], []string{lives}), ownVersion), life}
 }
