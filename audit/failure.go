@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
@@ -82,9 +82,6 @@ func (f *failure) restorable() string {
 	return "a restore would lose the changes from the last " + status.Age(f.at.Sub(left.Started))
 }
 
-// etcdTimeout is the default of etcd's --election-timeout.
-const etcdTimeout = time.Second
-
 // electionPause returns how long the members need to elect a leader. A follower waits between one and two election
 // timeouts, counted in heartbeats, before it becomes a candidate: go.etcd.io/raft. Two that begin with the same heartbeat,
 // as one in ten elections does, can tie. Then each of them waits again.
@@ -95,17 +92,13 @@ func (o *observation) electionPause() (pause time.Duration, assumed bool) {
 			continue
 		}
 		value, set := c.setting("election-timeout")
-		ms, err := strconv.Atoi(value)
-		if err != nil {
-			ms = int(etcdTimeout.Milliseconds())
-		}
 		_, file := c.setting("config-file") // etcd ignores all other settings beside a file
 		assumed = assumed || file || !set && c.config == nil
 		if !file {
-			longest = max(longest, time.Duration(ms)*time.Millisecond)
+			longest = max(longest, etcdflags.ElectionTimeout(value))
 		}
 	}
-	return 2 * 2 * cmp.Or(longest, etcdTimeout), assumed || longest == 0
+	return 2 * 2 * cmp.Or(longest, etcdflags.ElectionTimeout("")), assumed || longest == 0
 }
 
 // deadConnection is how long a request of an apiserver can wait for a member whose host does not answer any more: the

@@ -97,7 +97,11 @@ func (r *run) again(ctx context.Context, cause error) error {
 		return fmt.Errorf("%s: %w", s, cause)
 	}
 	r.Reporter.Waiting(s, cause.Error())
-	if err := r.Sleep(ctx, pause); err != nil {
+	retry := pause
+	if errors.Is(cause, ErrUnhealthy) { // as for 5 seconds after each join
+		retry = pause / 4
+	}
+	if err := r.Sleep(ctx, retry); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
 	}
 	return nil

@@ -55,6 +55,10 @@ type Catalog struct {
 	// listed, compared with their manifest, and copied.
 	Identities *seal.Identities
 
+	// CacheDir is a private, temporary directory, or "". If it has much room, Fetch keeps each compressed or encrypted snapshot
+	// there in plain form, and reads that file the next time in place of the stored one. The caller removes the directory.
+	CacheDir string
+
 	// Connect connects to the live cluster, for the methods that get only its status. If it is nil, they compare counters alone,
 	// and cannot tell a cluster from its clone.
 	Connect func(context.Context) (*Cluster, error)

@@ -20,11 +20,18 @@ import (
 // Fetch writes the plain snapshot of a backup to w, including the digest trailer, and
 // compares the stored and the plain bytes with the manifest. If it returns an error, do
 // not use what it has written. Damage is [fail.ErrVerification]. If no identity can
-// decrypt the backup, the error is [seal.ErrNoIdentity].
+// decrypt the backup, the error is [seal.ErrNoIdentity]. See also [Catalog.CacheDir].
 func (c *Catalog) Fetch(ctx context.Context, b *Backup, w io.Writer) error {
 	if !c.CanOpen(b) {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, needsIdentity(b, seal.ErrNoIdentity))
 	}
+	if c.CacheDir != "" && !b.isPlain() {
+		return c.fetchCached(ctx, b, w)
+	}
+	return c.fetchStored(ctx, b, w)
+}
+
+func (c *Catalog) fetchStored(ctx context.Context, b *Backup, w io.Writer) error {
 	stored, err := c.openStored(ctx, b)
 	if err != nil {
 		return err
@@ -70,7 +77,7 @@ func (c *Catalog) Fetch(ctx context.Context, b *Backup, w io.Writer) error {
 // copyPlain is Fetch of an object that is the snapshot itself. Its size, digest and trailer prove every stored byte,
 // so the hash of the whole object is not computed.
 func (c *Catalog) copyPlain(ctx context.Context, b *Backup, to *dbcopy.File, from *os.File) error {
-	if err := dbcopy.Copy(ctx, to, from, 0, b.Stored.Size, c.Progress); err != nil {
+	if err := dbcopy.Copy(ctx, to, from, 0, b.DB.Size+dbfile.DigestSize, c.Progress); err != nil {
 		return fmt.Errorf("fetch backup %s: %w", b.ID, err)
 	}
 	digest, err := to.CheckedDigest()

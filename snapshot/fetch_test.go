@@ -255,3 +255,35 @@ func TestReadErrorIsNotDamage(t *testing.T) {
 type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, errDown }
+
+// The cache gets only a sound snapshot, replaces the store afterwards, and is not trusted.
+func TestFetchWithCache(t *testing.T) {
+	k := keep(t, 10)
+	k.catalog.CacheDir = t.TempDir()
+	good := k.store.objects[k.data]
+	for i, step := range []struct {
+		stored []byte
+		want   error
+		files  int
+	}{{flipped(good, 20), fail.ErrVerification, 0}, {good, nil, 1}, {nil, nil, 1}} {
+		k.store.objects[k.data] = step.stored
+		var got bytes.Buffer
+		err := k.catalog.Fetch(t.Context(), k.backup, &got)
+		if !errors.Is(err, step.want) || err == nil && !bytes.Equal(got.Bytes(), k.stream) {
+			t.Fatalf("fetch %d: %d bytes, error %v, want %v", i+1, got.Len(), err, step.want)
+		}
+		if files, _ := os.ReadDir(k.catalog.CacheDir); len(files) != step.files {
+			t.Fatalf("fetch %d has left %v", i+1, files)
+		}
+	}
+	name := filepath.Join(k.catalog.CacheDir, k.backup.ID+".db")
+	if info, err := os.Stat(name); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the cached file is %v, error %v", info, err)
+	}
+	if err := os.WriteFile(name, flipped(k.stream, 9000), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := k.catalog.Fetch(t.Context(), k.backup, io.Discard); !errors.Is(err, fail.ErrVerification) {
+		t.Errorf("a damaged cache gives the error %v", err)
+	}
+}

@@ -128,7 +128,7 @@ func (r *recovery) comesBack(n *node) {
 	r.hasVoters(r.members...)
 	r.cp1.serves(r.members...)
 	r.cp1.eventually("kubectl get configmap kept last")
-	atOnce("! ls -d /var/lib/etcdha-recover.*/", r.nodes...)
+	atOnce("! ls -d /var/lib/etcdha-recover.*/ && ! ls -d /var/lib/etcd/.etcdha-recover*", r.nodes...)
 }
 
 // captures creates a ConfigMap, and runs a capture until the store has it. It returns the last revision of the log.

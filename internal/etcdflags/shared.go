@@ -15,12 +15,23 @@ const Quota = "quota-backend-bytes"
 // DefaultQuota is in bytes.
 const DefaultQuota = 2 << 30
 
+const defaultElection = 1000 // milliseconds
+
+// ElectionTimeout returns the duration for a value of --election-timeout, or etcd's default if that is empty or invalid.
+func ElectionTimeout(value string) time.Duration {
+	milliseconds, err := strconv.Atoi(value)
+	if err != nil {
+		milliseconds = defaultElection
+	}
+	return time.Duration(milliseconds) * time.Millisecond
+}
+
 // Shared has the flags that have to be the same on all members, with the defaults of etcd 3.5 to 3.7 (server/embed). All but
 // the quota take effect on the member that leads, or that a client uses.
 var Shared = []Flag{
 	{Quota, strconv.FormatInt(DefaultQuota, 10)},
 	{"heartbeat-interval", "100"},
-	{"election-timeout", "1000"},
+	{"election-timeout", strconv.Itoa(defaultElection)},
 	{"auto-compaction-mode", "periodic"},
 	{"auto-compaction-retention", "0"},
 	{"max-request-bytes", "1572864"},

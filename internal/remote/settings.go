@@ -27,6 +27,7 @@ type Backups struct {
 	VerifyKeys [][]byte
 	Recipients []byte // one on each line
 	SignKey    []byte
+	CacheDir   string // on the host, for fetched snapshots; may be ""
 }
 
 // A Store is a store with its own credentials. Without any, it uses those of the [Environment].

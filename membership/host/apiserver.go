@@ -51,7 +51,7 @@ func APIServerReady(ctx context.Context, f *etcdservers.File) error {
 
 // AwaitAPIServer waits until the apiserver of this host is ready.
 func (c *Control) AwaitAPIServer(ctx context.Context, f *etcdservers.File) error {
-	return c.await(ctx, APIServer(ctx)[0], func() (string, error) {
+	return c.await(ctx, OnlyAPIServer(ctx), func() (string, error) {
 		if err := APIServerReady(ctx, f); err != nil {
 			return err.Error(), nil //nolint:nilerr // it is the reason to wait
 		}

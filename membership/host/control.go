@@ -50,25 +50,16 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 		return err
 	}
 	defer unlock()
-	reread := false
-	for _, p := range managed(programs) {
-		again, err := p.manager.disable(ctx, c)
-		if err != nil {
-			return fmt.Errorf("stop %s: %w", p.Name, err)
-		}
-		reread = reread || again
+	hasEndedKubelet := c.Kills && endKubelet(ctx, programs)
+	reread, err := c.disable(ctx, programs)
+	switch {
+	case hasEndedKubelet:
+		err = errors.Join(err, c.kubelet(context.WithoutCancel(ctx), "restart"))
+	case reread:
+		err = c.kubelet(ctx, "try-restart")
 	}
-	if c.Kills { // a new kubelet loses seconds for each container that ends while it starts
-		var all fail.Group
-		for _, p := range programs {
-			all.Go(func() { c.ending(ctx, p) })
-		}
-		all.Wait()
-	}
-	if reread {
-		if err := c.kubelet(ctx, "try-restart"); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 	for _, p := range programs {
 		err := c.await(ctx, p, func() (string, error) { return c.ending(ctx, p), nil })
@@ -81,6 +72,25 @@ func (c *Control) Stop(ctx context.Context, programs ...*Program) error {
 		}
 	}
 	return nil
+}
+
+// disable keeps programs from starting again, and kills them if c says so. It reports whether kubelet has to read its manifests anew.
+func (c *Control) disable(ctx context.Context, programs []*Program) (reread bool, _ error) {
+	for _, p := range managed(programs) {
+		again, err := p.manager.disable(ctx, c)
+		if err != nil {
+			return false, fmt.Errorf("stop %s: %w", p.Name, err)
+		}
+		reread = reread || again
+	}
+	if c.Kills { // a new kubelet loses seconds for each container that ends while it starts
+		var all fail.Group
+		for _, p := range managed(programs) {
+			all.Go(func() { _ = c.end(ctx, p) }) // Stop tries again, and reports a failure
+		}
+		all.Wait()
+	}
+	return reread, nil
 }
 
 // ending ends what runs of a program, and returns why it does not count as stopped yet, or "".

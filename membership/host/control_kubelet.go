@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/timer"
@@ -45,8 +46,12 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 			continue
 		}
 		own, _ := p.manager.state(ctx)
-		if client, _ := p.client.manager.state(ctx); own.run == "" && client.run != "" {
-			hanging = append(hanging, p.client)
+		client := p.client()
+		if own.run != "" || client == nil {
+			continue
+		}
+		if s, _ := client.manager.state(ctx); s.run != "" {
+			hanging = append(hanging, client)
 		}
 	}
 	if err := c.kubelet(ctx, "restart"); err != nil {
@@ -59,6 +64,20 @@ func (c *Control) restartKubelet(ctx context.Context, programs []*Program) error
 		c.Did(p.Name + " is also restarting, because it lost its only etcd server")
 	}
 	return nil
+}
+
+// endKubelet ends a kubelet that runs one of these programs, and reports whether it did. It would otherwise stop or restart the
+// containers that are being killed. systemd has to bring kubelet back if this process dies.
+func endKubelet(ctx context.Context, programs []*Program) bool {
+	isEnabledPod := func(p *Program) bool { pod, is := p.manager.(*staticPod); return is && HasContent(pod.inPlace) }
+	if !slices.ContainsFunc(programs, isEnabledPod) {
+		return false
+	}
+	if p := properties(ctx, "kubelet"); p["ActiveState"] != "active" || p["Restart"] != "always" {
+		return false
+	}
+	_ = systemctl(ctx, "kill", "--kill-who=main", "kubelet") // the restart that follows reports a fault
+	return true
 }
 
 // kubelet restarts the unit of kubelet, if the host has one.

@@ -19,14 +19,16 @@ type Program struct {
 	grace    time.Duration // between SIGTERM and SIGKILL
 	optional bool          // a host may lack it
 	foreign  bool          // it is not of the control plane, so its faults do not fail a restart
-	client   *Program      // a static pod on this host that hangs without this one; may be nil
+
+	// client returns a static pod on this host that hangs without this program, or nil. It may be nil.
+	client func() *Program
 
 	// sign returns what shows that the program runs, or "", without asking its manager. It is nil if nothing would show that.
 	sign func() string
 	// exact is true if the sign counts whatever the manager says. Otherwise a Pod can cause it, and it counts only while the manager does not answer.
 	exact bool
-	// answers returns nil if the program answers a client. It may be nil.
-	answers func(context.Context) error
+	// answers reports whether the program answers a client. It may be nil.
+	answers func(context.Context) bool
 	// obstacle returns why the host cannot run the program, if it finds a cause. It may be nil.
 	obstacle func(context.Context) error
 }
@@ -87,7 +89,7 @@ func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
 	}}
 	p.obstacle = func(ctx context.Context) error { return obstacleOf(ctx, p, setup, dataDir) }
 	if client, source := FindEtcd(nil, setup, CertificatesDir()); source != "" && len(client.Endpoints) > 0 {
-		p.answers = func(ctx context.Context) error { return client.Answers(ctx, client.Endpoints[0]) }
+		p.answers = func(ctx context.Context) bool { return client.Answers(ctx, client.Endpoints[0]) == nil }
 	}
 	if isUnit {
 		p.manager = unit(p.Name)
@@ -98,31 +100,47 @@ func etcdOf(setup *etcdflags.Setup, isUnit bool, dataDir string) *Program {
 		pod.aside = setup.Path
 	}
 	p.manager = pod
-	if f := FindAPIServer(); f != nil && f.Form == etcdservers.StaticPod && f.Path != StoppedAPIServer && IsStacked(f) {
-		p.client = &Program{Name: "kube-apiserver", manager: newStaticPod("kube-apiserver")}
-	}
+	p.client = stackedAPIServer
 	return p
+}
+
+// stackedAPIServer returns the enabled static pod of a kube-apiserver that uses only the etcd of this host, or nil.
+func stackedAPIServer() *Program {
+	f := FindAPIServer()
+	isEnabledPod := f != nil && f.Form == etcdservers.StaticPod && f.Path != StoppedAPIServer
+	if !isEnabledPod || !IsStacked(f) {
+		return nil
+	}
+	return &Program{Name: "kube-apiserver", manager: newStaticPod("kube-apiserver")}
 }
 
 // APIServer returns the kube-apiserver of this host, and then its controllers. They stop and start with it, because they remember objects that a
 // restored etcd may not have, and read their certificates only when they start.
 func APIServer(ctx context.Context) []*Program {
-	var all []*Program
-	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
-		pod := newStaticPod(name)
-		p := &Program{Name: name, manager: pod, grace: apiServerGrace, optional: len(all) > 0}
-		if !HasContent(pod.inPlace) && isLoaded(ctx, name) {
-			p.manager = unit(name)
-		}
-		all = append(all, p)
+	all := []*Program{OnlyAPIServer(ctx)}
+	for _, name := range []string{"kube-controller-manager", "kube-scheduler"} {
+		all = append(all, &Program{Name: name, manager: managerOf(ctx, name), grace: apiServerGrace, optional: true})
 	}
-	all[0].sign = func() string {
+	return all
+}
+
+// OnlyAPIServer returns the kube-apiserver of this host, without its controllers.
+func OnlyAPIServer(ctx context.Context) *Program {
+	const name = "kube-apiserver"
+	return &Program{Name: name, manager: managerOf(ctx, name), grace: apiServerGrace, sign: func() string {
 		if pid := kubeprocess.Find("/proc", kubeprocess.IsAPIServer); pid != "" {
 			return "process " + pid + " is a kube-apiserver"
 		}
 		return ""
+	}}
+}
+
+func managerOf(ctx context.Context, name string) manager {
+	pod := newStaticPod(name)
+	if !HasContent(pod.inPlace) && isLoaded(ctx, name) {
+		return unit(name)
 	}
-	return all
+	return pod
 }
 
 // Runs reports whether the program runs, or a start of it is under way.
@@ -150,7 +168,7 @@ func (p *Program) timeToSettle(s state) time.Duration {
 func (p *Program) isServing(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	return p.answers != nil && p.sign() != "" && p.answers(ctx) == nil
+	return p.answers != nil && p.sign() != "" && p.answers(ctx)
 }
 
 // Prepare returns an error if the program could not be stopped and started as it is set up. It pulls the image of a static pod if that is missing.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -84,6 +83,9 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 			return err
 		}
 	}
+	if !HasContent(s.guardNote()) {
+		return s.startLearner(ctx)
+	}
 	if err := s.Start(ctx); err != nil {
 		return err
 	}
@@ -129,7 +131,7 @@ func (s *Service) guardNote() string {
 // GuardAgain guards an etcd that was guarded before it joined, as soon as its data name the members. A static pod restarts for that, so call it
 // while the member is a learner.
 func (s *Service) GuardAgain(ctx context.Context) error {
-	if _, err := os.Stat(s.guardNote()); s.IsForeign || errors.Is(err, fs.ErrNotExist) || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
+	if isDue := !s.IsForeign && HasContent(s.guardNote()); !isDue || s.IsUnit && IsBeforeStart(ctx, s.Setup.Name) {
 		return nil
 	}
 	var own *dbfile.Member

@@ -135,7 +135,8 @@ const systemctlTimeout = 2 * time.Minute
 func properties(ctx context.Context, unit string) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, systemctlTimeout)
 	defer cancel()
-	out, _ := exec.CommandContext(ctx, "systemctl", "show", unit, "--property=LoadState,ActiveState,SubState,UnitFileState,MainPID,NRestarts,Job,User").Output()
+	const names = "LoadState,ActiveState,SubState,UnitFileState,MainPID,NRestarts,Restart,Job,User"
+	out, _ := exec.CommandContext(ctx, "systemctl", "show", unit, "--property="+names).Output()
 	all := make(map[string]string)
 	for line := range strings.Lines(string(out)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")

@@ -230,7 +230,7 @@ func (l *Local) renewApiserver(ctx context.Context, c Change, n note) error {
 	if !c.renewsApiserver() || apiserverProcess() != n.Apiserver {
 		return nil
 	}
-	return l.Control.RestartWith(ctx, host.APIServer(ctx)[0], func() error { return nil })
+	return l.Control.RestartWith(ctx, host.OnlyAPIServer(ctx), func() error { return nil })
 }
 
 // ErrPastReturn means that an upgrade cannot be undone.

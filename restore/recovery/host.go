@@ -63,7 +63,7 @@ type Query struct {
 	At         string   `json:"at,omitempty"`        // as in [Rollback]; "" for the newest backup
 
 	StoresAreImplied bool `json:"storesAreImplied,omitempty"` // as in [Options]
-	JustRestored     bool `json:"justRestored,omitempty"`     // since its last report, a restore has written and verified its data
+	After            Kind `json:"after,omitempty"`            // the step that has succeeded on the host since its last report
 }
 
 // Etcd is the etcd of a host.

@@ -183,5 +183,6 @@ func (v *View) stopAll() *Step {
 func (v *View) startsBoth(h *Host) bool {
 	isFirstStart := v.hasDone(Restore) && !v.hasDone(StartBoth) && !slices.Contains(v.skipped, StartBoth)
 	needsOnlyThis := h.APIServer.Stacked && len(h.APIServer.DownOverrides) == 0
-	return isFirstStart && needsOnlyThis
+	loadsQuickly := h.Etcd.Data.Size < 128<<20 // otherwise kube-apiserver backs off, or exits
+	return isFirstStart && needsOnlyThis && loadsQuickly
 }

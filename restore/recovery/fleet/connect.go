@@ -122,6 +122,7 @@ func (f *Fleet) login(ctx context.Context, l *login) (err error) {
 		err = f.report(ctx, c, recovery.Query{Prepare: true})
 	}
 	if isLocked && err == nil {
+		f.removeOldSpool(ctx, c)
 		l.connected = c
 	} else {
 		c.Close()

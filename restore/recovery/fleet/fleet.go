@@ -66,9 +66,10 @@ type connected struct {
 
 	isConfigured  bool // it may get the settings of Fleet.Configured
 	hasReadStores bool
-	isResolved    bool // it gets the result of Fleet.Resolve
+	isResolved    bool   // it gets the result of Fleet.Resolve
+	cacheDir      string // may have the verified backup, so that a restore does not fetch it again
 	hasFile       bool
-	justRestored  bool // as in [recovery.Query]
+	after         recovery.Kind // as in [recovery.Query]
 }
 
 // Observe implements [recovery.Executor]. The store is read once: a later backup is of the cluster that has come back.
@@ -157,7 +158,7 @@ const reportLimit = 10 * time.Minute
 // report lets a host report. It reads the stores in the first report for which it may get them.
 func (f *Fleet) report(ctx context.Context, c *connected, q recovery.Query) error {
 	old := c.report
-	q.JustRestored, c.justRestored = c.justRestored, false
+	q.After, c.after = c.after, ""
 	q.Data, q.Damaged, q.StoresAreImplied = old.Etcd.Data, f.damaged, f.StoresAreImplied
 	if f.Rollback != nil {
 		q.At = f.Rollback.At
@@ -220,6 +221,7 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 		return "", err
 	}
 	if step.Kind == recovery.Save {
+		c.emptyCache(ctx)
 		return "", f.save(ctx, r, on, progress)
 	}
 	if step.Kind == recovery.SavePresent {
@@ -231,8 +233,13 @@ func (f *Fleet) Run(ctx context.Context, step *recovery.Step, on *recovery.Host,
 		}
 		r = f.withStores(r, c, f.storesOf(on)...)
 	}
+	if step.Kind == recovery.Restore {
+		r.Settings.Backups.CacheDir = c.cacheDir
+	}
 	printed, err := c.Run(ctx, r, progress)
-	c.justRestored = step.Kind == recovery.Restore && err == nil
+	if err == nil {
+		c.after = step.Kind
+	}
 	return printed, err
 }
 

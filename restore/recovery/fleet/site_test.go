@@ -205,7 +205,7 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 	}
 	var q recovery.Query
 	queryErr := json.Unmarshal([]byte(query), &q)
-	if q.JustRestored {
+	if q.After == recovery.Restore {
 		s.commands = append(s.commands, "trust the data")
 	}
 	h := s.Host

@@ -59,19 +59,37 @@ func (f *Fleet) forgetBackup() {
 func (f *Fleet) readContent(ctx context.Context, on *recovery.Host, from recovery.Store, backup ...string) (*recovery.Content, error) {
 	c, args := f.connection(on), append([]string{"recover", "inspect"}, backup...)
 	// The disk of etcd has to have room for the db anyway, but the copy would slow down a member that serves.
-	if spool := f.spoolOf(on); on.Etcd.Serving == nil && c.TempDir(ctx, spool) == nil {
-		args = append(args, "--spool-dir="+spool)
+	isIdle := on.Etcd.Serving == nil || on.Etcd.Serving.Empty
+	c.cacheDir = ""
+	if spool := f.spoolOf(on); isIdle && c.TempDir(ctx, spool) == nil {
+		args, c.cacheDir = append(args, "--spool-dir="+spool), spool
 	}
 	r := f.withStores(etcdha(recovery.Restore.Limit(on.Backup.Size), args...), c, from.Index)
+	r.Settings.Backups.CacheDir = c.cacheDir
 	var content *recovery.Content
 	err := c.decode(ctx, r, &content)
 	return content, err
+}
+
+// emptyCache frees the room of the verified backup.
+func (c *connected) emptyCache(ctx context.Context) {
+	if c.cacheDir != "" {
+		_ = c.TempDir(ctx, c.cacheDir) // the end of the connection tries again
+	}
+	c.cacheDir = ""
+}
+
+// removeOldSpool removes the decrypted backup that a power cut has left on a host.
+func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
+	remove := remote.Command{Args: []string{"rm", "-rf", "--", f.spoolOf(&c.report)}}
+	_, _ = c.Run(ctx, remote.Request{Commands: []remote.Command{remove}, Limit: time.Minute}, nil) // the disk may be read-only
 }
 
 // runSalvage copies the data directories to one host, and makes a snapshot there.
 func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	defer f.announce(s.On.Name, "copy the data directories and salvage them")()
 	c, copies := f.connection(s.On), path.Join(s.On.Workspace, "copies")
+	c.emptyCache(ctx)
 	if err := c.TempDir(ctx, s.On.Workspace); err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/internal/kubeobject"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
@@ -87,12 +88,13 @@ func isLoading(ctx context.Context, setup *etcdflags.Setup, e *recovery.Etcd) bo
 }
 
 // clientOf returns how the commands of etcdha connect on this host, with its own member as the endpoint.
-func clientOf(setup *etcdflags.Setup) etcdclient.Config {
-	config, source := host.FindEtcd(nil, setup, host.CertificatesDir())
+func clientOf(setup *etcdflags.Setup, apiServer *etcdservers.File) etcdclient.Config {
+	pki := host.CertificatesDir()
+	config, source := host.FindEtcd(nil, setup, pki)
 	if source == "" {
 		config.Endpoints = []string{"http://" + host.DefaultEndpoint}
 	}
-	if other, _ := host.FindEtcd(host.FindAPIServer(), setup, host.CertificatesDir()); other.Cert != "" {
+	if other, _ := host.FindEtcd(apiServer, setup, pki); other.Cert != "" {
 		config.CACert, config.Cert, config.Key = other.CACert, other.Cert, other.Key
 	}
 	return config
@@ -102,8 +104,7 @@ func clientOf(setup *etcdflags.Setup) etcdclient.Config {
 type clients []etcdclient.Config
 
 // clientsOf puts the login of the configuration before the connection of this host. That login may be out of date.
-func clientsOf(setup *etcdflags.Setup, login *etcdclient.Config) clients {
-	own := clientOf(setup)
+func clientsOf(own etcdclient.Config, login *etcdclient.Config) clients {
 	if login == nil {
 		return clients{own}
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -39,16 +40,17 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 	}
 	h.Addresses = slices.DeleteFunc(h.Addresses, func(address string) bool { return !net.ParseIP(address).IsGlobalUnicast() })
 	_ = json.Unmarshal(readIfAny(recovery.RollbackFile), &h.RolledBack) // most hosts have none
-	setup := etcdflags.OfHost("/")
-	client := clientsOf(setup, login)
-	if q.JustRestored {
+	setup, apiServer := etcdflags.OfHost("/"), host.FindAPIServer()
+	own := clientOf(setup, apiServer)
+	client := clientsOf(own, login)
+	if q.After == recovery.Restore {
 		e := settingsOf(setup)
 		q.Data = readRestoredData(ctx, e.DataDir, e.WALDir)
 	}
 	var parts fail.Group
 	parts.Go(func() { h.Etcd = etcdOf(ctx, setup, client, q.Data) })
 	parts.Go(func() { h.Events = eventsOf(ctx) })
-	parts.Go(func() { h.APIServer = apiServerOf(ctx, client) })
+	parts.Go(func() { h.APIServer = apiServerOf(ctx, apiServer, client, q.After == recovery.StartBoth) })
 	parts.Go(func() { h.Serving = askServers(ctx, client, q.ClientURLs) })
 	parts.Go(func() {
 		h.Links = askAll(q.PeerURLs, func(url string) recovery.Link { return askPeer(ctx, setup, url) })
@@ -58,7 +60,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
 	h.Etcd.AddressErr = remote.NewFailure(host.CheckAddresses(setup))
-	h.EtcdCAs, h.KubernetesCAs = Fingerprints(clientOf(setup).CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
+	h.EtcdCAs, h.KubernetesCAs = Fingerprints(own.CACert), Fingerprints(host.CertificatesDir()+"/ca.crt")
 	h.MissingFiles = host.MissingFiles(q.KeptFiles)
 	h.Certificates, h.Hints = invalidCertificates(setup, &h.Etcd), hints(ctx, setup, h)
 	if h.Etcd.WALDir != "" {
@@ -114,18 +116,18 @@ func hints(ctx context.Context, setup *etcdflags.Setup, h *recovery.Host) (all [
 	return all
 }
 
-func apiServerOf(ctx context.Context, client clients) (a recovery.APIServer) {
-	f := host.FindAPIServer()
+// apiServerOf does not probe a kube-apiserver that has just started: it would answer only after seconds, in which a member can join.
+func apiServerOf(ctx context.Context, f *etcdservers.File, client clients, isNew bool) (a recovery.APIServer) {
 	if f == nil {
 		return a
 	}
-	program := host.APIServer(ctx)[0]
+	program := host.OnlyAPIServer(ctx)
 	a.File, a.Servers, a.Stacked, a.Runs = f.Path, f.Servers, host.IsStacked(f), program.HasProcess(ctx)
 	a.Enabled = f.Form == "static-pod" && f.Path != host.StoppedAPIServer || program.Runs(ctx)
 	a.Aside = a.Enabled && f.Path == host.StoppedAPIServer
 	a.Address, _ = f.Value("--advertise-address")
 	a.KeysFile, a.Keys = keysOf(f)
-	if a.Runs {
+	if a.Runs && !isNew {
 		err := checkReady(ctx, client[0], f.Servers, func(ctx context.Context) error { return host.APIServerReady(ctx, f) })
 		a.Ready = err == nil
 		if err != nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -92,7 +93,7 @@ func askPeer(ctx context.Context, setup *etcdflags.Setup, url string) recovery.L
 		Cert:   cmp.Or(value("peer-client-cert-file"), value("peer-cert-file")), Key: cmp.Or(value("peer-client-key-file"), value("peer-key-file")),
 	}
 	if config.Cert == "" { // the host has no member, or one with --peer-auto-tls, which verifies nothing
-		config = clientOf(setup)
+		config = clientOf(setup, host.FindAPIServer())
 		config.InsecureSkipVerify = setup.Path != "" || config.CACert == ""
 	}
 	link, body := get(ctx, config, url, "/members")

@@ -21,7 +21,7 @@ const nodesPage = 200
 
 // Nodes returns the Nodes of the control plane, from the member of this host. login is as for [Host].
 func Nodes(ctx context.Context, login *etcdclient.Config) (nodes []recovery.Node, _ error) {
-	all, readErr := clientsOf(etcdflags.OfHost("/"), login), errors.New("etcd does not serve")
+	all, readErr := clientsOf(clientOf(etcdflags.OfHost("/"), host.FindAPIServer()), login), errors.New("etcd does not serve")
 	err := all.withQuorum(ctx, all[0].Endpoints[0], func(ctx context.Context, client *clientv3.Client, _ *recovery.State) {
 		nodes, readErr = readNodes(ctx, client)
 	})

@@ -92,7 +92,7 @@ func (r *rewiring) revive() func(context.Context) error {
 		return nil
 	}
 	return func(ctx context.Context) error {
-		return option.HostControl(r.Call, r.site.timeout).Start(ctx, host.APIServer(ctx)[0]) // its controllers keep running
+		return option.HostControl(r.Call, r.site.timeout).Start(ctx, host.OnlyAPIServer(ctx)) // its controllers keep running
 	}
 }
 

@@ -47,6 +47,7 @@ func (o *Store) receive(c *cmdline.Call, r *remote.Received) error {
 		return nil
 	}
 	var urls []string
+	o.cacheDir = b.CacheDir
 	o.received = make(map[string]map[string]string)
 	for i, store := range b.Stores {
 		secrets := make(map[string]string)

@@ -47,6 +47,7 @@ type Store struct {
 	completed      map[string]string            // given URLs, with the parameters that the file has for them
 	identitiesFrom string                       // the file that has given Identities, although the command is not about its cluster
 	received       map[string]map[string]string // the credentials that recover has sent, by URL
+	cacheDir       string                       // which recover has sent
 	params         []*StoreParam
 	identities     *seal.Identities // once they were read: a pipe gives them only once
 }
@@ -178,7 +179,7 @@ func (o *Store) NewCatalog(ctx context.Context) (*snapshot.Catalog, error) {
 	if storage.CheckElement(cluster) != nil || lineage != "" && storage.CheckElement(lineage) != nil {
 		return nil, fail.Usagef("--cluster %q: the name may contain only letters, digits, dots, dashes and underscores", o.Cluster)
 	}
-	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now}
+	catalog := &snapshot.Catalog{Cluster: cluster, Lineage: lineage, Now: cmdline.Now, CacheDir: o.cacheDir}
 	var err error
 	if catalog.VerifyKeys, err = keys.Verify(o.VerifyKeys.Value()); err != nil {
 		if o.Settings.File != "" {

@@ -1,0 +1,53 @@
+package snapshot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/etcdha/etcdha/internal/dbcopy"
+	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// cacheRoom is how many copies of a db have to fit: the cache must not take the room of a restore and its temporary files.
+const cacheRoom = 5
+
+// fetchCached is [Catalog.Fetch] with a CacheDir. A cached file is compared with the manifest again.
+func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error {
+	name := filepath.Join(c.CacheDir, b.ID+".db")
+	cached, err := os.Open(name)
+	if err != nil {
+		return c.fetchAndCache(ctx, b, w, name)
+	}
+	defer cached.Close()
+	if to, ok := w.(*dbcopy.File); ok {
+		err = c.copyPlain(ctx, b, to, cached)
+	} else {
+		plain := newPlainCheck(b.DB)
+		err = cmp.Or(dbcopy.Copy(ctx, io.MultiWriter(w, plain), cached, 0, b.DB.Size+dbfile.DigestSize, c.Progress), plain.check())
+	}
+	if err != nil {
+		return fmt.Errorf("read the temporary copy %s: %w", name, err)
+	}
+	return nil
+}
+
+// fetchAndCache does not sync the file, which need not outlast a power cut.
+func (c *Catalog) fetchAndCache(ctx context.Context, b *Backup, w io.Writer, name string) error {
+	if diskspace.Check(diskspace.With(ctx, diskspace.Deferrable), c.CacheDir, cacheRoom*b.DB.Size, spoolHint) != nil {
+		return c.fetchStored(ctx, b, w)
+	}
+	f, err := os.CreateTemp(c.CacheDir, "partial-")
+	if err != nil {
+		return c.fetchStored(ctx, b, w)
+	}
+	if err := errors.Join(c.fetchStored(ctx, b, io.MultiWriter(w, f)), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return os.Rename(f.Name(), name)
+}
