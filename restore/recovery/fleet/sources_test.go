@@ -109,6 +109,7 @@ func TestCopiesOfAllHostsAreSalvagedOnce(t *testing.T) {
 	equal(t, "revision", v.Salvage.Revision, 104)
 	equal(t, "keys", v.Salvage.Content.Keys, 42)
 	equal(t, "commands", s.ran(cp2, "/workspace"), []string{
+		"rm -rf -- /workspace-spool",
 		"empty /workspace",
 		"etcdha restore salvage --write-out=json --out=/workspace/salvaged.db --spool-dir=/workspace" +
 			" /workspace/copies/0 /workspace/copies/1 /workspace/copies/2 +store",
