@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	bolt "go.etcd.io/bbolt"
@@ -34,6 +35,8 @@ type hostMember struct {
 
 	beforeSave func(*saving) // called when the member is chosen; may be nil
 
+	logging sync.Mutex // a request that has timed out may still be writing the WAL
+
 	mu   sync.Mutex // held by writers
 	sent []byte     // the last complete snapshot
 }
@@ -57,6 +60,8 @@ func newHostMember(t testing.TB) *hostMember {
 
 // writeWAL makes dir the data directory of a member.
 func writeWAL(dir string, member, cluster uint64) {
+	syscall.ForkLock.RLock() // a child of another test would keep the lock of the WAL until its exec
+	defer syscall.ForkLock.RUnlock()
 	must(os.MkdirAll(filepath.Join(dir, "member"), 0o700))
 	ids := must1(proto.Marshal(&pb.Metadata{NodeID: &member, ClusterID: &cluster}))
 	must(must1(wal.Create(zap.NewNop(), filepath.Join(dir, "member", "wal"), ids)).Close())
@@ -64,6 +69,10 @@ func writeWAL(dir string, member, cluster uint64) {
 
 // log writes a request to the WAL.
 func (h *hostMember) log(r *pb.AlarmRequest) {
+	h.logging.Lock()
+	defer h.logging.Unlock()
+	syscall.ForkLock.RLock() // as in writeWAL
+	defer syscall.ForkLock.RUnlock()
 	log := must1(wal.Open(zap.NewNop(), filepath.Join(h.dir, "member", "wal"), new(walpb.Snapshot)))
 	defer log.Close()
 	_, _, entries, err := log.ReadAll()
