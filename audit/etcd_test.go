@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -76,13 +75,17 @@ func TestEtcdWithoutRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// etcd panics at a downgrade before the cluster has a version. The storage version follows that version.
 	wait.Until(t, "the cluster learns its version", func(ctx context.Context) error {
-		_, err := etcd.Downgrade(ctx, clientv3.DowngradeEnable, "3.6")
-		if err != nil && !strings.Contains(err.Error(), "cluster version") && !strings.Contains(err.Error(), "invalid downgrade target") {
-			return wait.Final(err)
+		now, err := etcd.Status(ctx, root.Endpoints[0])
+		if err != nil {
+			return err
 		}
-		return err
+		return wait.That(now.StorageVersion == "3.7.0", "the storage has version %q", now.StorageVersion)
 	})
+	if _, err := etcd.Downgrade(t.Context(), clientv3.DowngradeEnable, "3.6"); err != nil {
+		t.Fatal(err)
+	}
 	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: status.Header.MemberId, Alarm: pb.AlarmType_CORRUPT}
 	if _, err := pb.NewMaintenanceClient(etcd.ActiveConnection()).Alarm(t.Context(), alarm); err != nil {
 		t.Fatal(err)
