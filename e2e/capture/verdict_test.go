@@ -206,7 +206,14 @@ func (s *verdictStory) saveOther(m *member) (repair func()) {
 	s.save(s.writeConfig(m, s.recovery, s.keys))
 	return func() {
 		m.kill()
-		e2etest.MustEtcdha(s.T, "snapshot", "accept", "latest", "--config", s.config)
+		accept := []string{"snapshot", "accept", "latest", "--config", s.config}
+		switch _, stderr, code := e2etest.Etcdha(s.T, accept...); {
+		case code == 11 && strings.Contains(stderr, "etcdha snapshot save"):
+			s.save(s.config)
+			e2etest.MustEtcdha(s.T, accept...)
+		case code != 0:
+			s.T.Fatalf("accept: exit code %d\n%s", code, stderr)
+		}
 	}
 }
 

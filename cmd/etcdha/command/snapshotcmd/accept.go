@@ -12,6 +12,7 @@ import (
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -79,6 +80,12 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 			}
 		}
 	}
+	for _, stored := range copies {
+		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
+			return fail.WithHint(err, "if this cluster has the right data, run your usual etcdha snapshot save, and then:\n"+
+				"etcdha snapshot accept latest%s", o.source.Repeat(c))
+		}
+	}
 	isChanged := false
 	for _, stored := range copies {
 		retired, storeErr := stored.catalog.RetireOthers(ctx, stored.Backup, o.record(c), cmdline.Random)
@@ -93,6 +100,17 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 		fmt.Fprintf(c.Stdout, "%s is already trusted: nothing to do\n", copies[0].ID)
 	}
 	return err
+}
+
+// checkNotTakenOver refuses a store in which the live cluster has no lineage left, so that "latest" cannot mean that cluster.
+func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
+	live, _ := catalog.WhoseLive(ctx, nil) // RetireOthers reports a store that fails
+	if live == nil || live.Lineage != "" || !live.NeedsBackup {
+		return nil
+	}
+	b := live.Others[0].Newest
+	return fail.Unsafef("this cluster does not continue backup %s in store %s, which was written by %s: "+
+		"one of the two is a clone, or this cluster was rolled back", b.ID, catalog.Store, b.Writer())
 }
 
 // printIfSuspicious warns if the newest ordinary backup is suspicious. backups is sorted by time.
