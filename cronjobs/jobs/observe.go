@@ -120,10 +120,16 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	o, err := w.observe(ctx)
 	seen.Remedies = w.remedies()
+	isRecovering, unfinished := w.seeRecovery()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)
-		if seen.IsDown {
+		switch { // an etcd that a recovery has stopped must not be started by hand
+		case isRecovering:
+			seen.Hint = awaitRecovery
+		case len(unfinished) > 0:
+			seen.Hint = unfinished[0].Text + "\n" + unfinished[0].Remedy
+		case seen.IsDown:
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 		}
 		seen.Certificates = w.certificates(nil)
@@ -145,7 +151,6 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Alarms = append(seen.Alarms, fmt.Sprintf("%s on %s", a.Type, o.Label(a.MemberID)))
 	}
 	stale, _ := w.staleFindings(ctx, o)
-	_, unfinished := w.seeRecovery()
 	seen.Remedies.CutOff = w.findCutOff(ctx, o)
 	for _, f := range slices.Concat(findings(o, seen.Remedies), unfinished, stale, w.findUnused(ctx, o)) {
 		if f.ByChoice {
