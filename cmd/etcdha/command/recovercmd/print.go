@@ -163,7 +163,8 @@ type progress struct {
 	call      *cmdline.Call
 	result    *result
 	began     time.Time
-	hadWork   bool
+	hadWork   bool // this includes a wait before the question
+	hasBegun  bool // a plan with steps was approved
 	mayGiveUp bool // a rollback has not gone further than its backup of the present
 
 	mu    sync.Mutex

@@ -155,7 +155,9 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.waitingForEndpoint,
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
 			plan, err := o.approve(ctx, c, v, hosts, again)
-			p.hadWork = p.hadWork || err == nil && len(plan.Steps) > 0
+			if err == nil && len(plan.Steps) > 0 {
+				p.hadWork, p.hasBegun = true, true
+			}
 			if err == nil {
 				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
 				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the API must come back even if the user's login ends
@@ -195,7 +197,7 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 			"The Kubernetes API may be down, but the data is unchanged. To start the API without rolling back:", c.Name+c.Repeat(kept...))
 	}
 	hasStopped := ctx.Err() != nil || err != nil && o.at != ""
-	if hasStopped && p.hadWork {
+	if hasStopped && p.hasBegun {
 		console.PrintThen(c.Stderr, "The recovery is not finished. Components that etcdha stopped are still down. To continue:",
 			c.Retyped())
 	}
