@@ -11,6 +11,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -30,6 +31,9 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 	} else {
 		plain := newPlainCheck(b.DB)
 		err = cmp.Or(dbcopy.Copy(ctx, io.MultiWriter(w, plain), cached, 0, b.DB.Size+dbfile.DigestSize, c.Progress), plain.check())
+	}
+	if errors.Is(err, fail.ErrVerification) {
+		err = fail.WithHint(err, "the backup was sound when it was fetched: check the disk of this host, and repeat the command")
 	}
 	if err != nil {
 		return fmt.Errorf("read the temporary copy %s: %w", name, err)

@@ -82,7 +82,14 @@ func (c *connected) emptyCache(ctx context.Context) {
 // removeOldSpool removes the decrypted backup that a power cut has left on a host.
 func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
 	remove := remote.Command{Args: []string{"rm", "-rf", "--", f.spoolOf(&c.report)}}
-	_, _ = c.Run(ctx, remote.Request{Commands: []remote.Command{remove}, Limit: time.Minute}, nil) // the disk may be read-only
+	// The spool was in a parent of the data directory if that was missing.
+	for dir := path.Dir(c.report.Workspace); dir != path.Dir(dir); dir = path.Dir(dir) {
+		remove.Args = append(remove.Args, path.Join(path.Dir(dir), path.Base(f.spoolOf(&c.report))))
+	}
+	if _, err := c.Run(ctx, remote.Request{Commands: []remote.Command{remove}, Limit: time.Minute}, nil); err != nil {
+		f.Log.Warn("cannot remove the temporary files of an earlier recovery, which may include a decrypted backup",
+			"host", c.report.Name, "error", err)
+	}
 }
 
 // runSalvage copies the data directories to one host, and makes a snapshot there.

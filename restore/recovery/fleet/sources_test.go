@@ -86,6 +86,14 @@ func TestSoundDataNeedNoDownload(t *testing.T) {
 	equal(t, "downloads on request", len(s.ran(cp1, inspectLine)), 1)
 }
 
+// The restore has created the data directory since the spool was made.
+func TestOldSpoolAboveTheDataDirectoryIsRemoved(t *testing.T) {
+	s := newSite(t)
+	s.nodes[0].Workspace = "/srv/etcd/.work"
+	expect.NoError(t, s.connect("192.0.2.1"))
+	equal(t, "commands", s.ran(s.nodes[0], "-spool"), []string{"rm -rf -- /srv/etcd/.work-spool /srv/.work-spool /.work-spool"})
+}
+
 // afterPowerCut returns a site with damaged data on all hosts. cp2 has the longest log.
 func afterPowerCut(t *testing.T) (s *site, cp2 *node) {
 	s = newSite(t)
