@@ -17,6 +17,7 @@ import (
 	"regexp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
 )
@@ -25,7 +26,7 @@ import (
 const (
 	DefaultName      = "etcdha"
 	DefaultNamespace = "kube-system"
-	DefaultDBSize    = 2 << 30 // etcd's own quota, if none is set
+	DefaultDBSize    = etcdflags.DefaultQuota // in bytes
 )
 
 // Kind is what runs a daemon.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/diskspace"
+	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
 	"github.com/etcdha/etcdha/internal/throwaway"
@@ -170,8 +171,7 @@ func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 
 // quota returns a quota that is larger than the db, so that writes are possible.
 func (r *rehearsal) quota() int64 {
-	const etcdDefault = 2 << 30
-	return max(etcdDefault, 2*r.snap.Size)
+	return max(etcdflags.DefaultQuota, 2*r.snap.Size)
 }
 
 // run runs all stages. With Keep, the first cluster keeps running while the bumped restore
