@@ -144,7 +144,7 @@ func TestAuditOfWeeklyBackups(t *testing.T) {
 		after time.Duration
 		want  string
 	}{{6 * 24 * time.Hour, "ok"}, {9 * 24 * time.Hour, "fail"}} { // 15 days have at least two slots
-		w.ahead += c.after
+		w.advance(c.after)
 		var seen *status.Audit
 		_, _ = w.worker().Do(t.Context(), cronjobs.Run{Job: jobname.Audit, Slot: w.slot(), Audited: func(a *status.Audit) { seen = a }}) // other checks fail
 		for _, r := range seen.Results {

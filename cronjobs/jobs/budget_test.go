@@ -73,7 +73,7 @@ func TestBudgetReplaysOnlyThePromisedMoments(t *testing.T) {
 	w := newWorld(t, 1, "local")
 	w.config.Capture, w.config.Keep.Moments, w.config.Budget.Verify = []string{"local"}, 90*time.Minute, 1
 	for range 5 {
-		w.ahead += time.Hour
+		w.advance(time.Hour)
 		w.save(1)
 		c := w.capture(w.worker())
 		c.write("local")

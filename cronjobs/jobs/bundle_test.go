@@ -127,12 +127,12 @@ func TestBudgetedListingsShowTampering(t *testing.T) {
 	w.server.MakeLockBucket(t, "backups")
 	w.config.Budget.List = 1
 	ids := w.save(9)
-	w.ahead += 48 * time.Hour
+	w.advance(48 * time.Hour)
 	ids = append(ids, w.save(1)...)
 	worker := w.worker()
 	after := func(d time.Duration, tampered int) {
 		t.Helper()
-		w.ahead += d
+		w.advance(d)
 		if s := worker.seeStore(t.Context(), worker.shelves[0]); s.Tampering.Backups != tampered || len(s.Backups) != len(ids) {
 			t.Errorf("%d backups, %+v; want %d tampered: %s", len(s.Backups), s.Tampering, tampered, s.Err)
 		}

@@ -117,7 +117,7 @@ func TestCapture(t *testing.T) {
 	}
 
 	w.compact()
-	w.ahead += 30 * time.Minute
+	w.advance(30 * time.Minute)
 	s := session()[1]
 	if len(s.Backups) != 2 || len(s.History) != 2 || len(s.Log.Holes) != 1 || s.Log.Holes[0].Length() < 29*time.Minute || !s.Log.Since.Equal(s.Log.Holes[0].Until) {
 		t.Errorf("after a compaction: %+v", s)
@@ -126,7 +126,7 @@ func TestCapture(t *testing.T) {
 		t.Errorf("within the hour: %s", summary)
 	}
 
-	w.ahead += 2 * time.Hour
+	w.advance(2 * time.Hour)
 	session()
 	w.save(1)
 	summary, err := worker.Do(t.Context(), cronjobs.Run{Job: jobname.Prune})
@@ -234,7 +234,7 @@ func TestObserveLog(t *testing.T) {
 	worker := w.worker()
 	var got []string
 	for _, pause := range []time.Duration{0, 3 * time.Minute, 3 * time.Minute, time.Minute} {
-		w.ahead += pause
+		w.advance(pause)
 		reads.Store(0)
 		s := worker.Observe(t.Context()).Stores[0]
 		got = append(got, fmt.Sprint(reads.Load(), s.Log.Behind()))
@@ -320,7 +320,7 @@ func TestReopenedStore(t *testing.T) {
 	w.must(s.Put(t.Context(), "first", strings.NewReader("1")))
 	w.must(os.Rename(dir, dir+"-old"))
 	w.must(os.Mkdir(dir, 0o700))
-	w.ahead += reopenAfter
+	w.advance(reopenAfter)
 	if err := s.Put(t.Context(), "second", strings.NewReader("2")); !errors.Is(err, storage.ErrUnavailable) {
 		t.Errorf("into an empty disk: %v", err)
 	}

@@ -32,9 +32,9 @@ func TestBackupDatedInTheFuture(t *testing.T) {
 	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
-	w.ahead = 24 * time.Hour
+	w.ahead.Store(int64(24 * time.Hour))
 	w.save(1)
-	w.ahead = 0
+	w.ahead.Store(0)
 	slot := w.slot()
 	w.mustDo(jobname.Snapshot, slot)
 	if ids := w.ids("local"); len(ids) != 2 {
@@ -73,7 +73,7 @@ func TestRecordSlightlyAhead(t *testing.T) {
 // A store that was unavailable when a record was written gets it later.
 func TestMissingRecordIsCopied(t *testing.T) {
 	w := newStoresWorld(t, "s3", "local")
-	w.ahead = time.Until(aSlot.Add(time.Hour))
+	w.ahead.Store(int64(time.Until(aSlot.Add(time.Hour))))
 	back := w.away("local")
 	w.must(w.worker().Add(t.Context(), recordOf(jobname.Verify, aSlot)))
 	back()

@@ -98,7 +98,7 @@ func TestHangingStoreDoesNotAffectOthers(t *testing.T) {
 		end := make(chan struct{})
 		defer close(end)
 		w.through("hung", hung(end))
-		w.ahead = time.Until(aSlot.Add(time.Hour))
+		w.ahead.Store(int64(time.Until(aSlot.Add(time.Hour))))
 		worker := w.worker()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()

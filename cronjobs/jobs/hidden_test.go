@@ -23,7 +23,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 	captures.stop()
 	worker := w.worker()
 	headline := func() string {
-		w.ahead += time.Minute
+		w.advance(time.Minute)
 		return status.Judge(status.Cluster{Observation: worker.Observe(t.Context())}, w.now()).Headline
 	}
 	const want = "locked change log segments were deleted or overwritten"
@@ -31,7 +31,7 @@ func TestHiddenChangesAreADanger(t *testing.T) {
 		t.Fatalf("before the deletion: %s", got)
 	}
 	w.remove(w.keys("/log/")[1])
-	w.ahead += logPeriod
+	w.advance(logPeriod)
 	headline() // finds the damage
 	headline() // finds its cause
 	for range 2 {

@@ -113,7 +113,8 @@ func TestPruneKeepsOtherLineages(t *testing.T) {
 	before := w.save(3)
 	lineage := w.backups("s3")[0].Cluster.Lineage
 	again := newWorld(t, 1) // the cluster was created again with the same name and stores
-	again.dirs, again.config.Stores, again.ahead = w.dirs, w.config.Stores, w.ahead
+	again.dirs, again.config.Stores = w.dirs, w.config.Stores
+	again.ahead.Store(w.ahead.Load())
 	after := again.save(4)
 	w.must(os.RemoveAll(filepath.Join(w.dirs["local"], "production", lineage)))
 
@@ -167,7 +168,7 @@ func TestPruneExpiresALineage(t *testing.T) {
 	old := w.backups("local")[0]
 	dir, away := filepath.Join(w.dirs["local"], "production", old.Cluster.Lineage), filepath.Join(t.TempDir(), "away")
 	w.must(os.Rename(dir, away))
-	w.ahead += 25 * time.Hour
+	w.advance(25 * time.Hour)
 	w.save(1)
 	w.must(os.Rename(away, dir))
 

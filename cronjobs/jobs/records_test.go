@@ -97,7 +97,7 @@ func TestMissedSlotsBeforeUnrecordedBackup(t *testing.T) {
 	hourly, err := schedule.Parse("@every 1h", time.UTC)
 	w.must(err)
 	w.config.Jobs = []config.Job{{Name: jobname.Snapshot, Schedule: hourly}}
-	w.ahead = time.Until(aSlot.Add(time.Minute))
+	w.ahead.Store(int64(time.Until(aSlot.Add(time.Minute))))
 	recorded := recordOf(jobname.Snapshot, aSlot)
 	for _, step := range []struct {
 		hours         time.Duration // since the last record
@@ -107,7 +107,7 @@ func TestMissedSlotsBeforeUnrecordedBackup(t *testing.T) {
 		{4, 4, 2}, // slots 2 and 3
 		{6, 6, 3}, // also slot 5
 	} {
-		w.ahead = time.Until(aSlot.Add(step.hours*time.Hour + time.Minute))
+		w.ahead.Store(int64(time.Until(aSlot.Add(step.hours*time.Hour + time.Minute))))
 		w.save(1)
 		r, err := w.worker().Unrecorded(t.Context(), &recorded)
 		if err != nil || r == nil || !r.Slot.Equal(aSlot.Add(time.Duration(step.slot)*time.Hour)) || r.Missed != step.counted || r.Instance != "" {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
 	"github.com/etcdha/etcdha/internal/testing/wait"
@@ -25,10 +26,14 @@ func TestEmergencyBackup(t *testing.T) {
 	w.config.Local = survivor.ClientURL
 	ordinary := w.save(1)[0]
 	worker := w.worker()
-	m, err := worker.Local(t.Context())
-	if err != nil || m.Name != "m1" || m.ID == 0 || m.Leader == 0 {
-		t.Fatalf("the local member: %+v, %v", m, err)
-	}
+	var m *cronjobs.LocalMember
+	var err error
+	wait.Until(w, "the local member has a name and a leader", func(ctx context.Context) error { // a slow member gives no name
+		if m, err = worker.Local(ctx); err != nil {
+			return err
+		}
+		return wait.That(m.Name == "m1" && m.ID != 0 && m.Leader != 0, "%+v", m)
+	})
 	if b, err := worker.LastEmergency(t.Context(), m.ID); b != nil || err != nil {
 		t.Errorf("before: %+v, %v", b, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,7 +38,7 @@ type world struct {
 	spool   string
 	random  *random
 	stores  *Stores
-	ahead   time.Duration
+	ahead   atomic.Int64 // a duration; a capture reads it while the test moves the clock
 	log     strings.Builder
 }
 
@@ -91,11 +92,13 @@ func (w *world) put(key, value string) {
 	wait.Etcd(w, func(ctx context.Context) (*clientv3.PutResponse, error) { return w.client.Put(ctx, key, value) })
 }
 
-func (w *world) now() time.Time { return time.Now().Add(w.ahead) }
+func (w *world) now() time.Time { return time.Now().Add(time.Duration(w.ahead.Load())) }
+
+func (w *world) advance(d time.Duration) { w.ahead.Add(int64(d)) }
 
 // slot returns a new slot that has just begun, in whole seconds.
 func (w *world) slot() time.Time {
-	w.ahead += 2 * time.Second // so that each slot has its own second
+	w.advance(2 * time.Second) // so that each slot has its own second
 	return w.now().Truncate(time.Second)
 }
 
