@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
@@ -82,8 +83,12 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 	}
 	for _, stored := range copies {
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
+			flags := o.source.Repeat(c)
+			if stored.catalog.Lineage != "" { // "latest" would mean the other cluster
+				flags = strings.Replace(flags, c.Repeat("cluster"), "", 1) + " --cluster " + stored.catalog.Cluster
+			}
 			return fail.WithHint(err, "if this cluster has the right data, run your usual etcdha snapshot save, and then:\n"+
-				"etcdha snapshot accept latest%s", o.source.Repeat(c))
+				"etcdha snapshot accept latest%s\nif not, restore the right backup: docs/recover.md", flags)
 		}
 	}
 	isChanged := false
@@ -104,13 +109,13 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 
 // checkNotTakenOver refuses a store in which the live cluster has no lineage left, so that "latest" cannot mean that cluster.
 func checkNotTakenOver(ctx context.Context, catalog *snapshot.Catalog) error {
-	live, _ := catalog.WhoseLive(ctx, nil) // RetireOthers reports a store that fails
-	if live == nil || live.Lineage != "" || !live.NeedsBackup {
-		return nil
+	live, err := catalog.WhoseLive(ctx, nil) // RetireOthers reports a store that fails
+	if err == nil && live.Lineage == "" && live.NeedsBackup {
+		b := live.Others[slices.IndexFunc(live.Others, func(other snapshot.OtherCluster) bool { return !other.Ended })].Newest
+		return fail.Unsafef("this cluster does not continue backup %s in store %s, which was written by %s: "+
+			"one of the two is a clone, or this cluster was rolled back", b.ID, catalog.Store, b.Writer())
 	}
-	b := live.Others[0].Newest
-	return fail.Unsafef("this cluster does not continue backup %s in store %s, which was written by %s: "+
-		"one of the two is a clone, or this cluster was rolled back", b.ID, catalog.Store, b.Writer())
+	return nil
 }
 
 // printIfSuspicious warns if the newest ordinary backup is suspicious. backups is sorted by time.
