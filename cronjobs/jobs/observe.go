@@ -125,11 +125,12 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)
 		switch { // an etcd that a recovery has stopped must not be started by hand
+		case !seen.IsDown:
 		case isRecovering:
 			seen.Hint = awaitRecovery
 		case len(unfinished) > 0:
 			seen.Hint = unfinished[0].Text + "\n" + unfinished[0].Remedy
-		case seen.IsDown:
+		default:
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 		}
 		seen.Certificates = w.certificates(nil)
