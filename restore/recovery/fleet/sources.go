@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 	"strconv"
 	"time"
 
@@ -83,9 +84,10 @@ func (c *connected) emptyCache(ctx context.Context) {
 func (f *Fleet) removeOldSpool(ctx context.Context, c *connected) {
 	remove := remote.Command{Args: []string{"rm", "-rf", "--", f.spoolOf(&c.report)}}
 	// The spool was in a parent of the data directory if that was missing.
-	for dir := path.Dir(c.report.Workspace); dir != path.Dir(dir); dir = path.Dir(dir) {
+	for dir := c.report.Workspace; dir != path.Dir(dir); dir = path.Dir(dir) {
 		remove.Args = append(remove.Args, path.Join(path.Dir(dir), path.Base(f.spoolOf(&c.report))))
 	}
+	remove.Args = slices.Compact(remove.Args)
 	if _, err := c.Run(ctx, remote.Request{Commands: []remote.Command{remove}, Limit: time.Minute}, nil); err != nil {
 		f.Log.Warn("cannot remove the temporary files of an earlier recovery, which may include a decrypted backup",
 			"host", c.report.Name, "error", err)

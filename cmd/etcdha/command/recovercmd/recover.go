@@ -155,13 +155,13 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 		Endpoint: hosts.Endpoint, WaitingForEndpoint: p.waitingForEndpoint,
 		Approve: func(v *recovery.View, again bool) (*recovery.Plan, error) {
 			plan, err := o.approve(ctx, c, v, hosts, again)
-			if err == nil && len(plan.Steps) > 0 {
-				p.hadWork, p.hasBegun = true, true
-			}
 			if err == nil {
 				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
 				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the API must come back even if the user's login ends
 				err = hosts.SendFile(ctx, plan)
+			}
+			if err == nil && len(plan.Steps) > 0 {
+				p.hadWork, p.hasBegun = true, true
 			}
 			return plan, err
 		},
