@@ -141,11 +141,6 @@ func (o *Source) Live(c *cmdline.Call) func(context.Context) *pb.StatusResponse 
 	}
 }
 
-// Repeat returns the flags for the same backups and the same live cluster, for a command to run next.
-func (o *Source) Repeat(c *cmdline.Call) string {
-	return o.Store.Repeat(c) + strings.TrimPrefix(RepeatConnection(c), c.Repeat("config")) // the store repeats that flag
-}
-
 // Connector returns the function for [snapshot.Catalog.Connect].
 func (o *Source) Connector(c *cmdline.Call) func(context.Context) (*snapshot.Cluster, error) {
 	return func(ctx context.Context) (*snapshot.Cluster, error) {

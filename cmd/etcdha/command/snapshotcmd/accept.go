@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/urfave/cli/v2"
@@ -83,12 +82,9 @@ func (o *holdOptions) retireOthers(ctx context.Context, c *cmdline.Call, copies 
 	}
 	for _, stored := range copies {
 		if err := checkNotTakenOver(ctx, stored.catalog); err != nil {
-			flags := o.source.Repeat(c)
-			if stored.catalog.Lineage != "" { // "latest" would mean the other cluster
-				flags = strings.Replace(flags, c.Repeat("cluster"), "", 1) + " --cluster " + stored.catalog.Cluster
-			}
-			return fail.WithHint(err, "if this cluster has the right data, run your usual etcdha snapshot save, and then:\n"+
-				"etcdha snapshot accept latest%s\nif not, restore the right backup: docs/recover.md", flags)
+			// The name replaces a typed lineage, in which "latest" would mean the other cluster.
+			return fail.WithHint(err, "if this cluster lacks data, see docs/recover.md. Otherwise save as usual, and accept that backup:\n"+
+				"etcdha snapshot save --cluster %s\netcdha snapshot accept latest --cluster %[1]s", stored.catalog.Cluster)
 		}
 	}
 	isChanged := false

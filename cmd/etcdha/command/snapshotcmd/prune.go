@@ -103,7 +103,8 @@ func (o *pruneOptions) retype(c *cmdline.Call) string {
 	for _, f := range o.keep.Flags() {
 		keep = append(keep, f.Names()[0])
 	}
-	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Repeat(c)
+	connection := strings.TrimPrefix(option.RepeatConnection(c), c.Repeat("config")) // the store repeats that flag
+	return "etcdha snapshot prune" + c.Repeat(keep...) + o.source.Store.Repeat(c) + connection
 }
 
 // plan asks the cluster of the command line or the configuration. The etcd of this host or of the environment may have nothing to do
