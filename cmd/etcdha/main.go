@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	_ "time/tzdata" // schedules need time zones, and an image from scratch has none
 
@@ -31,7 +32,15 @@ const (
 	exitInterrupted  = 130
 )
 
-func main() { os.Exit(run()) }
+// The main thread stays idle. Linux hands it every signal, even while it hangs in a system call on a lost share, where no handler can
+// run. Only a lock in init keeps the other goroutines off that thread.
+func init() { runtime.LockOSThread() }
+
+func main() {
+	code := make(chan int)
+	go func() { code <- run() }()
+	os.Exit(<-code)
+}
 
 func run() int {
 	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
