@@ -32,7 +32,7 @@ func (v view) notices(reported []notify.Event) (all []alert) {
 		return all
 	}
 	return append(all, newNotice(own.Lineage+" "+other.Lineage, notify.Event{
-		Kind: notify.Notice, Subject: notify.Backups, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: status.NamesakeHint,
+		Kind: notify.Notice, Subject: notify.Backups, Time: v.now, Cluster: v.Name, Instance: v.instance, Hint: other.Hint(),
 		Text: fmt.Sprintf("%s: %s (seen on %s)", v.Name, s.NamesakeText(other), v.instance),
 	}))
 }

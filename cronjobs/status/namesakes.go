@@ -17,7 +17,15 @@ func (s *Store) NamesakeText(n Namesake) string {
 	return fmt.Sprintf("another cluster saves backups under this name in store %s: backup %s was written by %s", s.Name, n.Backup, n.Writer)
 }
 
+// Hint says how to end the conflict.
+func (Namesake) Hint() string {
+	return "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename:\n" +
+		"etcdha snapshot save\netcdha snapshot accept latest"
+}
+
 // NamesakeHint says what to do about a [Namesake].
+//
+// Deprecated: use [Namesake.Hint], which also works if the other cluster saved last.
 const NamesakeHint = "rename one of the two clusters in its etcdha configuration; then run this on the cluster that you did not rename: " +
 	"etcdha snapshot accept latest"
 
@@ -29,7 +37,7 @@ func (c *Cluster) hasNamesake() bool {
 func (j *judgement) namesakes() {
 	for i := range j.Stores {
 		if s := &j.Stores[i]; len(s.Namesakes) > 0 {
-			j.add(Warning, NamesakeHint, "%s", s.NamesakeText(s.Namesakes[0]))
+			j.add(Warning, s.Namesakes[0].Hint(), "%s", s.NamesakeText(s.Namesakes[0]))
 			j.setBrief("another cluster saves backups under this name")
 		}
 	}
