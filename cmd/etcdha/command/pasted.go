@@ -1,25 +1,32 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/internal/timer"
 )
 
 // maxPasted is more than a file has that people write.
 const maxPasted = 1 << 20
 
+// pastedWait limits the search, because an argument may be a path on a hung mount.
+const pastedWait = 10 * time.Second
+
 // explainPasted adds to the hint of an error that the command line, a variable or a file has a character from a web page, which looks like
 // another one. It never shows the text, which may be a password.
-func explainPasted(err error, args []string) error {
+func explainPasted(ctx context.Context, err error, args []string) error {
 	if err == nil || strings.Contains(err.Error(), "web page") {
 		return err
 	}
-	found := pastedIn(args, errors.Is(err, fail.ErrUsage))
+	search := timer.Start(func() (string, error) { return pastedIn(args, errors.Is(err, fail.ErrUsage)), nil })
+	found, _ := search.Wait(ctx, 0, time.After(pastedWait)) // the error is complete without this hint
 	if found == "" {
 		return err
 	}

@@ -40,7 +40,7 @@ func TestPastedText(t *testing.T) {
 		{"nothing", "", usage, []string{"etcdha", "member", "status"}, "as before"},
 	} {
 		t.Setenv("ETCDCTL_ENDPOINTS", c.variable)
-		err := explainPasted(c.err, c.args)
+		err := explainPasted(t.Context(), c.err, c.args)
 		if fail.Hint(err) != c.want || err.Error() != c.err.Error() || errors.Is(err, fail.ErrUsage) != errors.Is(c.err, fail.ErrUsage) {
 			t.Errorf("%s: %v (hint: %q), expected the hint %q", c.name, err, fail.Hint(err), c.want)
 		}
@@ -48,7 +48,7 @@ func TestPastedText(t *testing.T) {
 			t.Errorf("%s: the hint contains the password", c.name)
 		}
 	}
-	if err := explainPasted(nil, []string{"etcdha", "a\u00a0b"}); err != nil {
+	if err := explainPasted(t.Context(), nil, []string{"etcdha", "a\u00a0b"}); err != nil {
 		t.Error(err)
 	}
 }
