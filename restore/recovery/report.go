@@ -175,7 +175,7 @@ func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MS
 // Unfinished names an earlier rollback that the plan continues or abandons, or returns "".
 func (v *View) Unfinished() string {
 	switch r := v.CurrentRollback(); {
-	case v.Rollback != nil:
+	case v.GoesBack():
 	case r.isPending(new(v.source())):
 		return fmt.Sprintf("The rollback to %[1]s has not finished, and this plan abandons it. To continue it, add: --at %[1]s", r.At)
 	case r != nil:

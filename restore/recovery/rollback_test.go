@@ -138,6 +138,18 @@ func TestADurationMeansTheSameRollbackForADay(t *testing.T) {
 	expect.NoError(t, err)
 }
 
+// After the restore, the diagnosis is that of an ordinary outage.
+func TestAContinuedRollbackIsNamed(t *testing.T) {
+	m := &model{view: world("whole, whole, whole"), during: interruptAt(Join)}
+	_, _ = m.goBack(t.Context(), Rollback{At: "noon"})
+	v := m.view.observed()
+	var err error
+	if v.Rollback, _, err = v.BeginRollback(Rollback{At: "noon"}, m.now); err != nil {
+		t.Fatal(err)
+	}
+	expect.Contains(t, v.Unfinished(), "rollback to noon has not finished, and this plan completes it")
+}
+
 func TestPlainRecoveryAfterAnInterruptedRollback(t *testing.T) {
 	loseDisk := func(h *Host) { h.Etcd.Data, h.Etcd.Serving = nil, nil }
 	for name, c := range map[string]struct {
