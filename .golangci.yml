@@ -1,5 +1,5 @@
 # Lint rules. `make check` runs them, `make fmt` applies the formatters.
-# e2e/layers/layers.md has the rules for imports, and e2e/density the limits for new lines.
+# hack/layers/layers.md has the rules for imports, and hack/density the limits for new lines.
 version: "2"
 
 linters:
@@ -45,18 +45,18 @@ linters:
   exclusions:
     rules:
       - linters: [forbidigo]
-        path: ^(e2e|internal/testing)/|test/|_test\.go$
+        path: ^(e2e|hack|internal/testing)/|test/|_test\.go$
         text: needs a limit
       # The clock, the terminal and the exit belong to the outermost layer; tests may measure time.
       # Each is named by its message above, which a renamed import does not change.
       - linters: [forbidigo]
-        path: ^(cmd|e2e|internal/testing|storage/storagetest)/|_test\.go$
+        path: ^(cmd|e2e|hack|internal/testing|storage/storagetest)/|_test\.go$
         text: the clock comes in with the options
       - linters: [forbidigo]
         path: ^(cmd/|e2e/bench/|e2e/lab/up/)
         text: results are written by cmd
       - linters: [forbidigo]
-        path: ^(cmd/etcdha|e2e/bench|e2e/ci/runner|e2e/density|e2e/lab/up)/main\.go$
+        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/density)/main\.go$
         text: main alone knows exit codes
       # A deferred Close is for the ways out that gave up, or for what was only read: what was written is
       # synced or closed before, with its error checked.

@@ -4,7 +4,7 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo deve
 
 # All modules of this repository. The nested ones are for tools, so that etcdha does not depend on what they need, and
 # for the example of a program outside this module.
-MODULES := . e2e/outside e2e/page $(patsubst %/go.mod,%,$(wildcard e2e/tools/*/go.mod))
+MODULES := . e2e/outside e2e/page $(patsubst %/go.mod,%,$(wildcard hack/tools/*/go.mod))
 
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
@@ -34,7 +34,7 @@ say  = @printf '  %-9s %s\n'
 .PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint workflows layers density tidy cross vuln released
 .PHONY: test test-gate test-all test-long test-race test-page test-install test-kubernetes test-nodes test-versions test-ceph test-chaos soak
 
-include e2e/tools/tools.mk
+include hack/tools/tools.mk
 
 help: ## list the main targets; docs/testing.md has the parts of test-all
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -63,40 +63,40 @@ clean: ## remove bin
 	$(Q)rm -rf bin
 
 packages: ## install the Debian packages that make test can use; as root
-	$(Q)e2e/packages.sh $(PACKAGES)
+	$(Q)hack/packages.sh $(PACKAGES)
 
 tools: example $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(PROMTOOL) $(HELM) ## build what the tests run: etcd versions, S3 servers, Azurite, promtool, helm
 
-# Each target of tests builds its programs, and starts the runner. e2e/ci/suite says which tests it runs, and how many at once.
-run = e2e/batch.sh $(RUNNER) $(if $(V),-v) -story='$(STORY)' -versions='$(VERSIONS)' -soak='$(FOR)' run $@
+# Each target of tests builds its programs, and starts the runner. hack/ci/suite says which tests it runs, and how many at once.
+run = hack/batch.sh $(RUNNER) $(if $(V),-v) -story='$(STORY)' -versions='$(VERSIONS)' -soak='$(FOR)' run $@
 
 test: $(RUNNER) bin/etcdha $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
-	$(Q)e2e/packages.sh --optional $(PACKAGES)
+	$(Q)hack/packages.sh --optional $(PACKAGES)
 	$(Q)$(run)
 
 test-gate: $(RUNNER) lab-programs install-programs example $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(call programs_of,1.33) ## run the other tests that every change has to pass; as root
-	$(Q)e2e/packages.sh chromium
+	$(Q)hack/packages.sh chromium
 	$(Q)$(static) $(run)
 
 test-all: test test-long test-race test-page test-kubernetes test-nodes test-install ## run all tests: other etcd versions, kills, races, alerts, chart, browser, Kubernetes, real nodes, packages
 	@:
 
 test-long: $(RUNNER) bin/etcdha packages tools
-	$(Q)e2e/packages.sh prometheus-alertmanager
+	$(Q)hack/packages.sh prometheus-alertmanager
 	$(Q)$(run)
 
 test-race: $(RUNNER) packages $(VERSITYGW)
 	$(Q)$(run)
 
 test-page: $(RUNNER) bin/etcdha packages $(ETCD)
-	$(Q)e2e/packages.sh chromium
+	$(Q)hack/packages.sh chromium
 	$(Q)$(run)
 
 test-install: $(RUNNER) install-programs
 	$(Q)$(static) $(run)
 
 test-kubernetes: $(RUNNER) static-programs packages $(KUBERNETES) $(HELM) $(VERSITYGW)
-	$(Q)e2e/packages.sh $(LAB)
+	$(Q)hack/packages.sh $(LAB)
 	$(Q)$(static) $(run)
 
 test-versions: ## run the stories of real nodes on each version of Kubernetes, or on VERSIONS='1.29 1.33'; as root
@@ -104,18 +104,18 @@ test-nodes test-versions: $(RUNNER) story-programs
 	$(Q)$(static) $(run)
 
 test-ceph: $(RUNNER) build packages $(ETCD) ## run the suite for stores and the story of a backup on Debian's Ceph
-	$(Q)e2e/packages.sh radosgw ceph-mon ceph-osd
+	$(Q)hack/packages.sh radosgw ceph-mon ceph-osd
 	$(Q)$(run)
 
 test-chaos: $(RUNNER) lab-programs tools bin/bbolt ## play random stories: a hundred disasters and membership changes, hundreds of kills, daemons with thirty failures
-	$(Q)e2e/packages.sh $(LAB)
+	$(Q)hack/packages.sh $(LAB)
 	$(Q)$(static) $(run)
 
 soak: $(RUNNER) build packages tools ## let a daemon back up for 15 minutes while everything around it fails
 	$(Q)$(run)
 
 lab: lab-programs $(call programs_of,$(LAB_VERSION)) ## start real kubeadm nodes to try things in; LAB_VERSION=1.29 for older ones; as root
-	$(Q)$(static) e2e/batch.sh go run ./e2e/lab/up -nodes $(CONTROL_PLANES) -kubernetes $(LAB_VERSION)
+	$(Q)$(static) hack/batch.sh go run ./e2e/lab/up -nodes $(CONTROL_PLANES) -kubernetes $(LAB_VERSION)
 
 # Only root on Linux can run the part with real nodes.
 ifeq ($(shell uname -s) $(shell id -u),Linux 0)
@@ -138,7 +138,7 @@ format: $(LINT)
 
 lint: $(LINT)
 	$(Q)status=0; $(LINT) config verify || status=1; \
-	for m in . e2e/outside e2e/page e2e/tools/versitygw; do \
+	for m in . e2e/outside e2e/page hack/tools/versitygw; do \
 	  printf '  %-9s %s\n' lint "$$m/..."; \
 	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || status=1; \
 	done; exit $$status
@@ -149,12 +149,12 @@ workflows: $(ACTIONLINT)
 	$(Q)$(ACTIONLINT) -oneline -shellcheck= -pyflakes= .github/workflows/*.yml
 
 layers:
-	$(say) layers 'imports against e2e/layers/layers.md'
-	$(Q)go test -vet=off ./e2e/layers
+	$(say) layers 'imports against hack/layers/layers.md'
+	$(Q)go test -vet=off ./hack/layers
 
 density:
 	$(say) lint 'new lines'
-	$(Q)go run ./e2e/density
+	$(Q)go run ./hack/density
 
 tidy:
 	$(Q)status=0; for m in $(MODULES); do \

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs the stages of CI and collects their failures. .ci/run includes this file, and e2e/ci tests it.
+# Runs the stages of CI and collects their failures. .ci/run includes this file, and hack/ci tests it.
 
 ci=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 stage_log=$(mktemp)

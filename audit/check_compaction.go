@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // idleCompaction is the longest time without a compaction that settings for small databases cause: etcd itself then keeps the

@@ -3,7 +3,7 @@ package audit
 import (
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership"
 )
 

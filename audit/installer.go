@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // The checks write their remedies for kubeadm, and for an etcd that was set up by hand. This file adapts them to other installers.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // The controllers of k0s are not nodes, and their members serve clients on loopback only.

@@ -19,8 +19,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/etcdha/etcdha/internal/kubeadm"
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 const (

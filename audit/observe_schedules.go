@@ -15,7 +15,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 // Commands that back up etcd, and names that people give to jobs for it. Others, such as etcd-backup-cleanup, do something else.

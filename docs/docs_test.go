@@ -19,7 +19,7 @@ func TestVersionsInTheReadme(t *testing.T) {
 		"etcd35": "go.etcd.io/etcd/server/v3", "etcd36": "go.etcd.io/etcd/server/v3", "etcd37": "go.etcd.io/etcd/server/v3",
 		"kubernetes": "k8s.io/kubernetes",
 	} {
-		file, err := os.ReadFile(filepath.Join("../e2e/tools", module, "go.mod"))
+		file, err := os.ReadFile(filepath.Join("../hack/tools", module, "go.mod"))
 		if err != nil {
 			t.Fatal(err)
 		}

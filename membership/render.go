@@ -5,8 +5,8 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
-	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 type object = staticpod.Object

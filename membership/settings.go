@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // setting returns the value that a member has for a flag that all share, or "" if that was not seen.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
-	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // commit syncs everything and moves it into place: first the WAL, if it has a directory of

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/dbcopy"
 	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // CopyMember builds the data directory of another member of the cluster that [Restore] has just made in dataDir. No

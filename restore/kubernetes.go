@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeprocess"
+	"github.com/etcdha/etcdha/internal/node/kubeprocess"
 )
 
 const apiserverHint = "stop every kube-apiserver first (on its host: etcdha host stop apiserver); " +

@@ -9,8 +9,8 @@ import (
 	"os"
 	"sync"
 
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // From says how a save gets the db of a member.

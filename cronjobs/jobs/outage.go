@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/status"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"

@@ -17,9 +17,9 @@ import (
 	"regexp"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/footprint"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // Defaults of [Options].

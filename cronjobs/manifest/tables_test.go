@@ -11,9 +11,9 @@ import (
 
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/jobname"
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/footprint"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // Helm cannot read the tables of the Go code: which jobs a CronJob can run, with their deadlines and keys, how much memory a run

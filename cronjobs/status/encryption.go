@@ -1,6 +1,6 @@
 package status
 
-import "github.com/etcdha/etcdha/internal/installer"
+import "github.com/etcdha/etcdha/internal/node/installer"
 
 // Encryption returns whether the kept files of the newest rehearsed backup decrypt its objects. Its verdict is "" if no rehearsal
 // has found objects that are encrypted at rest. A newer backup counts only after its own rehearsal, and a backup without readable

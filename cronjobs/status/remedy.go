@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // Hints that several reasons share.

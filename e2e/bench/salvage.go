@@ -7,7 +7,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // Names of the jobs of a salvage.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
-	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )

@@ -16,7 +16,7 @@ type Version struct {
 	Kubernetes, Etcd string // the directories of their programs, relative to bin
 }
 
-// Versions returns the rows of files/versions, the oldest first. e2e/tools/tools.mk reads that file too.
+// Versions returns the rows of files/versions, the oldest first. hack/tools/tools.mk reads that file too.
 func Versions() (all []Version) {
 	for line := range strings.Lines(string(embedded("files/versions"))) {
 		var v Version

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/datadir"
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // host says which disks etcd and kubelet use.

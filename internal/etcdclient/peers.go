@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/datadir"
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // peer is a member in the answer of another one.

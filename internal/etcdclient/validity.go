@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/installer"
 )
 
 // refusedAsExpired is the reason if a server refuses a client certificate because of its dates; see [Config.Diagnose].

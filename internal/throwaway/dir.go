@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/filelock"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 const (

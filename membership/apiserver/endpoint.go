@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
 // ErrOtherCluster means that an apiserver with the same CA serves other data, as that of a replaced cluster does.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"github.com/etcdha/etcdha/internal/kubeprocess"
+	"github.com/etcdha/etcdha/internal/node/kubeprocess"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 

@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/kubeprocess"
+	"github.com/etcdha/etcdha/internal/node/kubeprocess"
 )
 
 // roles has the programs that the test binary can be, by its first argument.

@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/kubeadm"
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 // Clients returns the running static pods that mount a file which kubeadm renews, except those of [Etcd] and [APIServer]. They may

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 func TestPodsThatMountARenewedFile(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 )
 
 // GuardedByKubeadm returns kubeadm's ClusterConfiguration with which kubeadm upgrade starts etcd so that it bootstraps no cluster. Comments

@@ -17,8 +17,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadm"
-	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 	"github.com/etcdha/etcdha/internal/textfile"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 )
 
 // ExternalEtcd is etcd.external of kubeadm's ClusterConfiguration. The paths are those on the hosts.

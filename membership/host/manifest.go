@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/cri"
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/cri"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 // manifest is what identifies the container of a static pod's program, which is its first one.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/datadir"
-	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/internal/kubeprocess"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/kubeprocess"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 )
 
 // restartTime allows for the restart of kubelet and of a small etcd, and for its new connections to the other members.

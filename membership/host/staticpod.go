@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
-	"github.com/etcdha/etcdha/internal/cri"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/staticpod"
+	"github.com/etcdha/etcdha/internal/node/cri"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 )
 
 // staticPod is the [manager] of a program that kubelet runs.

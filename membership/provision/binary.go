@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
-	"github.com/etcdha/etcdha/internal/cri"
-	"github.com/etcdha/etcdha/internal/etcdflags"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/cri"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/membership/host"
 )
 

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/datadir"
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"

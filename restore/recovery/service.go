@@ -3,7 +3,7 @@ package recovery
 import (
 	"slices"
 
-	"github.com/etcdha/etcdha/internal/kubeadm"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
 // Service is the state of the daemon of etcdha on a host. It is "" if that is not known.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/internal/staticpod"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/snapshot/dbfile"

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
-	"github.com/etcdha/etcdha/internal/datadir"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/snapshot"

@@ -20,7 +20,7 @@ import (
 	"syscall"
 
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/mountpoint"
+	"github.com/etcdha/etcdha/internal/node/mountpoint"
 	"github.com/etcdha/etcdha/storage"
 )
 

@@ -7,8 +7,8 @@ tree=$1 work=$2 version=$3 build=$4 add_key=${5-}
 
 mkdir "$work/$version"
 cd "$work/$version"
-git -C "$tree" ls-files -z --cached --others --exclude-standard ':!e2e' | tar -C "$tree" --null --ignore-failed-read -T - -c | tar -x
-tar -C "$tree" -c e2e/lab/files/versions e2e/tools/tools.mk | tar -x # the Makefile reads them
+git -C "$tree" ls-files -z --cached --others --exclude-standard ':!e2e' ':!hack' | tar -C "$tree" --null --ignore-failed-read -T - -c | tar -x
+tar -C "$tree" -c e2e/lab/files/versions hack/tools/tools.mk | tar -x # the Makefile reads them
 export SIGNING_KEY="${add_key:+$work/key}" GOPROXY=off GIT_CONFIG_GLOBAL=/dev/null
 git init -q
 [ -z "$add_key" ] || git remote add origin https://github.com/etcdha/etcdha

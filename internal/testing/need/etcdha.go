@@ -38,7 +38,7 @@ var sources = sync.OnceValue(findSources)
 
 // findSources returns the files that may be compiled or embedded into the binary.
 func findSources() (files []string) {
-	otherDirs := []string{"bin", "dist", "docs", "e2e", "testdata", "testing"}
+	otherDirs := []string{"bin", "dist", "docs", "e2e", "hack", "testdata", "testing"}
 	extensions := []string{".go", ".mod", ".css", ".html", ".js", ".service", ".sh", ".tmpl", ".tpl", ".yaml"}
 	_ = fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, _ error) error {
 		if path == "." {

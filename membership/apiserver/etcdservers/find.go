@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/staticpod"
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 // unitNames are the services that run kube-apiserver, alone or as a part of another system.

@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 // foreign refuses files of other systems, which would overwrite a change or never read it,

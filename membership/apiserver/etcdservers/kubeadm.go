@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/kubeadmversion"
+	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 )
 
 // configKey is the kind of kubeadm's cluster configuration, and its key in the ConfigMap

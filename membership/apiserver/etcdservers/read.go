@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 // source is a text and the absolute path of its file.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 // Files without an end, and FIFOs, are not read. Errors have the name that was given.

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/json"
 	"sigs.k8s.io/yaml"
 
-	"github.com/etcdha/etcdha/internal/systemdunit"
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
 )
 
 const bom = "\ufeff"

@@ -5,7 +5,7 @@ import (
 	"encoding/hex"
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
-	"github.com/etcdha/etcdha/internal/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/etcdha/etcdha/internal/datadir"
+	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/pkitest"

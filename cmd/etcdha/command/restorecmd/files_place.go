@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
-	"github.com/etcdha/etcdha/internal/etcdflags"
-	"github.com/etcdha/etcdha/internal/installer"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/snapshot"

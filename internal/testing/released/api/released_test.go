@@ -26,7 +26,7 @@ const (
 )
 
 // No offered package imports one of these: the commands, and what serves tests.
-var outside = regexp.MustCompile(`^` + module + `/(cmd|e2e|internal/testing)(/|$)|test$`)
+var outside = regexp.MustCompile(`^` + module + `/(cmd|e2e|hack|internal/testing)(/|$)|test$`)
 
 // Programs that were written for a released version still compile.
 func TestReleasedAPI(t *testing.T) {

@@ -1,0 +1,104 @@
+package etcdflags
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/installer"
+)
+
+// findInstaller returns the installer of a host, or nil. One that has data of etcd, and then one with a unit, comes before the leftovers of another.
+func findInstaller(host fs.FS, hasOwnEtcd bool) (found *installer.Installer) {
+	units := serviceUnits(host)
+	for _, row := range installer.Table {
+		switch i, hasUnit := installation(host, row, units); {
+		case i == nil, hasOwnEtcd && i.RunsEtcd && !hasData(host, i):
+		case hasData(host, i) && hasUnit:
+			return i
+		case found == nil, !hasData(host, found) && (hasData(host, i) || hasUnit):
+			found = i
+		}
+	}
+	return found
+}
+
+// installation returns a row with the paths of a host, or nil if the host has neither its mark nor its unit.
+func installation(host fs.FS, row installer.Row, units map[string]string) (_ *installer.Installer, hasUnit bool) {
+	usual := row("", "")
+	var unit Setup
+	var started service
+	units = maps.Clone(units)
+	maps.DeleteFunc(units, func(name, _ string) bool {
+		matches, _ := path.Match(usual.Units, name)
+		return !matches
+	})
+	for _, name := range slices.Sorted(maps.Keys(units)) {
+		s := Setup{Path: units[name], Name: name, host: host}
+		u := s.readService()
+		isWrapped := name == usual.Word() && !slices.Contains(u.command, "agent") // by a script, which hides the arguments
+		if isWrapped || slices.Contains(u.command, "server") || slices.Contains(u.command, "controller") {
+			unit, started = s, u
+			break
+		}
+	}
+	server := serverOf(host, usual, started)
+	i := row(rootOf(usual, server), unit.Name)
+	i.Server = server
+	switch {
+	case exists(host, i.Mark):
+	case unit.Path != "": // its disk is new
+		i.Mark = unit.Path
+	default:
+		return nil, false
+	}
+	return i, unit.Path != ""
+}
+
+// rootOf returns the --data-dir of an installer, or "".
+func rootOf(i *installer.Installer, s installer.Server) string {
+	root := s.Value("data-dir")
+	if !slices.Contains(s.Args, "controller") { // for k0s, -d means --debug
+		root = cmp.Or(s.Value("data-dir", "d"), s.Environment[strings.ToUpper(i.Name)+"_DATA_DIR"])
+	}
+	return strings.TrimSuffix(root, "/")
+}
+
+// ofInstaller returns the etcd that an installer runs.
+func ofInstaller(host fs.FS, i *installer.Installer) *Setup {
+	s := &Setup{Name: mainName, Installer: i, Err: i.Refusal(), host: host}
+	s.Flags, _ = inFile([]byte(s.read(i.Settings))) // it is written at each start
+	s.Flags = append(s.Flags, "--data-dir="+i.DataDir)
+	return s
+}
+
+// IsManaged reports whether an installer starts this etcd, and manages its members.
+func (s *Setup) IsManaged() bool { return s.Installer != nil && s.Installer.RunsEtcd }
+
+// UsesSQLite reports whether the installer keeps its cluster in SQLite, so that the host has no etcd.
+func (s *Setup) UsesSQLite() bool {
+	return s.IsManaged() && exists(s.host, s.Installer.SQLite) && !hasData(s.host, s.Installer)
+}
+
+func hasData(host fs.FS, i *installer.Installer) bool {
+	return i.DataDir != "" && exists(host, i.DataDir+"/member")
+}
+
+func exists(host fs.FS, name string) bool {
+	_, err := fs.Stat(host, strings.TrimPrefix(name, "/"))
+	return err == nil
+}
+
+// ManagerOf returns the installer of this host if it runs the etcd of a cluster, and otherwise nil. The id is 0 if it is not known.
+func (s *Setup) ManagerOf(cluster uint64) *installer.Installer {
+	if !s.IsManaged() || s.UsesSQLite() {
+		return nil
+	}
+	if own := s.Owner().Cluster; own != 0 && cluster != 0 && own != cluster {
+		return nil
+	}
+	return s.Installer
+}

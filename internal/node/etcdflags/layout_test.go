@@ -1,0 +1,92 @@
+package etcdflags_test
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/rogpeppe/go-internal/txtar"
+
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
+)
+
+// hostWith returns the root of a host with the files of a txtar archive.
+func hostWith(t *testing.T, archive, lineEnd string) string {
+	root := t.TempDir()
+	for _, f := range txtar.Parse([]byte(archive)).Files {
+		write(t, filepath.Join(root, f.Name), strings.ReplaceAll(string(f.Data), "\n", lineEnd))
+	}
+	return root
+}
+
+func unit(name, lines string) string {
+	return "-- etc/systemd/system/" + name + ".service --\n[Service]\n" + lines + "\n"
+}
+
+func TestDataOnTheHostAreFoundOrUnknown(t *testing.T) {
+	const pod = "-- etc/kubernetes/manifests/etcd.yaml --\nspec:\n  containers: [{image: etcd, command: [etcd, --data-dir=/d/etcd], volumeMounts: [{name: a, mountPath: /d}, {name: b, mountPath: /d/etcd}]}]\n" +
+		"  volumes: [{name: a, hostPath: {path: /a}}, {name: b, "
+	for _, c := range []struct {
+		files, data, installer string
+		refused                bool
+	}{
+		{files: ""},
+		{files: pod + "hostPath: {path: /restored}}]", data: "/restored"},
+		{files: pod + "emptyDir: {}}]"},
+		{files: unit("etcd", "ExecStart=/bin/etcd \\\n# a comment\n  --data-dir /d"), data: "/d"},
+		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --name=m1"), data: "/w/m1.etcd"},
+		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/start.sh")},
+		{files: unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\ndata-dir: /d\nwal-dir:", data: "/d"},
+		{files: unit("etcd", "WorkingDirectory=/w\nExecStart=/bin/etcd --config-file=/missing")},
+		{files: unit("etcd", "ExecStart=/bin/docker run --rm --name etcd -v /srv/e:/d:Z example.com/etcd:v3 etcd --data-dir /d/m"), data: "/srv/e/m"},
+		{files: unit("db", "ExecStart=/bin/podman run -e ETCD_DATA_DIR=/d --mount type=bind,src=/srv,dst=/d example.com/etcd"), data: "/srv"},
+		{files: unit("etcd", "ExecStart=/bin/docker run -v data:/var/lib/etcd example.com/etcd:v3 --data-dir /var/lib/etcd")},
+		{files: unit("etcd", "ExecStart=/bin/docker run example.com/etcd:v3 --data-dir /var/lib/etcd")},
+		{files: unit("store", "ExecStart=/bin/etcd --data-dir=/d") + unit("etcd-backup", "ExecStart=/bin/etcdctl snapshot save /b/etcd"), data: "/d"},
+		{files: unit("a", "ExecStart=/bin/etcd --data-dir=/a") + unit("b", "ExecStart=/bin/etcd --data-dir=/b"), refused: true},
+
+		{unit("k3s-edge", "ExecStart=/bin/k3s \\\n server \\\n\t'-d' \\\n\t'/x' \\\n"), "/x/server/db/etcd", "k3s", true},
+		{unit("k3s-agent", "ExecStart=/bin/k3s agent"), "", "", false},
+		{unit("k3s", "ExecStart=/bin/k3s server") + unit("etcd", "ExecStart=/bin/etcd --data-dir=/external"), "/external", "", false},
+		{"-- etc/rancher/rke2/config.yaml --\ndata-dir: /old\n-- etc/rancher/rke2/config.yaml.d/a.yml --\ndata-dir: /new\n-- new/server/token --", "/new/server/db/etcd", "RKE2", true},
+		{unit("k0scontroller", "ExecStart=/bin/k0s controller --data-dir=/k"), "/k/etcd", "k0s", true},
+		{unit("k0scontroller", "ExecStart=/bin/k0s controller") + "-- var/lib/k0s/etcd/member/a --\n-- var/lib/rancher/k3s/server/db/etcd/member/a --", "/var/lib/k0s/etcd", "k0s", true},
+		{unit("k3s", "ExecStart=/bin/start-k3s"), "/var/lib/rancher/k3s/server/db/etcd", "k3s", true},
+		{unit("etcd", "ExecStart=/bin/etcd --data-dir=/d") + "-- etc/ssl/etcd/ssl/ca.pem --\n-- var/lib/rancher/k3s/server/a --", "/d", "Kubespray", false},
+		{"-- system/secrets/etcd/ca.crt --", "/var/lib/etcd", "Talos", true},
+		{"-- etc/kubernetes/static-pod-resources/etcd-certs/a --", "/var/lib/etcd", "OpenShift", true},
+	} {
+		for _, lineEnd := range []string{"\n", "\r\n"} {
+			s := etcdflags.OfHost(hostWith(t, c.files, lineEnd))
+			name := cmp.Or(s.Installer, new(installer.Installer)).Name
+			if wal, known := s.WALDir(); s.DataDir() != c.data || name != c.installer || (s.Err != nil) != c.refused || wal != "" || !known {
+				t.Errorf("%s\nwith %q: data %q, WAL %q, installer %q, error %v", c.files, lineEnd, s.DataDir(), wal, name, s.Err)
+			}
+		}
+	}
+}
+
+func TestJoiningKeepsPackagesAndLineEnds(t *testing.T) {
+	const packaged = "-- usr/lib/systemd/system/etcd.service --\n[Service]\nEnvironment=ETCD_NAME=m1\nExecStart=/bin/etcd"
+	for _, c := range []struct{ files, lineEnd, path, part string }{
+		{packaged, "\n", "/etc/systemd/system/etcd.service.d/etcdha.conf", "STATE=existing\n"},
+		{packaged + " --initial-cluster-state=new", "\n", "", ""},
+		{unit("etcd", "Environment=ETCD_NAME=m1\nExecStart=/bin/etcd"), "\r\n", "/etc/systemd/system/etcd.service", "=m1\r\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://a:1\r\n"},
+		{unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\nname: m1\ninitial-cluster:\ninitial-cluster-state: 'new'", "\n", "/c", "initial-cluster: m1=http://a:1\ninitial-cluster-state: 'existing'"},
+	} {
+		path, text, err := etcdflags.OfHost(hostWith(t, c.files, c.lineEnd)).Joining("m1=http://a:1")
+		if path != c.path || !strings.Contains(text, c.part) || (err != nil) != (c.path == "") {
+			t.Errorf("%s\nwrites %q to %q: %v", c.files, text, path, err)
+		}
+	}
+}
+
+func TestAHostWithAnInvalidManifestIsNotNew(t *testing.T) {
+	s := etcdflags.OfHost(hostWith(t, "-- etc/kubernetes/manifests/etcd.yaml --\nspec: [", "\n"))
+	if !strings.Contains(fmt.Sprint(s.Unknown), etcdflags.Manifest+" is not a valid manifest") {
+		t.Error(s.Unknown)
+	}
+}

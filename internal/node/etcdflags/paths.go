@@ -1,0 +1,54 @@
+package etcdflags
+
+import (
+	"cmp"
+	"path"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/datadir"
+)
+
+// OnHost returns the absolute path on the host of a file that etcd knows by a name. It returns "" if that is not known, as for a
+// file in a named volume, or a name with a variable.
+func (s *Setup) OnHost(name string) string {
+	if name != "" && !path.IsAbs(name) {
+		name = path.Join(s.workDir, name)
+	}
+	if onHost, isMounted := s.volumes.OnHost(name); isMounted {
+		name = onHost
+	}
+	if !path.IsAbs(name) || strings.ContainsAny(name, "$%") {
+		return ""
+	}
+	return name
+}
+
+// DataDir returns the data directory on the host, or "" if it is not known.
+func (s *Setup) DataDir() string {
+	if s.Unknown != nil {
+		return ""
+	}
+	dir := s.Value("data-dir")
+	if dir == "" && s.startsServer() && s.Value("config-file") == "" { // a script could add the flag
+		dir = cmp.Or(s.Value("name"), "default") + ".etcd"
+	}
+	return s.OnHost(dir)
+}
+
+// WALDir returns the WAL directory on the host, or "" if the WAL is in the data directory. known is false if it is set, and cannot be found.
+func (s *Setup) WALDir() (dir string, known bool) {
+	dir = s.OnHost(s.Value("wal-dir"))
+	return dir, dir != "" || s.Value("wal-dir") == ""
+}
+
+// Owner returns the member that owns the data directory, or the zero value if the directory cannot be read.
+func (s *Setup) Owner() datadir.Owner {
+	if s.DataDir() == "" {
+		return datadir.Owner{}
+	}
+	files := datadir.In(s.DataDir())
+	wal, _ := s.WALDir()
+	files.WAL = cmp.Or(wal, files.WAL)
+	owner, _ := files.Owner()
+	return owner
+}

@@ -1,0 +1,147 @@
+package etcdflags
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/systemdunit"
+)
+
+// unitDirs are the directories of units, by descending priority. An image without systemd can have the unit in /root.
+var unitDirs = append(systemdunit.InstallDirs(), "/root")
+
+// service is what a unit runs.
+type service struct {
+	command     []string
+	environment map[string]string
+	files       []string // the unit, its drop-ins and its environment files
+	workDir     string
+	unknown     error // why the data may be elsewhere than these say
+}
+
+// readService reads a unit, its drop-ins, and their environment files. Of an invalid one it reads as much as it can, so that the
+// host does not seem to have no etcd.
+func (s *Setup) readService() service {
+	if strings.TrimSpace(s.read(s.Path)) == "" {
+		return service{}
+	}
+	name, _ := os.Hostname() // without it, %H is unknown
+	unit, loadErr := systemdunit.Host{FS: s.host, Name: name, Changed: s.texts}.Load(s.Path)
+	commands, commandsErr := unit.Commands()
+	vars, _ := unit.Variables() // an error is a doubt about each variable
+	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
+	for _, f := range slices.Concat(unit.Files, vars.Files) {
+		s.texts[f.Path] = f.Text
+		u.files = append(u.files, f.Path)
+	}
+	for _, c := range commands {
+		u.command = append(u.command, commandLine(c, vars)...)
+	}
+	u.unknown = cmp.Or(loadErr, commandsErr, checkKnown(u.command, unit, vars))
+	return u
+}
+
+// scriptOption matches the option before the script of a shell, as in bash -ec.
+var scriptOption = regexp.MustCompile(`^-[a-z]*c$`)
+
+// commandLine returns the program and the arguments of a command, with the script of a shell split into words. A variable that the
+// unit does not set stays in the text, because systemd sets some itself, such as STATE_DIRECTORY.
+func commandLine(c systemdunit.Command, vars *systemdunit.Variables) []string {
+	value := func(name string) string {
+		if _, isSet := vars.Assigned[name]; !isSet && vars.Doubt(name) == "" {
+			return "${" + name + "}"
+		}
+		return vars.Value(name)
+	}
+	line, words := []string{c.Program}, c.Expand(value)
+	for i := 1; i < len(words); i++ {
+		if scriptOption.MatchString(words[i-1]) {
+			line = append(line, systemdunit.Command{Words: systemdunit.Fields(words[i])}.Expand(value)...)
+		} else {
+			line = append(line, words[i])
+		}
+	}
+	return line
+}
+
+// checkKnown returns why a unit does not show where etcd has its data, or nil.
+func checkKnown(command []string, unit *systemdunit.Service, vars *systemdunit.Variables) error {
+	if len(command) == 0 {
+		return errors.New("it has no ExecStart= in a [Service] section")
+	}
+	dir, hasDir := Value(command, "data-dir")
+	file, hasFile := Value(command, "config-file")
+	why := unit.WhyUnknown(cmp.Or(file, dir))
+	for _, word := range command {
+		if strings.HasPrefix(word, "$") { // it may stand for any flag
+			why = cmp.Or(why, unit.WhyUnknown(word))
+		}
+	}
+	if !hasDir && !hasFile {
+		why = cmp.Or(why, vars.Doubt("ETCD_DATA_DIR"), vars.Doubt("ETCD_WAL_DIR"), vars.Doubt("ETCD_CONFIG_FILE"))
+	}
+	if why == "" {
+		return nil
+	}
+	return errors.New(why)
+}
+
+// readUnit reads the settings of the etcd that a unit runs.
+func (s *Setup) readUnit() {
+	onHost := s.readService()
+	u := s.enterContainer(onHost)
+	s.command, s.workDir, s.Unknown = u.command, u.workDir, onHost.unknown
+	for _, name := range slices.Sorted(maps.Keys(u.environment)) {
+		s.Flags = append(s.Flags, fromEnvironment([]string{name + "=" + u.environment[name]})...)
+	}
+	s.Flags = append(s.Flags, u.command...)
+	if file, ok := Value(s.Flags, "config-file"); ok { // beside it, etcd ignores all other settings
+		s.ConfigFile = s.OnHost(file)
+		if s.Flags, _ = inFile([]byte(s.read(s.ConfigFile))); s.Flags == nil {
+			s.Flags = []string{"--config-file=" + file} // the settings are not known
+		}
+	}
+}
+
+// startsServer reports whether the command of a unit is the server of etcd, and not a script, a client or a proxy.
+func (s *Setup) startsServer() bool {
+	if len(s.command) == 0 || slices.Contains(s.command, "gateway") || slices.Contains(s.command, "grpc-proxy") {
+		return false
+	}
+	return path.Base(s.command[0]) == "etcd"
+}
+
+// serviceUnits returns the paths of all service units, by name. It omits aliases and templates.
+func serviceUnits(host fs.FS) map[string]string {
+	paths := make(map[string]string)
+	for _, dir := range slices.Backward(unitDirs) {
+		files, _ := fs.ReadDir(host, dir[1:]) // most hosts lack some
+		for _, f := range files {
+			name, isService := strings.CutSuffix(f.Name(), ".service")
+			if isService && f.Type().IsRegular() && !strings.HasSuffix(name, "@") {
+				paths[name] = path.Join(dir, f.Name())
+			}
+		}
+	}
+	return paths
+}
+
+func isEnabled(host fs.FS, unit string) bool {
+	links, _ := fs.Glob(host, "etc/systemd/system/*.wants/"+unit+".service")
+	return len(links) > 0
+}
+
+// isPackaged reports whether the next update of a package would replace a file.
+func isPackaged(file string) bool {
+	return strings.HasPrefix(file, "/usr/lib/") || strings.HasPrefix(file, "/lib/")
+}
+
+// ownDropIn returns the file for settings that a packaged unit lacks.
+func (s *Setup) ownDropIn() string { return path.Join(unitDirs[0], s.Name+".service.d", "etcdha.conf") }

@@ -1,0 +1,94 @@
+package filesearch
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/installer"
+)
+
+// ofSystem are files that settings often name, and of which each host has its own.
+var ofSystem = []string{
+	"/etc/hosts", "/etc/localtime", "/etc/resolv.conf", "/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt",
+}
+
+// OfInstaller returns the files that an installer and its kube-apiserver need on a new host. A file that its settings name is
+// omitted if it cannot be read. An error would cost the backup the token and the CAs, and a rehearsal reports a missing key.
+func OfInstaller(root string, i *installer.Installer) (files, omitted []string) {
+	return ofInstaller(root, i, &users{ownerOf: ownerOf})
+}
+
+func ofInstaller(root string, i *installer.Installer, u *users) (files, omitted []string) {
+	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
+	skipped := slices.Concat(i.Server.Configs, apiServer.Values(LogFlags...), []string{i.CACert, i.Cert, i.Key, i.Kubeconfig}, ofSystem)
+	s := New(root, func(name string) bool { return slices.Contains(skipped, name) })
+	s.users = u
+	essential := essentialOf(i)
+	for _, name := range slices.Concat(essential, i.KeepIfPresent) {
+		s.Add(name, name, s.seeHost)
+	}
+	for _, value := range i.SharedSettings() {
+		s.Read(value, "", s.seeHost)
+	}
+	files = slices.Clone(i.Keep)
+	for _, name := range slices.Concat(i.Server.Configs, essential, s.Found) {
+		if !slices.Contains(files, name) && s.checkReadable(name) {
+			files = append(files, name)
+		}
+	}
+	if err := i.Server.Unknown; err != nil {
+		s.Omit("files referenced by the configuration of "+i.Name, err.Error())
+	}
+	return files, s.Omitted
+}
+
+// essentialOf returns the files of the [EssentialFlags].
+func essentialOf(i *installer.Installer) []string {
+	apiServer := installer.Server{Args: i.Server.APIServerFlags()}
+	var essential []string
+	for _, name := range apiServer.Values(EssentialFlags...) {
+		if path.IsAbs(name) {
+			essential = append(essential, path.Clean(name))
+		} else if name != "" {
+			essential = append(essential, path.Join(i.WorkDir, name))
+		}
+	}
+	return essential
+}
+
+// seeHost is the [View] of a process on the host. A URL or a key in base64 can look like a path, and must not be reported as
+// missing. So the first element of a path has to exist.
+func (s *Search) seeHost(name string) string {
+	first, _, _ := strings.Cut(strings.TrimPrefix(name, "/"), "/")
+	if _, err := os.Lstat(filepath.Join(s.root, first)); err != nil || first == "" || !path.IsAbs(name) {
+		return ""
+	}
+	return name
+}
+
+// checkReadable reports whether a file can be kept, and omits it otherwise.
+func (s *Search) checkReadable(name string) bool {
+	file := filepath.Join(s.root, name)
+	info, err := os.Stat(file)
+	if err != nil || !info.Mode().IsRegular() {
+		s.Omit(name, "missing here")
+		return false
+	}
+	if why := s.users.refusal(file, info); why != "" {
+		s.Omit(name, why)
+		return false
+	}
+	if s.users.canWrite(info) && info.Size() > maxOfUsers {
+		s.Omit(name, "too large")
+		return false
+	}
+	f, err := os.Open(file)
+	if err != nil {
+		s.Omit(name, "cannot be read")
+		return false
+	}
+	return f.Close() == nil
+}

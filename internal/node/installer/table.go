@@ -1,0 +1,115 @@
+package installer
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// Table has one row for each installer. The pages of the manual say which of them were run.
+var Table = []Row{rke2, k3s, k0s, talos, openShift, kubespray}
+
+// rancher has what k3s and RKE2 share (pkg/etcd and pkg/cluster of k3s).
+func rancher(name, root, unit, joinPort string) *Installer {
+	word := strings.ToLower(name)
+	server, config := root+"/server", "/etc/rancher/"+word+"/config.yaml"
+	return &Installer{
+		Name: name, Page: "docs/k3s.md", RunsEtcd: true, Mark: server, Config: config,
+
+		DataDir: server + "/db/etcd", Settings: server + "/db/etcd/config", SQLite: server + "/db/state.db",
+		CACert: server + "/tls/etcd/server-ca.crt", Cert: server + "/tls/etcd/client.crt", Key: server + "/tls/etcd/client.key",
+		Kubeconfig: "/etc/rancher/" + word + "/" + word + ".yaml",
+		Keep:       []string{server + "/token"},
+
+		KeepIfPresent: []string{server + "/cred/encryption-config.json", "/etc/rancher/" + word + "/registries.yaml"},
+		Unshared:      []string{"write-kubeconfig", "kubeconfig-output", "log", "cluster-reset"},
+		WorkDir:       server,
+
+		Log: "journalctl -u " + unit,
+		Members: "to change etcd members, add or remove " + name + " servers. To remove a server, run kubectl delete node NAME. " +
+			"To add a server, set server: and token: in " + config,
+		Configure: "with " + name + ", set flags under etcd-arg, kube-apiserver-arg and so on in " + config + ", then: systemctl restart " + unit,
+		Renew: fmt.Sprintf("run on one server at a time: systemctl stop %s && %s certificate rotate && systemctl start %[1]s",
+			unit, word),
+		Recovery: rancherRecovery(name, root, unit, config, joinPort),
+	}
+}
+
+func k3s(root, unit string) *Installer {
+	i := rancher("k3s", cmp.Or(root, "/var/lib/rancher/k3s"), cmp.Or(unit, "k3s"), "6443")
+	i.Units = "k3s*"
+	return i
+}
+
+func rke2(root, _ string) *Installer {
+	root = cmp.Or(root, "/var/lib/rancher/rke2")
+	i := rancher("RKE2", root, "rke2-server", "9345")
+	i.Units, i.Log = "rke2-server", "tail /var/log/pods/kube-system_etcd-*/etcd/*.log"
+	i.Recovery.Stop = []string{"RKE2_DATA_DIR=" + text.Quote(root) + " rke2-killall.sh"} // its pods outlast the unit
+	return i
+}
+
+// k0s follows pkg/backup and pkg/component/controller/etcd.go of k0s.
+func k0s(root, _ string) *Installer {
+	const config = "/etc/k0s/k0s.yaml"
+	root = cmp.Or(root, "/var/lib/k0s")
+	pki := root + "/pki"
+	return &Installer{
+		Name: "k0s", Page: "docs/k0s.md", RunsEtcd: true, Mark: pki, Units: "k0scontroller", Config: config,
+
+		DataDir: root + "/etcd", SQLite: root + "/db/state.db",
+		CACert: pki + "/etcd/ca.crt", Cert: pki + "/apiserver-etcd-client.crt", Key: pki + "/apiserver-etcd-client.key",
+		Kubeconfig: pki + "/admin.conf",
+		Keep:       []string{pki + "/ca.crt", pki + "/ca.key", pki + "/sa.key", pki + "/sa.pub", pki + "/etcd/ca.crt", pki + "/etcd/ca.key"},
+		Unshared:   []string{"token-file", "spec.extensions", "spec.network", "spec.workerProfiles"},
+		WorkDir:    root,
+
+		Log: "journalctl -u k0scontroller",
+		Members: "to change etcd members, add or remove k0s controllers. To remove a controller, run k0s etcd leave " +
+			"--peer-address ADDRESS. To add a controller, join it with a token from k0s token create --role=controller",
+		Configure: "with k0s, set flags under spec.storage.etcd.extraArgs, spec.api.extraArgs and so on in " + config +
+			", then: systemctl restart k0scontroller",
+		Renew:    "k0s renews the certificate at each start; run on one controller at a time: systemctl restart k0scontroller",
+		Recovery: k0sRecovery(root),
+	}
+}
+
+func talos(_, _ string) *Installer {
+	return &Installer{
+		Name: "Talos", Page: "docs/talos.md", RunsEtcd: true, Mark: "/system/secrets/etcd", DataDir: "/var/lib/etcd",
+
+		Log:       "talosctl logs etcd",
+		Members:   "to change etcd members, add or remove Talos control-plane nodes: talosctl etcd members, talosctl reset",
+		Configure: "with Talos, set flags under cluster.etcd.extraArgs and so on in the machine configuration",
+		Renew:     "Talos renews the certificate: run talosctl reboot on one node at a time",
+	}
+}
+
+func openShift(_, _ string) *Installer {
+	return &Installer{
+		Name: "OpenShift", Page: "docs/openshift.md", RunsEtcd: true, Mark: "/etc/kubernetes/static-pod-resources/etcd-certs",
+		DataDir: "/var/lib/etcd",
+
+		Log:       "oc logs -n openshift-etcd -l app=etcd -c etcd",
+		Members:   "OpenShift's etcd operator changes members when you replace a control-plane machine",
+		Configure: "OpenShift's operators set the flags: oc edit etcd/cluster",
+		Renew:     "OpenShift's operators renew the certificate: oc get clusteroperators",
+	}
+}
+
+// kubespray follows roles/etcd of Kubespray. Its etcd is an ordinary unit.
+func kubespray(_, _ string) *Installer {
+	const ssl = "/etc/ssl/etcd/ssl"
+	return &Installer{
+		Name: "Kubespray", Page: "docs/kubespray.md", Mark: ssl + "/ca.pem",
+		Keep: []string{ssl + "/ca.pem", ssl + "/ca-key.pem"}, Reissued: ssl + "/node-*.pem",
+
+		Members: "Kubespray generates the member list (etcd_peer_addresses) and --etcd-servers (etcd_access_addresses) from the etcd " +
+			"group in its inventory. Update that group too, and set etcd_member_name for each host",
+		Configure: "with Kubespray, put the setting in the inventory: etcd_quota_backend_bytes, etcd_extra_vars, " +
+			"kube_kubeadm_apiserver_extra_args and so on",
+		Renew: `with Kubespray: ansible-playbook cluster.yml --tags=etcd -e '{"force_etcd_cert_refresh":true}'`,
+	}
+}

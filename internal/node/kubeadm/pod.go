@@ -1,0 +1,30 @@
+package kubeadm
+
+import (
+	"cmp"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+)
+
+// namedIn returns the files that flags name, by their names on the host.
+func namedIn(p *staticpod.Pod, flags []string) (names []string) {
+	for _, c := range p.Containers {
+		for i, word := range c.Args {
+			flag, value, inline := strings.Cut(strings.TrimLeft(word, "-"), "=")
+			if !strings.HasPrefix(word, "-") || !slices.Contains(flags, flag) {
+				continue
+			}
+			if !inline && i+1 < len(c.Args) {
+				value = c.Args[i+1]
+			}
+			if value != "" { // which is as without the flag
+				onHost, _ := c.Mounts.OnHost(value)
+				names = append(names, cmp.Or(onHost, path.Clean(value)))
+			}
+		}
+	}
+	return names
+}

@@ -1,0 +1,117 @@
+package kubeadm
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/node/filesearch"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+)
+
+// A search finds the files that static pods read.
+type search struct {
+	*filesearch.Search
+	root         string
+	certificates string // kubeadm's certificatesDir
+	logs         []string
+}
+
+func newSearch(root, certificates string) *search {
+	s := &search{root: root, certificates: certificates}
+	s.Search = filesearch.New(root, func(name string) bool { return slices.Contains(s.logs, name) || s.canBeMade(name) })
+	return s
+}
+
+// ownPods are the programs whose manifests kubeadm writes.
+var ownPods = []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+
+// isOwnPod reports whether kubeadm has written the manifest at a path.
+func isOwnPod(name string) bool {
+	return slices.ContainsFunc(ownPods, func(own string) bool { return name == staticpod.InPlace(own) || name == staticpod.Aside(own) })
+}
+
+// pods searches for the files of all static pods, including the stopped ones of kubeadm.
+func (s *search) pods() error {
+	host := os.DirFS(s.root)
+	pods, err := staticpod.All(host)
+	if err != nil {
+		return err
+	}
+	for _, program := range ownPods {
+		if p, err := staticpod.Read(host, staticpod.Find(host, program)); err == nil && p.Path == staticpod.Aside(program) {
+			pods = append(pods, p)
+		}
+	}
+	for _, p := range pods {
+		s.pod(p)
+	}
+	return nil
+}
+
+func (s *search) pod(p *staticpod.Pod) {
+	s.logs = append(s.logs, namedIn(p, filesearch.LogFlags)...)
+	if !isOwnPod(p.Path) {
+		s.Add(p.Path, "", func(string) string { return "" })
+		s.volumes(p)
+	}
+	for _, c := range p.Containers {
+		see := func(name string) string {
+			onHost, _ := c.Mounts.OnHost(name)
+			return onHost
+		}
+		for _, word := range slices.Concat(c.Args, c.Env) {
+			s.Read(word, "", see)
+		}
+	}
+}
+
+// patches adds the patches with which kubeadm writes the manifests and the settings of kubelet.
+func (s *search) patches() {
+	entries, _ := os.ReadDir(filepath.Join(s.root, Patches)) // most hosts have none
+	for _, e := range entries {
+		s.Add(path.Join(Patches, e.Name()), "", func(string) string { return "" })
+	}
+}
+
+// volumes adds the files that a pod mounts. Its programs may read them without being told their names.
+func (s *search) volumes(p *staticpod.Pod) {
+	for _, name := range p.HostPaths {
+		info, err := os.Stat(filepath.Join(s.root, name))
+		switch {
+		case err == nil && !info.IsDir():
+			s.Add(name, "", func(string) string { return "" })
+		case err == nil:
+			s.Omit(name, "a directory")
+		}
+	}
+}
+
+// canBeMade reports whether kubeadm can make a file again.
+func (s *search) canBeMade(host string) bool {
+	if isOwnPod(host) {
+		return true
+	}
+	for ca, names := range signedWith {
+		if ca == "etcd/ca.key" && !s.isStacked() { // kubeadm makes no certificate for an external etcd
+			continue
+		}
+		_, err := os.Stat(filepath.Join(s.root, s.certificates, ca))
+		if err == nil && ca == "ca.key" && slices.Contains(Kubeconfigs(), host) {
+			return true
+		}
+		for _, name := range names {
+			at := path.Join(s.certificates, name)
+			if err == nil && (host == at+".crt" || host == at+".key") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (s *search) isStacked() bool {
+	_, err := os.Stat(filepath.Join(s.root, staticpod.Find(os.DirFS(s.root), "etcd")))
+	return err == nil
+}

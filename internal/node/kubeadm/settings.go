@@ -1,0 +1,84 @@
+package kubeadm
+
+import (
+	"cmp"
+	"io/fs"
+	"maps"
+	"net"
+	"path"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+const (
+	// PKI is the default of [CertificatesDir].
+	PKI = dir + "/pki"
+	// KubeletSettings is the configuration that kubeadm writes for kubelet.
+	KubeletSettings = "/var/lib/kubelet/config.yaml"
+)
+
+// signedWith has the certificates that kubeadm makes with the key of each CA. ca.key also signs those in the [Kubeconfigs].
+var signedWith = map[string][]string{
+	"ca.key":             {"apiserver", "apiserver-kubelet-client"},
+	"front-proxy-ca.key": {"front-proxy-client"},
+	"etcd/ca.key":        {"apiserver-etcd-client", "etcd/healthcheck-client", "etcd/peer", "etcd/server"},
+}
+
+// Kubeconfigs returns the paths of the kubeconfigs that kubeadm makes.
+func Kubeconfigs() (files []string) {
+	for _, name := range []string{"admin", "super-admin", "controller-manager", "scheduler", "kubelet"} {
+		files = append(files, path.Join(dir, name+".conf"))
+	}
+	return files
+}
+
+// Certificates returns the paths of the certificates that kubeadm makes on a host, without the CAs.
+func Certificates(host fs.FS) (files []string) {
+	in := CertificatesDir(host)
+	for _, ca := range slices.Sorted(maps.Keys(signedWith)) {
+		for _, name := range signedWith[ca] {
+			files = append(files, path.Join(in, name+".crt"))
+		}
+	}
+	return files
+}
+
+// CertificatesDir returns kubeadm's certificatesDir on a host. The manifest of kube-apiserver shows it, or else the settings of kubelet.
+// A rotated sa.key can be elsewhere, so it counts last.
+func CertificatesDir(host fs.FS) string {
+	const client = "apiserver-kubelet-client.crt"
+	dirOf := make(map[string]string)
+	if p, err := staticpod.Read(host, staticpod.Find(host, "kube-apiserver")); err == nil {
+		for _, name := range namedIn(p, []string{"kubelet-client-certificate", "service-account-signing-key-file"}) {
+			dirOf[path.Base(name)] = path.Dir(name)
+		}
+	}
+	var kubelet struct {
+		Authentication struct{ X509 struct{ ClientCAFile string } }
+	}
+	data, _ := textfile.ReadFS(host, KubeletSettings[1:])
+	_ = yaml.Unmarshal(data, &kubelet) // invalid settings show nothing
+	ofKubelet := path.Dir(kubelet.Authentication.X509.ClientCAFile)
+	if _, err := fs.Stat(host, path.Join(".", ofKubelet, client)); err != nil {
+		ofKubelet = ""
+	}
+	return cmp.Or(dirOf[client], ofKubelet, dirOf["sa.key"], PKI)
+}
+
+// Endpoint returns the controlPlaneEndpoint of a ClusterConfiguration as HOST:PORT, or "". port is for an endpoint without a port.
+func Endpoint(configuration, port string) (string, error) {
+	var config struct{ ControlPlaneEndpoint string }
+	if err := yaml.Unmarshal([]byte(configuration), &config); err != nil {
+		return "", err
+	}
+	address := config.ControlPlaneEndpoint
+	if _, _, err := net.SplitHostPort(address); err == nil || address == "" {
+		return address, nil
+	}
+	return net.JoinHostPort(strings.Trim(address, "[]"), port), nil
+}
