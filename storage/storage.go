@@ -20,6 +20,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Store keeps objects. It is safe for concurrent use. When the context of a
@@ -126,7 +128,7 @@ var (
 	ErrExist       = errors.New("object exists already")
 	ErrNotExist    = errors.New("no such object")
 	ErrLocked      = errors.New("object is locked")
-	ErrUnavailable = errors.New("store unavailable") // it does not respond, or it is not a store
+	ErrUnavailable = fail.ErrUnavailable // it does not respond, or it is not a store
 	ErrInvalidKey  = errors.New("invalid object key")
 )
 

@@ -49,6 +49,7 @@ func TestRefusals(t *testing.T) {
 		{"storage/s3/a.go", ours + "snapshot", "a store knows no domain"},
 		{"storage/new/a.go", ours + "storage/s3", "no other store"},
 		{"storage/seal/a.go", ours + "storage", "not in its row"},
+		{"internal/remote/a.go", ours + "storage", "the lowest layer"},
 		{"snapshot/a.go", ours + "storage/s3", "no kind of store"},
 		{"snapshot/dbfile/a.go", "go.etcd.io/bbolt", "before bbolt"},
 		{"membership/quorum/a.go", "go.etcd.io/raft/v3", "pure"},

@@ -16,6 +16,8 @@ var (
 	ErrVerification = errors.New("verification failed")
 	// ErrUnsafe: refused because it could cost data or quorum.
 	ErrUnsafe = errors.New("unsafe")
+	// ErrUnavailable: a store does not respond, or it is not a store. Package storage offers it to other programs.
+	ErrUnavailable = errors.New("store unavailable")
 	// ErrFindings: an audit has found what the caller wants to fail on.
 	ErrFindings = errors.New("findings")
 )

@@ -22,7 +22,6 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/tied"
-	"github.com/etcdha/etcdha/storage"
 )
 
 // A Command is a program with its arguments. The program etcdha is this version.
@@ -98,7 +97,7 @@ func NewFailure(err error) *Failure {
 func (f *Failure) Error() string { return f.Message }
 
 // kinds are the kinds of error by exit code; see docs/command-line.md.
-var kinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: storage.ErrUnavailable}
+var kinds = map[int]error{10: fail.ErrVerification, 11: fail.ErrUnsafe, 12: fail.ErrUnavailable}
 
 // IsUsage reports whether the command has refused its input. [Failure.Err] omits that kind, because the input is seldom the user's.
 func (f *Failure) IsUsage() bool { return f.Code == 2 }
