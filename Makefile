@@ -70,7 +70,7 @@ tools: example $(ETCD) $(OTHER_ETCD) $(VERSITYGW) $(S3_SERVERS) $(AZURITE) $(PRO
 # Each target of tests builds its programs, and starts the runner. hack/ci/suite says which tests it runs, and how many at once.
 run = hack/batch.sh $(RUNNER) $(if $(V),-v) -story='$(STORY)' -versions='$(VERSIONS)' -soak='$(FOR)' run $@
 
-test: $(RUNNER) bin/etcdha $(ETCD) $(VERSITYGW) ## run the unit tests, and the main stories with a real etcd and a real S3 server
+test: $(RUNNER) bin/etcdha $(ETCD) $(VERSITYGW) ## run the unit tests in their short form, and the main stories with a real etcd and a real S3 server
 	$(Q)hack/packages.sh --optional $(PACKAGES)
 	$(Q)$(run)
 

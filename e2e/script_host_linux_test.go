@@ -19,6 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/dnstest"
 	"github.com/etcdha/etcdha/internal/testing/manual"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -60,6 +61,11 @@ func TestHostScripts(t *testing.T) {
 		return
 	}
 	runOnHosts(t, "testdata/host", "test")
+}
+
+func TestFurtherHostScripts(t *testing.T) {
+	rounds.FullOnly(t)
+	runOnHosts(t, "testdata/host/further", "test-gate")
 }
 
 func TestHostScripts_long(t *testing.T) { runOnHosts(t, "testdata/host/long", "test-long") }

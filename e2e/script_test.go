@@ -15,6 +15,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -29,6 +30,11 @@ import (
 //	killmember MEMBER      end a member of the cluster at once
 //	s3 BUCKET [lock]       create a bucket, with or without Object Lock, and point etcdha's environment at its server
 func TestScripts(t *testing.T) { runScripts(t, "testdata") }
+
+func TestFurtherScripts(t *testing.T) {
+	rounds.FullOnly(t)
+	runScripts(t, "testdata/further")
+}
 
 func TestScripts_long(t *testing.T) { runScripts(t, "testdata/long") }
 

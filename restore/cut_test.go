@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/restore"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -97,7 +98,7 @@ func (l *life) answer(rev int64) answer {
 
 // A snapshot gives back every revision since its newest compaction, finished or not, as the live member had it.
 func TestEveryRevisionOfTheHistory(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range rounds.Of[uint64](6, 2) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			rng := rand.New(rand.NewPCG(seed, 18))

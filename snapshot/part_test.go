@@ -69,6 +69,7 @@ func lockedIdentity(t testing.TB) *seal.Identities {
 
 // The latest changes in a large backup are read without the rest of it.
 func TestOnlyTheHistoryIsRead(t *testing.T) {
+	rounds.FullOnly(t)
 	e := newEtcd(t)
 	random := rand.NewChaCha8([32]byte{1})
 	value := make([]byte, 1<<20)

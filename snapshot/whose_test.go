@@ -15,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot"
@@ -125,6 +126,7 @@ func TestContentKeepsClonesApart(t *testing.T) {
 
 // The first backup of a clone joins the lineage. The original has to notice that, unless it can be the clone after a rollback.
 func TestACloneTakesOverTheLineage(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		ours      string // prefix of the keys that the original writes
@@ -161,6 +163,7 @@ func TestACloneTakesOverTheLineage(t *testing.T) {
 }
 
 func TestACloneDoesNotPruneTheLineageThatItTookOver(t *testing.T) {
+	rounds.FullOnly(t)
 	both := newTwins(t)
 	original, clone := both.fork()
 	both.run(clone, "/staging/", 10)
@@ -179,6 +182,7 @@ func TestACloneDoesNotPruneTheLineageThatItTookOver(t *testing.T) {
 
 // A clone that is behind looks like a loss, until the original shows that it was running meanwhile.
 func TestACloneThatIsBehind(t *testing.T) {
+	rounds.FullOnly(t)
 	both := newTwins(t)
 	original, clone := both.fork()
 	both.run(original, "/prod/", 4)

@@ -123,6 +123,7 @@ func TestABundleChangesOnlyTheRequests(t *testing.T) {
 
 // With a budget, tampering with a recent backup is seen as soon as without one, and with an older one at the next complete listing.
 func TestBudgetedListingsShowTampering(t *testing.T) {
+	rounds.FullOnly(t)
 	w := newBucketWorld(t, "lock-mode=GOVERNANCE", "lock-for=30d")
 	w.server.MakeLockBucket(t, "backups")
 	w.config.Budget.List = 1

@@ -10,9 +10,11 @@ import (
 	"github.com/etcdha/etcdha/cronjobs"
 	"github.com/etcdha/etcdha/cronjobs/config"
 	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func TestMissingKeyOfChangesBecomesADanger(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	key, err := age.GenerateX25519Identity()

@@ -9,6 +9,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/jobname"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/etcdtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/membership"
 )
@@ -33,6 +34,7 @@ func (w *world) another(members int) *throwaway.Cluster {
 // The member on this host is of another cluster, which loses its quorum. Its data get into no store of this cluster: neither while that
 // runs, nor if the daemon starts while all of its members are down.
 func TestMemberOfAnotherCluster(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	other := w.another(2)

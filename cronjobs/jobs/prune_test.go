@@ -92,6 +92,7 @@ func TestPruneOfRecordsAndLeftovers(t *testing.T) {
 }
 
 func TestPruneOfTrustedSnapshotsOfAnotherTool(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	w := newWorld(t, 1, "local")
 	w.config.Jobs = append(w.config.Jobs, config.Job{Name: jobname.VerifyForeign})

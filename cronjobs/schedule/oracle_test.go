@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/cronjobs/schedule"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // spec is a random schedule with its fields, so that the test needs no parser.
@@ -128,6 +129,7 @@ var years = []struct{ zone, from string }{
 // Reading the wall clock each minute, in the days around each change of a year, finds the same
 // slots.
 func TestMinutesAroundChanges(t *testing.T) {
+	rounds.FullOnly(t)
 	r := rand.New(rand.NewPCG(6, 1))
 	for _, y := range years {
 		t.Run(y.zone+" "+y.from, func(t *testing.T) {
@@ -147,6 +149,7 @@ func TestMinutesAroundChanges(t *testing.T) {
 
 // The same for whole months, with schedules of a few days.
 func TestMinutesOfMonths(t *testing.T) {
+	rounds.FullOnly(t)
 	r := rand.New(rand.NewPCG(6, 3))
 	from := time.Date(2027, 12, 20, 0, 0, 0, 0, time.UTC)
 	compare(t, r, &watch{zone: time.UTC, step: time.Minute}, from, from.AddDate(0, 0, 80), 20) // with 29 February

@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -58,6 +59,7 @@ func TestSavesFromTheHost_long(t *testing.T) {
 // TestAClonedMemberIsNotCopied saves a member beside a clone of it, as after a machine was cloned: both have the same ids, and
 // most of their pages are the same.
 func TestAClonedMemberIsNotCopied(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	need.Linux(t) // etcdha finds the data directory in /proc
 	dir := t.TempDir()

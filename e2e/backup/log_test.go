@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // loggedCluster is a cluster in which namespaces are created while a node renews its lease. Its backups are encrypted.
@@ -86,6 +87,7 @@ func TestLogOfSeveralBackups(t *testing.T) {
 
 // A log names the changes that it does not have, so that nobody takes a short list for everything that has happened.
 func TestLogSaysWhatIsMissing(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := startLogged(t)
 	c.compacts(c.creates("compacted"))

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/storage/s3/s3test"
 )
@@ -19,6 +20,7 @@ import (
 // A proxy that answers every request with a login page is a failed store. It does not end the process, does
 // not look like an empty store, and does not affect the other store.
 func TestLoginPageInsteadOfS3(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -93,6 +95,7 @@ func TestAnotherAnswerIsNoEmptyStore(t *testing.T) {
 
 // A server that is silent does not hold a save for ever, whatever the defaults of AWS are set to.
 func TestASilentS3Server(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
 	store := "--store=s3://backups/etcd?path-style=true&timeout=1s&retries=1&endpoint=http://" + e2etest.SilentServer(t)

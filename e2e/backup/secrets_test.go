@@ -12,12 +12,14 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestPasswordsAreNotShown looks at what anybody may see of the process: its
 // arguments, and what it prints.
 func TestPasswordsAreNotShown(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	need.Linux(t) // /proc
 	const secret = "correct-horse-battery"

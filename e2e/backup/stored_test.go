@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -19,6 +20,7 @@ const storedBefore = "../testdata/released"
 
 // Everything that a released version stored is listed, verified, restored and pruned by this one, wherever it lies.
 func TestWhatWasStoredBefore(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	server := e2etest.StartS3(t)
 	server.MakeBucket(t, "before")

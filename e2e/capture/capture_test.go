@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore/replay"
 )
@@ -217,6 +218,7 @@ func standbyHas(t *testing.T, dataDir string, revision int64) {
 
 // A store that is empty, or of another cluster, is never taken for the truth.
 func TestWrongStoreChangesNothing(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	unlucky := []string{"--cluster", "log"} // a name that the store uses itself, below a path that looks like a segment

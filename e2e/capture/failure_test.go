@@ -16,6 +16,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/faultproxy"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/snapshot/changelog"
 	"github.com/etcdha/etcdha/storage/seal"
@@ -141,6 +142,7 @@ func TestAWrongHashEndsAReplay_long(t *testing.T) {
 
 // Revisions that were compacted before they were captured are a hole, after which there is a backup at once.
 func TestAGapIsAHole(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.Start()
@@ -249,6 +251,7 @@ func TestCaptureOutlastsItsStore_long(t *testing.T) {
 
 // The capture of a cluster with authentication logs in, and signs what it stores.
 func TestCaptureWithKeys(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	c.EnableAuth(t)

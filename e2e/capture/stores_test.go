@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // Only the second of two stores has the captured changes.
 func TestEveryStoreIsRead(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.NewCapture(t, e2etest.StartCluster(t, "37", 1))
 	first, standby := filepath.Join(t.TempDir(), "first"), t.TempDir()

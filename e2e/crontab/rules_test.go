@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/notify"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // refusal returns the output of a restore that has to ask.
@@ -54,6 +55,7 @@ func TestSavesThroughAProxy(t *testing.T) {
 
 // The original and its clone write in turn. Then the original falls silent.
 func TestLineagesCompeteOnlyWhileBothAreWritten(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	s.night(s.member)
 	clone := s.copyDisk()
@@ -89,6 +91,7 @@ func TestLineagesCompeteOnlyWhileBothAreWritten(t *testing.T) {
 
 // The content of a clone differs from the newest backup, and it prunes before its first save.
 func TestACloneWithoutBackupsPrunesNothing(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	s.night(s.member)
 	clone := s.copyDisk()
@@ -103,6 +106,7 @@ func TestACloneWithoutBackupsPrunesNothing(t *testing.T) {
 
 // The etcd of the environment has nothing to do with the store. Only a line that names it is refused.
 func TestPruneBesideAnotherCluster(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	s.night(s.member)
 	s.rebuild()
@@ -121,6 +125,7 @@ func TestPruneBesideAnotherCluster(t *testing.T) {
 
 // Retention leaves only some hours of the suspicious backups, and the day still counts from the first.
 func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	trusted, newest := s.night(s.member), backup{}
 	s.deleteJobs()
@@ -148,6 +153,7 @@ func TestSuspiciousBackupsAreSkippedForADay(t *testing.T) {
 
 // The saves move to another name, as when a configuration begins to apply. A clone with its own name does not count.
 func TestNewerBackupsUnderAnotherName(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	clone := s.copyDisk()
 	s.start(clone)
@@ -166,6 +172,7 @@ func TestNewerBackupsUnderAnotherName(t *testing.T) {
 
 // Commit 970e4329 wrote this store for one member whose address changed before each of four saves.
 func TestAStoreThatWasSplitBefore(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	s.check(os.CopyFS(s.store, os.DirFS("../testdata/released/split")))
 	s.now = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -240,6 +247,7 @@ func TestVerifyOfABackupForAnOfflineKey(t *testing.T) {
 
 // A member that had joined bootstraps alone on an empty disk, with new ids. Its backups stay suspicious while the others go on.
 func TestAnEmptiedMemberIsNotASecondCluster(t *testing.T) {
+	rounds.FullOnly(t)
 	s := newSite(t, 1)
 	s.night(s.member)
 	joined, emptied := s.addMember(), s.newMember()

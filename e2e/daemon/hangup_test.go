@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -76,6 +77,7 @@ func TestDaemonWithManyHangups(t *testing.T) {
 // SIGHUP ends any other command in order, also a run of a single job, however many signals arrive. A command
 // that was started by nohup continues.
 func TestHangupEndsOtherCommands(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // a caught signal has its default action in a child, even if nohup runs the tests
 	defer signal.Reset(syscall.SIGHUP)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -27,6 +28,7 @@ clusters:
 // The endpoint of one cluster is etcd's grpc-proxy, whose replies lack fields that members always send. This
 // does not affect the backups of the other cluster.
 func TestProxyAffectsOnlyItsCluster(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	_, members := e2etest.StartWithoutTLS(t, 1)
 	proxy := e2etest.StartProxy(t, members)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/need"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -124,6 +125,7 @@ clusters:
 // The interfaces of a daemon: readiness for everybody, page and metrics with the token, events for failures
 // and recoveries, also of --once, and a new configuration without a signal.
 func TestDaemonInterfaces(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
 	hook := &posted{}

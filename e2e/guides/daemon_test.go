@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -26,6 +27,7 @@ clusters:
 `
 
 func TestDaemonGuide(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	members, endpoints := e2etest.StartWithoutTLS(t, 3) // the short-lived certificates of a test cluster would be a danger
 	s := newShell(t, "docs/daemon.md")

@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 func TestFirstSteps(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	s, temporary := newShell(t, "docs/first-steps.md"), t.TempDir()
 	// The variables of the demo have to override those of a real cluster.

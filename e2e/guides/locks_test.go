@@ -6,9 +6,11 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func TestLocksGuide(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	s, c := newShell(t, "docs/locks.md"), e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 200)

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func TestObjectsGuide(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	const prices = `{"apiVersion": "v1", "kind": "ConfigMap", "data": {"shipping": %q}, "metadata": {
 		"name": "prices", "namespace": "shop", "creationTimestamp": %q,

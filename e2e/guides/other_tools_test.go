@@ -7,9 +7,11 @@ import (
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/testing/manual"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func TestOtherToolsGuide(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	const page, theirs = "docs/other-tools.md", "/var/lib/rancher/k3s/server/db/snapshots"
 	s, c := newShell(t, page), e2etest.StartCluster(t, "37", 1)

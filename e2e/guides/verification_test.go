@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 func TestVerificationGuide(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	s, c := newShell(t, "docs/verification.md"), e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 200)

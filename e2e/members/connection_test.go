@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
@@ -40,6 +41,7 @@ func TestAPIServerBehindProxy(t *testing.T) {
 // Without quorum, nobody can log in with a password. The hint suggests the client certificate of root, which
 // works.
 func TestPasswordWithoutQuorum(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 2)
 	c.EnableAuth(t)

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 )
@@ -20,6 +21,7 @@ import (
 // The leader m2 has wrong data. The CORRUPT alarm of etcd names a healthy follower, or no member with etcd
 // 3.5. etcdha finds m2, takes no backup from it, and removes it.
 func TestCorruptLeader(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	corruptLeader(t, "37")
 }
@@ -82,6 +84,7 @@ func corruptLeader(t *testing.T, version string) {
 // Two of five members have wrong data, and one of them leads when etcd notices. The printed commands, run one
 // after the other, leave a healthy cluster that accepts writes.
 func TestCorruptionHints(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	s := newSite(t, "37", 5, 6)
 	onStep := s.automation(t)
@@ -199,6 +202,7 @@ func memberID(t *testing.T, c *e2etest.Cluster, m *throwaway.Server) uint64 {
 // Two members hold different data, and no majority says which are right. Neither is removed, and it is said how to find
 // out.
 func TestNoMajorityHoldsTheSameData(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 2)
 	c.Fill(t)

@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The endpoint commands print exactly what etcdctl prints.
 func TestEndpointsAsEtcdctl(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 3)
 	c.Fill(t)
@@ -78,6 +80,7 @@ func untimed(out string) string {
 
 // defrag takes etcdctl's flags, with the safety checks of member defrag.
 func TestDefragAsEtcdctl(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 3)
 	c.Fill(t)

@@ -10,12 +10,14 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // The dbs of all members reach their quota while one member is down. The commands that etcdha prints end the alarm, also
 // when that member returns with its full db.
 func TestFullCluster(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	const quota = 8 << 20
 	c := e2etest.StartClusterWithQuota(t, "37", 3, quota)

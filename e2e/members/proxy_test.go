@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // A proxy is in front of all members. Its own member list has no header and names the proxy. With an empty
 // --advertise-client-url, it forwards the list of the members.
 func TestThroughProxy(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	_, members := e2etest.StartWithoutTLS(t, 3)
 	e2etest.MustRun(t, e2etest.Tool("etcd37/etcdctl"), "put", "key", "value", "--endpoints="+members[0])

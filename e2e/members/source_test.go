@@ -15,12 +15,14 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/restore"
 )
 
 // verify --live=all names a member whose data differs.
 func TestDifferingMemberIsNamed(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 3)
 	c.Fill(t)
@@ -197,6 +199,7 @@ func untilItAnswers(t *testing.T, c *e2etest.Cluster, clientURL string) {
 // A cluster that was restored with the same names, URLs and token has the same id. Its backups have another
 // lineage than those from before.
 func TestRestoredClusterHasNewLineage(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	first := e2etest.StartCluster(t, "37", 1)
 	first.Fill(t)

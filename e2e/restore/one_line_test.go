@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // forged is part of a path that would add a line to what a command prints, and clear the screen.
@@ -15,6 +16,7 @@ const forged = "a\nFORGED\x1b[2J"
 // Names in arguments never add lines to the output of a command, and never control the terminal. Every
 // command gets an invalid name, and commands with paths also get valid ones.
 func TestTypedNamesStayOnOneLine(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	commands, err := os.ReadFile("../../cmd/etcdha/command/testdata/released-command-line.txt")
 	if err != nil {

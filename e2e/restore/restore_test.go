@@ -11,12 +11,14 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestRestoredMembersStartAsPrinted restores three of four members, each in the directory of its host, starts etcd
 // with the printed flags, and finds the data. The fourth one starts without a restore, and gets the data of the others.
 func TestRestoredMembersStartAsPrinted(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
 	c.Fill(t)

@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
 // TestRestoreToOtherHosts restores a cluster of one member as three members with other names and addresses. It types on
 // each host what the first restore has printed, and compares the cluster with the backup.
 func TestRestoreToOtherHosts(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := e2etest.StartCluster(t, "37", 1)
 	c.FillPlain(t, 100)

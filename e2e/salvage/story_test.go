@@ -19,10 +19,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/etcdha/etcdha/e2e/e2etest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // The only member of a cluster has lost its power. Its WAL reaches back to the newer one of two backups.
 func TestPowerCut(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	c := newCrash(t, "37", 1, true, rand.New(rand.NewPCG(1, 0)))
 	t.Run("sources", c.usesEachSource)
@@ -194,6 +196,7 @@ func (c *crash) keepsAStoreEncrypted(t *testing.T) {
 // A restore has raised the revision, and the db is lost afterwards. The indexes of the restored snapshot also occur in the new WAL, but it is
 // not a state of the new cluster.
 func TestSnapshotFromBeforeARestore(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	old, file, dir := e2etest.StartCluster(t, "37", 1), filepath.Join(t.TempDir(), "old.db"), t.TempDir()
 	old.FillPlain(t, 100)

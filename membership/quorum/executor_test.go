@@ -4,11 +4,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // Operators observe, decide and act, while members fail and recover and operators die, in any order. Quorum
 // is lost only if more members have failed since a step was judged than the step tolerates.
 func TestOperatorsNeverCostQuorum(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	unlocked := sound
 	unlocked.may, unlocked.shared = withoutLock, true

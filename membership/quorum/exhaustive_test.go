@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // bounds is a set of states that a test examines completely.
@@ -58,7 +60,7 @@ func (b bounds) each(look func(State) bool) (states int) {
 
 // The rules and the oracle agree about every step in every state, including the reason of a refusal.
 func TestRulesAgreeWithTheOracle(t *testing.T) {
-	for _, b := range exhaustive {
+	for _, b := range rounds.Of(exhaustive, []bounds{{"possible, five voters", 5, 1, possible, false}}) {
 		t.Run(b.title, func(t *testing.T) {
 			var mu sync.Mutex
 			verdicts := make(map[Reason]int)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // mutated has small bounds in which every rule matters.
@@ -17,6 +19,7 @@ var mutated = []bounds{
 // The oracle notices each rule that is removed or always refuses. A few rules only give a better reason for
 // steps that other rules refuse as well.
 func TestOracleNoticesEachRule(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	reasonOnly := map[string]string{
 		"promote no-such-member":     "who does not exist is no learner",

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 // healed has each condition that makes a member unable, and a healthy member.
@@ -25,6 +27,7 @@ type route struct {
 // A remedy works, and each of its steps is safe. No other one is shorter, or as short with fewer heals.
 // Without a remedy, none exists.
 func TestRemediesAreTheShortest(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	lengths := make(map[int]int)
 	states := 0
@@ -169,6 +172,7 @@ func shortest(all map[place]route, step Step) (best route, found bool) {
 
 // The state after a step equals that of the oracle, and the old state is unchanged.
 func TestAfterIsAsPlayed(t *testing.T) {
+	rounds.FullOnly(t)
 	t.Parallel()
 	states, steps := 0, 0
 	for voters := 1; voters <= 4; voters++ {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -62,6 +63,7 @@ func (s *stage) serves(answers map[string]any) {
 }
 
 func TestEveryObjectHasToBeServed(t *testing.T) {
+	rounds.FullOnly(t)
 	const pods = podCount - 2 // two are deleted
 	snap := same(t, newSnapshot(t, true))
 	t.Run("all", func(t *testing.T) {

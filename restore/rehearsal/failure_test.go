@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/testing/wait"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
@@ -25,6 +26,7 @@ func textLog(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, 
 // Each stage finds what the ones before it cannot. Here, the restored snapshot, the compared one and the
 // report differ.
 func TestDifferenceFailsItsStage(t *testing.T) {
+	rounds.FullOnly(t)
 	good := newSnapshot(t, true)
 	lost := newSnapshot(t, false)
 	wrong := verified(t, good, good, good)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/dbtest"
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/restore/rehearsal"
 	"github.com/etcdha/etcdha/snapshot"
@@ -78,6 +79,7 @@ func TestAGoodSnapshotPassesEveryStage(t *testing.T) {
 // Alarms, authentication and leases of a live cluster do not fail a rehearsal, and are reported in their
 // stages.
 func TestInheritedState(t *testing.T) {
+	rounds.FullOnly(t)
 	good := newSnapshot(t, false)
 	empty := func(be backend.Backend) {
 		tx := be.BatchTx()

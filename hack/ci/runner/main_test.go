@@ -60,6 +60,7 @@ func TestOutputOfGoTest(t *testing.T) {
 	want := `
 TESTS  LEFT OUT                                              RUN
     2  needs zstd                                            make packages
+       full sweeps and further scripts                       make test-gate
        the tests whose names end in _long                    make test-all
        races, browser, Kubernetes, real nodes, installation  make test-all
 `

@@ -123,6 +123,7 @@ func omitted(w io.Writer, files []string) error {
 	for _, columns := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(table, "%5d\t%s\n", counts[columns], columns)
 	}
+	fmt.Fprintln(table, "\tfull sweeps and further scripts\tmake test-gate")
 	fmt.Fprintln(table, "\tthe tests whose names end in _long\tmake test-all")
 	fmt.Fprintln(table, "\traces, browser, Kubernetes, real nodes, installation\tmake test-all")
 	return table.Flush()

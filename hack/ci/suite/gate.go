@@ -5,7 +5,18 @@ import (
 	"strings"
 )
 
-// The gate runs for every change. Besides make test, it has all tests of the page and of the packages, and the tests in this file.
+// The gate runs for every change. Besides make test, it has the full form of most tests that make test shortens, all tests of the page
+// and of the packages, and the long tests and stories in this file.
+
+// shortInGate has the sweeps whose full form only the tier "all" runs. None of them holds a promise about data or quorum.
+var shortInGate = map[string][]string{
+	"./cronjobs":             {"TestRandomDays"},
+	"./cronjobs/election":    {"TestStories"},
+	"./cronjobs/schedule":    {"TestMinutesAroundChanges", "TestMinutesOfMonths"},
+	"./membership":           {"TestKilledByChance", "TestRandomPlans"},
+	"./membership/apiserver": {"TestRandomHistories", "TestRandomHistoriesWithFailures", "TestChoiceInvariants"},
+	"./membership/quorum":    {"TestRemediesAreTheShortest", "TestOracleNoticesEachRule"},
+}
 
 // gateLong has the long tests of the gate.
 var gateLong = []string{
@@ -31,7 +42,7 @@ var gateNodes = []string{
 	"TestPods",           // CronJobs and the chart
 }
 
-// InGate reports whether .ci/run runs a test without the argument "all". pkg has the form ./snapshot.
+// InGate reports whether .ci/run runs a test in full without the argument "all". pkg has the form ./snapshot.
 func InGate(pkg, test string) bool {
 	switch pkg {
 	case controlPlane:
@@ -39,12 +50,16 @@ func InGate(pkg, test string) bool {
 	case nodes:
 		return slices.Contains(gateNodes, test)
 	}
-	return !isLong(pkg, test) || slices.Contains(gateLong, test)
+	if isLong(pkg, test) {
+		return slices.Contains(gateLong, test)
+	}
+	return !slices.Contains(shortInGate[pkg], test)
 }
 
 func (s *sources) gate() []Step {
 	packages := s.packages(func(_, test string) bool { return slices.Contains(gateLong, test) })
 	return slices.Concat(
+		[]Step{s.full(InGate)},
 		[]Step{longTests("the long tests of the gate", packages, "-run ^("+strings.Join(gateLong, "|")+")$")},
 		s.page(),
 		s.install(),

@@ -37,21 +37,46 @@ var withClusters = []string{
 // slowest has the other packages that take longest. They start first, so that none of them runs alone at the end.
 var slowest = []string{"./snapshot", "./cronjobs", "./membership"}
 
+func hasOwnTarget(pkg string) bool {
+	return slices.Contains([]string{controlPlane, install, nodes}, pkg)
+}
+
 func isLong(_, test string) bool { return strings.HasSuffix(test, "_long") }
 
+// short runs the short form of each test. The later tiers add the full forms.
 func (s *sources) short() []Step {
-	const line = goTest + "-timeout 15m -skip _long$ "
-	all := s.packages(func(pkg, _ string) bool { return !slices.Contains([]string{controlPlane, install, nodes}, pkg) })
-	return []Step{{Title: "./...", Compile: compile(all), Width: 2, Jobs: []Job{
-		command("stories", line+"-p 2 -parallel 4", withClusters...),
-		command("others", hurry+line+"-p 4 -parallel 8", inOrder(without(all, withClusters), slowest)...),
-	}}}
+	all := s.packages(func(pkg, _ string) bool { return !hasOwnTarget(pkg) })
+	return []Step{sideBySide("./...", "", all, "-short -skip _long$")}
+}
+
+// full runs the wanted tests that make test has shortened.
+func (s *sources) full(wanted func(pkg, test string) bool) Step {
+	var tests []string
+	packages := s.packages(func(pkg, test string) bool {
+		return !hasOwnTarget(pkg) && s.isShortened(pkg, test) && wanted(pkg, test)
+	})
+	for _, pkg := range packages {
+		tests = append(tests, slices.DeleteFunc(slices.Clone(s.tests[pkg]), func(test string) bool {
+			return !s.isShortened(pkg, test) || !wanted(pkg, test)
+		})...)
+	}
+	return sideBySide("the tests that make test shortens", "full-", packages, "-run ^("+strings.Join(tests, "|")+")$")
+}
+
+// sideBySide runs the stories, which mostly wait, beside the other tests. prefix is for the names of the jobs.
+func sideBySide(title, prefix string, packages []string, selection string) Step {
+	line := goTest + "-timeout 15m " + selection
+	return Step{Title: title, Compile: compile(packages), Width: 2, Jobs: []Job{
+		command(prefix+"stories", line+" -p 2 -parallel 4", only(withClusters, packages)...),
+		command(prefix+"others", hurry+line+" -p 4 -parallel 8", inOrder(without(packages, withClusters), slowest)...),
+	}}
 }
 
 func (s *sources) long() []Step {
 	// The 200 clients of this test have limits in real time, and need more than their share of two busy cores.
 	const fleet = "TestAHundredClusters_long"
 	return []Step{
+		s.full(func(_, _ string) bool { return true }),
 		longTests("the tests that make test skips", s.packages(isLong), "-run _long$ -skip "+fleet),
 		alone(fleet, command("fleet", goTest+"-timeout 20m ./e2e/daemon -run "+fleet)),
 	}
@@ -67,7 +92,7 @@ func longTests(title string, packages []string, selection string) Step {
 	}}
 }
 
-// race passes -short, so that tests play fewer rounds with less data. make test plays all of them without the race detector.
+// race passes -short, so that tests play fewer rounds with less data. test-long plays all of them without the race detector.
 func (s *sources) race() []Step { return []Step{s.raceWith("-timeout 15m -short -skip _long$")} }
 
 // raceWith also tests all stores, which are called concurrently, and package command, whose tests run the groups of commands.

@@ -1,5 +1,5 @@
-// Package rounds scales tests that repeat their work. The race detector makes each round ten times slower, so
-// make test-race passes -short, and these tests play fewer rounds.
+// Package rounds gives a test a short form. make test passes -short to be quick, and make test-race because the race detector makes
+// each round ten times slower. hack/ci/suite finds the tests that use this package, and runs them in full in a later tier.
 package rounds
 
 import "testing"
@@ -12,8 +12,8 @@ func Of[T any](full, short T) T {
 	return full
 }
 
-// FullOnly skips a test with -short. It is for a slow test that has no smaller form, and whose goroutines other tests
-// also run.
+// FullOnly skips a test with -short. It is for a slow test that has no smaller form. In a package under the race
+// detector, other tests must also run its goroutines.
 func FullOnly(t testing.TB) {
 	t.Helper()
 	if testing.Short() {

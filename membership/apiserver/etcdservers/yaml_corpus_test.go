@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/etcdha/etcdha/internal/testing/rounds"
 )
 
 var update = flag.Bool("update", false, "write the golden files of manifests and configurations anew")
@@ -125,7 +127,7 @@ func TestThereAndBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for range 5 {
+		for range rounds.Of(5, 1) {
 			thereAndBack(t, name, data, randomServers(random, mustRead(t, name, data).Servers))
 		}
 	}
