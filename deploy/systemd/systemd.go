@@ -47,6 +47,7 @@ func UnitFor(program string) string {
 var earlierUnits = []string{
 	"d97db9ca8559561a6ad21ea04c3d5fcb3adeb9616f135d25f0e350785c227411", // b5209023
 	"a069f9d4c65856abc9f6276fd2b432ece532255df119bb7ac7ccd57089c29017", // 970e4329
+	"8734d2819aa59da75188c21567224d15826f7648168426a4ef7dc93bb515db4e", // 7ea32ac5
 }
 
 var startLine = regexp.MustCompile(`(?m)^ExecStart=(.+) daemon `)

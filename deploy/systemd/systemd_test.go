@@ -7,7 +7,13 @@ import (
 )
 
 func TestOnlyAnUneditedUnitIsUpdated(t *testing.T) {
-	released, err := os.ReadFile("../../e2e/testdata/released/etcdha.service")
+	for _, name := range []string{"etcdha.service", "etcdha-7ea32ac5.service"} {
+		t.Run(name, func(t *testing.T) { checkUpdate(t, "../../e2e/testdata/released/"+name) })
+	}
+}
+
+func checkUpdate(t *testing.T, file string) {
+	released, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,6 +44,15 @@ var initializedBefore = map[string]initializedStore{
 		verified: [3]string{"3 keys, revision 6", "6 keys, revision 21", "10 revisions up to 31"},
 		earlier:  hashKV{1506220256, 9, -1}, newest: hashKV{2861510775, 31, -1},
 	},
+	"7ea32ac5": {
+		dir: storedBefore + "/initialized-7ea32ac5",
+		backups: []storedBackup{
+			{ID: "20270101T133416Z-r8-8f4e", Kind: "ordinary", Revision: 8, Verification: passedReport, Rehearsal: passedReport},
+			{ID: "20270101T133501Z-r31-6bfb", Kind: "ordinary", Revision: 31, Verification: passedReport, Rehearsal: passedReport},
+		},
+		verified: [3]string{"3 keys, revision 8", "8 keys, revision 31", "18 revisions up to 49"},
+		earlier:  hashKV{3384424290, 9, -1}, newest: hashKV{948243699, 49, -1},
+	},
 }
 
 // This version lists, verifies, restores and prunes the stores that a released init has set up.
