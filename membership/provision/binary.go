@@ -62,7 +62,13 @@ func extract(ctx context.Context, image, target string) error {
 	}
 	unmount := func() { _ = ctr(context.WithoutCancel(ctx), "unmount", "--rm", dir) }
 	unmount() // after a kill
-	if err := cmp.Or(containers.EnsureImage(ctx, image), os.MkdirAll(dir, 0o700), ctr(ctx, "mount", image, dir)); err != nil {
+	if err := containers.EnsureImage(ctx, image); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	if err := ctr(ctx, "mount", image, dir); err != nil {
 		return err
 	}
 	defer unmount()
@@ -138,7 +144,13 @@ func linkAs(source, target string) error {
 	temporary := target + pendingSuffix
 	_ = os.Remove(temporary)                    // after a kill
 	defer func() { _ = os.Remove(temporary) }() // a rename leaves both names of one file
-	return cmp.Or(os.Link(source, temporary), os.Rename(temporary, target), atomicfile.SyncDir(filepath.Dir(target)))
+	if err := os.Link(source, temporary); err != nil {
+		return err
+	}
+	if err := os.Rename(temporary, target); err != nil {
+		return err
+	}
+	return atomicfile.SyncDir(filepath.Dir(target))
 }
 
 func sameContent(a, b string) bool {

@@ -2,7 +2,6 @@ package provision
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -185,13 +184,19 @@ func (c Certificate) template(now time.Time) *x509.Certificate {
 // install puts an issued certificate and its key in place, and renames the files that were there.
 func (c Certificate) install(suffix string) error {
 	key, err := textfile.Read(c.KeyFile + pendingSuffix)
-	if err := cmp.Or(err, setAside(suffix, c.CertFile, c.KeyFile)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := setAside(suffix, c.CertFile, c.KeyFile); err != nil {
 		return err
 	}
 	if c.CertFile == c.KeyFile {
 		key = append(key, c.Issued...)
 	}
-	if err := cmp.Or(writeFile(c.CertFile, c.Issued, 0o644), writeFile(c.KeyFile, key, 0o600)); err != nil {
+	if err := writeFile(c.CertFile, c.Issued, 0o644); err != nil {
+		return err
+	}
+	if err := writeFile(c.KeyFile, key, 0o600); err != nil {
 		return err
 	}
 	return os.Remove(c.KeyFile + pendingSuffix)

@@ -131,9 +131,11 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 		return p, err
 	}
 	if c.Upgrades {
-		err = checkSettings(ctx, running, lookAtEtcd().StagedProgram(), next.Flags)
+		if err := checkSettings(ctx, running, lookAtEtcd().StagedProgram(), next.Flags); err != nil {
+			return p, err
+		}
 	}
-	return p, cmp.Or(err, host.ProgramOf(next).Prepare(ctx))
+	return p, host.ProgramOf(next).Prepare(ctx)
 }
 
 // applyChange notes the old files, writes the new ones, and restarts etcd.
@@ -171,8 +173,11 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 	files := make(map[string]string)
 	maps.Copy(files, edits)
 	for _, r := range c.Certificates {
-		old, readErr := textfile.Read(r.CertFile)
-		files[r.CertFile], err = r.replaceLeaf(string(old)), cmp.Or(err, readErr)
+		old, err := textfile.Read(r.CertFile)
+		if err != nil {
+			return err
+		}
+		files[r.CertFile] = r.replaceLeaf(string(old))
 	}
 	for name, text := range files {
 		old, _ := textfile.Read(name) // a drop-in can be new
@@ -183,7 +188,7 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 	}
 	replaces := c.Upgrades && c.Image == ""
 	if replaces && n.Program == "" {
-		n.Program, err = program, cmp.Or(err, keepProgram(program, programOf(n.Etcd)))
+		n.Program, err = program, keepProgram(program, programOf(n.Etcd))
 	}
 	if err == nil {
 		err = n.write()

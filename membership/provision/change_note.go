@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -13,8 +12,8 @@ import (
 	"github.com/etcdha/etcdha/membership"
 )
 
-// noteFile outlasts a reboot, because it has the only copy of the old files.
-const noteFile = "/var/lib/etcdha-restart.json"
+// noteFile outlasts a reboot, because it has the only copy of the old files. Tests change it.
+var noteFile = "/var/lib/etcdha-restart.json"
 
 // A note records a change from before its first edit until the whole command has ended.
 type note struct {
@@ -56,7 +55,10 @@ func (c Change) readNote() (n note) {
 
 func (n note) write() error {
 	data, err := json.Marshal(n)
-	return cmp.Or(err, writeFile(noteFile, data, 0o600))
+	if err != nil {
+		return err
+	}
+	return writeFile(noteFile, data, 0o600)
 }
 
 // FindInterrupted returns a finding if a restart on this host was neither confirmed nor undone, and its command has ended.

@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 	"os"
@@ -35,7 +34,13 @@ func makeParents(name string) error {
 	if exists(dir) {
 		return nil
 	}
-	return cmp.Or(makeParents(dir), os.Mkdir(dir, 0o755), os.Chmod(dir, 0o755))
+	if err := makeParents(dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	return os.Chmod(dir, 0o755)
 }
 
 // writeFile writes a file whole or not at all.
@@ -48,8 +53,10 @@ func writeFile(name string, data []byte, mode fs.FileMode) error {
 		return err
 	}
 	defer f.Abort()
-	_, err = f.Write(data)
-	if err := cmp.Or(err, f.Chmod(mode)); err != nil {
+	if _, err := f.Write(data); err != nil {
+		return err
+	}
+	if err := f.Chmod(mode); err != nil {
 		return err
 	}
 	return f.Commit()

@@ -20,7 +20,8 @@ import (
 	"github.com/etcdha/etcdha/membership/host"
 )
 
-const (
+// Tests change these paths.
+var (
 	// Program is the etcd of a unit that etcdha writes.
 	Program = "/usr/local/bin/etcd"
 	// PendingProgram is where [Install] expects a binary that the host lacks.
@@ -54,9 +55,18 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 		return needs, fail.WithHint(fail.Unsafef("%s has the data of another etcd", data),
 			"if that etcd is no longer needed, stop it, and rename %s/member on that host", data)
 	}
-	err := cmp.Or(host.CheckDisk(data), host.CheckDisk(wal), checkRoom(ctx, data, m.DBSize), m.checkFiles())
-	if !host.Etcd().HasProcess(ctx) {
-		err = cmp.Or(err, host.CheckPorts(m.Flags))
+	if err := host.CheckDisk(data); err != nil {
+		return needs, err
+	}
+	if err := host.CheckDisk(wal); err != nil {
+		return needs, err
+	}
+	if err := checkRoom(ctx, data, m.DBSize); err != nil {
+		return needs, err
+	}
+	err := m.checkFiles()
+	if err == nil && !host.Etcd().HasProcess(ctx) {
+		err = host.CheckPorts(m.Flags)
 	}
 	for _, c := range m.Certificates {
 		if err := c.checkHere(); err != nil {
@@ -102,7 +112,10 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	}
 	owned, err := m.writeFiles(l.suffix())
 	if err == nil {
-		err = cmp.Or(m.giveToUser(ctx, owned), m.installProgram())
+		err = m.giveToUser(ctx, owned)
+	}
+	if err == nil {
+		err = m.installProgram()
 	}
 	if err == nil && m.File != "" {
 		err = writeFile(m.File, []byte(m.Text), 0o600)
@@ -120,12 +133,16 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 func (m Member) writeFiles(suffix string) (owned []string, err error) {
 	for name, content := range m.Shared {
 		if !exists(name) {
-			err = cmp.Or(err, writeFile(name, content, 0o644))
+			if err := writeFile(name, content, 0o644); err != nil {
+				return nil, err
+			}
 		}
 	}
 	for _, c := range m.Certificates {
 		if c.Issued != nil {
-			err = cmp.Or(err, c.install(suffix))
+			if err := c.install(suffix); err != nil {
+				return nil, err
+			}
 		}
 		if !c.IsOptional {
 			owned = append(owned, c.KeyFile)
@@ -139,9 +156,14 @@ func (m Member) writeFiles(suffix string) (owned []string, err error) {
 		}
 	}
 	for _, dir := range dirs {
-		err = cmp.Or(err, makeParents(dir), os.MkdirAll(dir, 0o700))
+		if err := makeParents(dir); err != nil {
+			return nil, err
+		}
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return nil, err
+		}
 	}
-	return append(owned, dirs...), err
+	return append(owned, dirs...), nil
 }
 
 // giveToUser creates the user and the group of etcd, unless they exist or are numbers.
@@ -178,7 +200,8 @@ func (m Member) installProgram() error {
 	if err == nil {
 		err = writeFile(Program, data, 0o755)
 	}
-	return cmp.Or(err, os.Remove(PendingProgram))
+	removeErr := os.Remove(PendingProgram) // also after a failure: the next attempt brings a new copy
+	return cmp.Or(err, removeErr)
 }
 
 // start starts the etcd of a member that was added, as etcdha member join does. It takes the value of --initial-cluster.
@@ -217,5 +240,8 @@ func guard(ctx context.Context, setup *etcdflags.Setup) error {
 	if err != nil || name == "" {
 		return err
 	}
-	return cmp.Or(host.WriteFile(name, text), host.ReloadUnits(ctx))
+	if err := host.WriteFile(name, text); err != nil {
+		return err
+	}
+	return host.ReloadUnits(ctx)
 }

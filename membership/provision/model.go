@@ -1,7 +1,6 @@
 package provision
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -75,7 +74,10 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	} else if setup.Image != "" {
 		m.Omitted = []string{"the pod's resources, securityContext, log files and further volumes"}
 	}
-	return m, cmp.Or(err, m.readPublic())
+	if err == nil {
+		err = m.readPublic()
+	}
+	return m, err
 }
 
 // readUnit takes the section Service with its drop-ins, except for what starts etcd.

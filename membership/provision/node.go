@@ -2,7 +2,6 @@ package provision
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,9 +31,9 @@ const (
 	AdminConfig = "/etc/kubernetes/admin.conf"
 	// JoinUnit runs kubeadm join, so that the end of a connection does not interrupt it. kubeadm cannot resume a join.
 	JoinUnit = "etcdha-kubeadm-join"
-
-	joinConfig = "/run/etcdha-kubeadm-join.yaml"
 )
+
+var joinConfig = "/run/etcdha-kubeadm-join.yaml" // tests change it
 
 // Node has what a further control-plane node takes from an existing one.
 type Node struct {
@@ -65,7 +64,10 @@ func (*Local) describeNode(ctx context.Context, _ None) (n Node, _ error) {
 	}
 	_, port, _ := net.SplitHostPort(apiserver.OwnAddress(f))
 	n.Endpoint, err = kubeadm.Endpoint(text, port)
-	if err := cmp.Or(err, yaml.Unmarshal([]byte(text), &header)); err != nil {
+	if err != nil {
+		return n, err
+	}
+	if err := yaml.Unmarshal([]byte(text), &header); err != nil {
 		return n, err
 	}
 	n.API, n.Files = header.APIVersion, make(map[string][]byte)
@@ -99,7 +101,10 @@ func (*Local) invite(ctx context.Context, _ None) (i Invitation, _ error) {
 	// Without the configuration, kubeadm would look for the certificates in its default directory.
 	const config = "cluster.yaml" // in the directory of the request
 	text, err := clusterConfiguration(ctx)
-	if err := cmp.Or(err, os.WriteFile(config, []byte(text), 0o600)); err != nil {
+	if err != nil {
+		return i, err
+	}
+	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return i, err
 	}
 	uploaded, err := output(ctx, "kubeadm", "init", "phase", "upload-certs", "--upload-certs", "--config="+config)
@@ -149,13 +154,19 @@ func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
 		if isPatch := filepath.Dir(name) == kubeadm.Patches; err == nil && (isPatch || bytes.Equal(there, content)) {
 			continue
 		}
-		if err := cmp.Or(setAside(l.suffix(), name), writeFile(name, content, 0o600)); err != nil {
+		if err := setAside(l.suffix(), name); err != nil {
+			return None{}, err
+		}
+		if err := writeFile(name, content, 0o600); err != nil {
 			return None{}, err
 		}
 	}
 	const name = "join.yaml" // in the directory of the request
 	config, err := j.configuration()
-	if err := cmp.Or(err, os.WriteFile(name, config, 0o600)); err != nil {
+	if err != nil {
+		return None{}, err
+	}
+	if err := os.WriteFile(name, config, 0o600); err != nil {
 		return None{}, err
 	}
 	return None{}, run(ctx, "kubeadm", "join", "phase", "preflight", "--config="+name)
@@ -164,7 +175,10 @@ func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
 // joinNode runs kubeadm join, which takes over the learner with the peer URL of this host, and promotes it.
 func (l *Local) joinNode(ctx context.Context, j Join) (None, error) {
 	config, err := j.configuration()
-	if err := cmp.Or(err, writeFile(joinConfig, config, 0o600)); err != nil {
+	if err != nil {
+		return None{}, err
+	}
+	if err := writeFile(joinConfig, config, 0o600); err != nil {
 		return None{}, err
 	}
 	err = run(ctx, "systemd-run", "--unit="+JoinUnit, "--setenv=PATH="+os.Getenv("PATH"), "--property=ExecStopPost=/bin/rm -f "+joinConfig,

@@ -87,11 +87,13 @@ func (l *Local) reissue(_ context.Context, c Certificate) ([]byte, error) {
 }
 
 // renew installs certificates without a restart. etcd and its clients read them for each new connection.
-func (*Local) renew(_ context.Context, all []*Renewable) (_ None, err error) {
+func (*Local) renew(_ context.Context, all []*Renewable) (None, error) {
 	for _, c := range all {
-		err = cmp.Or(err, rewrite(c.CertFile, c.replaceLeaf))
+		if err := rewrite(c.CertFile, c.replaceLeaf); err != nil {
+			return None{}, err
+		}
 	}
-	return None{}, err
+	return None{}, nil
 }
 
 // prove makes new connections: etcd has to show the certificate in the file, or to accept it at an endpoint.

@@ -43,7 +43,8 @@ func (*Local) stopService(ctx context.Context, _ None) (None, error) {
 func (l *Local) deleteSecrets(_ context.Context, elsewhere []string) (kept []string, err error) {
 	for name, sum := range l.Service.secrets() {
 		if sum != "" && slices.Contains(elsewhere, sum) {
-			err = cmp.Or(err, os.Remove(name))
+			removeErr := os.Remove(name) // also after a failure, so that the host keeps as few secrets as possible
+			err = cmp.Or(err, removeErr)
 		} else {
 			kept = append(kept, name)
 		}
