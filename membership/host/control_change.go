@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 )
 
@@ -33,7 +32,10 @@ func (c *Control) RestartWith(ctx context.Context, p *Program, change func() err
 
 func (c *Control) restartUnit(ctx context.Context, p *Program, u unit) error {
 	before, err := u.state(ctx)
-	if err := cmp.Or(err, ReloadUnits(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := ReloadUnits(ctx); err != nil {
 		return err
 	}
 	_ = systemctl(ctx, "reset-failed", string(u)) // as in enable

@@ -128,7 +128,10 @@ func (r *Rollout) rewire(ctx context.Context, all bool) error {
 			Servers []string `json:"servers"`
 		}
 		out, err := h.insist(ctx, line...)
-		if err := cmp.Or(err, json.Unmarshal([]byte(out), &result)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := json.Unmarshal([]byte(out), &result); err != nil {
 			return err
 		}
 		r.Progress.Done("it uses " + strings.Join(result.Servers, ","))

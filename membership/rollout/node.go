@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,8 +164,8 @@ func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	}
 	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
 	for _, e := range endpoints {
-		if e.Report != nil && e.Called(d.address()) {
-			err = cmp.Or(err, r.Apiservers.Registry.Forget(ctx, *e.Report))
+		if err == nil && e.Report != nil && e.Called(d.address()) {
+			err = r.Apiservers.Registry.Forget(ctx, *e.Report)
 		}
 	}
 	return err

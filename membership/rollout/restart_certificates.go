@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,7 +162,10 @@ func (r *Restarts) renewExpired(ctx context.Context) error {
 		}
 		return nil
 	})
-	return cmp.Or(err, r.findLateClients(ctx))
+	if err != nil {
+		return err
+	}
+	return r.findLateClients(ctx)
 }
 
 // findLateClients adds the apiservers that the plan could not ask etcd for.
@@ -171,8 +173,11 @@ func (r *Restarts) findLateClients(ctx context.Context) error {
 	if !r.lacksClients {
 		return nil
 	}
-	if err := r.observe(ctx); err != nil || !r.seen.HasQuorum {
-		return cmp.Or(err, errors.New(r.seen.Summary()))
+	if err := r.observe(ctx); err != nil {
+		return err
+	}
+	if !r.seen.HasQuorum {
+		return errors.New(r.seen.Summary())
 	}
 	if err := r.findCertificates(ctx, new(Work)); err != nil {
 		return err

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -153,7 +152,10 @@ func (r *Restarts) audit(ctx context.Context, t *turn, store string, w *Work) er
 		}
 	}
 	out, err := t.host.command(ctx, "etcdha", "audit", "--write-out=json", store, "--endpoints="+r.endpointFor(t))
-	if err := cmp.Or(err, json.Unmarshal([]byte(out), &report)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal([]byte(out), &report); err != nil {
 		return err
 	}
 	for _, result := range report.Results {

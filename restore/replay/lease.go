@@ -51,7 +51,9 @@ func (d *db) setLeases(all map[int64]int64) error {
 		return nil
 	})
 	for _, key := range ended {
-		err = cmp.Or(err, leases.Delete(key))
+		if err == nil {
+			err = leases.Delete(key)
+		}
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package salvage
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -82,7 +81,7 @@ func (s *subset) extract(ctx context.Context, from *dbfile.File, file string) er
 		return err
 	}
 	for _, bucket := range schema.AllBuckets {
-		err = cmp.Or(err, from.ForEach(ctx, bucket.String(), nil, func(key, value []byte) error {
+		err = from.ForEach(ctx, bucket.String(), nil, func(key, value []byte) error {
 			if bucket.ID() == schema.Key.ID() {
 				if r, err := dbfile.ParseRecord(key, value); err != nil || !s.takes(r) && r.Main != last {
 					return err
@@ -90,7 +89,10 @@ func (s *subset) extract(ctx context.Context, from *dbfile.File, file string) er
 			}
 			b.put(bucket, key, value)
 			return nil
-		}))
+		})
+		if err != nil {
+			break
+		}
 	}
 	return errors.Join(err, b.close())
 }

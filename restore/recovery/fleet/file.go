@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -33,7 +32,10 @@ func (f *Fleet) sendFile(ctx context.Context, c *connected) error {
 		return nil
 	}
 	defer f.announce(c.report.Name, "copy "+f.File.ID)()
-	err := cmp.Or(c.TempDir(ctx, path.Dir(recovery.SnapshotCopy)), c.Send(ctx, recovery.SnapshotCopy, f.File.Plain))
+	err := c.TempDir(ctx, path.Dir(recovery.SnapshotCopy))
+	if err == nil {
+		err = c.Send(ctx, recovery.SnapshotCopy, f.File.Plain)
+	}
 	if err != nil {
 		return fmt.Errorf("copy %s to %s: %w", f.File.ID, c.report.Name, err)
 	}

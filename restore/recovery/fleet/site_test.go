@@ -66,6 +66,7 @@ type node struct {
 	backups []*recovery.Backup       // newest first
 	answers map[string]remote.Result // by the beginning of a command
 	isFull  bool                     // its disk
+	isBusy  bool                     // its temporary directories cannot be emptied
 
 	files    map[string]string
 	holder   *remote.Holder
@@ -222,6 +223,9 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 func (s *session) TempDir(dir string, _ *bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.isBusy {
+		return errors.New("device or resource busy")
+	}
 	s.commands = append(s.commands, "empty "+dir)
 	return nil
 }

@@ -130,7 +130,13 @@ func (s *setup) write(files []file, content string) error {
 func (s *setup) askStore(ctx context.Context, _ *settings) error {
 	if len(s.store.URLs.Value()) == 0 && console.CanAsk() {
 		url, err := console.Ask(ctx, "Store for the backups, such as s3://bucket/etcd or /var/backups/etcd: ")
-		if err := cmp.Or(err, cmdline.RefuseEmpty("store", url), s.store.URLs.Set(strings.TrimSpace(url))); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := cmdline.RefuseEmpty("store", url); err != nil {
+			return err
+		}
+		if err := s.store.URLs.Set(strings.TrimSpace(url)); err != nil {
 			return err
 		}
 	}

@@ -38,7 +38,10 @@ func (s *setup) join(ctx context.Context) error {
 	}
 	name, in := os.Getenv(installationVariable), new(bundle)
 	data, err := textfile.Read(name)
-	if err := cmp.Or(err, json.Unmarshal(data, in)); err != nil {
+	if err == nil {
+		err = json.Unmarshal(data, in)
+	}
+	if err != nil {
 		return fmt.Errorf("read the installation: %w", err)
 	}
 	changes, err := s.planJoin(ctx, in)
@@ -279,8 +282,10 @@ func replaceFile(name string, content io.Reader, mode fs.FileMode) error {
 		return err
 	}
 	defer w.Abort()
-	_, err = io.Copy(w, content)
-	if err := cmp.Or(err, w.Chmod(mode)); err != nil {
+	if _, err := io.Copy(w, content); err != nil {
+		return err
+	}
+	if err := w.Chmod(mode); err != nil {
 		return err
 	}
 	return w.Commit()

@@ -102,7 +102,11 @@ func (s *setup) restartService(ctx context.Context) error {
 			return fail.WithHint(err, hint)
 		}
 	}
-	if err := cmp.Or(timer.Sleep(ctx, startWatch), systemctl(ctx, unitLimit, "is-active", "etcdha")); err != nil {
+	err := timer.Sleep(ctx, startWatch)
+	if err == nil {
+		err = systemctl(ctx, unitLimit, "is-active", "etcdha")
+	}
+	if err != nil {
 		return fail.WithHint(fmt.Errorf("the service exited after it started: %w", err), hint)
 	}
 	s.ok("service", "is enabled, and runs")
@@ -262,7 +266,10 @@ func giveToService(dir string) error {
 		return fail.As(storage.ErrUnavailable, err)
 	}
 	owner, err := user.Lookup("etcdha")
-	if err := cmp.Or(err, os.MkdirAll(dir, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	uid, uidErr := strconv.Atoi(owner.Uid)

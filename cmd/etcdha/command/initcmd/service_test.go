@@ -1,6 +1,8 @@
 package initcmd
 
 import (
+	"os"
+	"os/user"
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -17,4 +19,15 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 	expect.Contains(t, s.checkReadable(config.Store{Name: "old", URL: "s3://bucket"}), "the store old uses credentials from this shell")
 	expect.NoError(t, s.checkReadable(config.Store{URL: "/homes/etcd"}))
 	expect.NoError(t, s.checkReadable(config.Store{URL: "s3://bucket", AccessKey: "configured"}))
+}
+
+func TestNoStoreIsMadeWithoutTheUserOfTheService(t *testing.T) {
+	if _, err := user.Lookup("etcdha"); err == nil {
+		t.Skip("this host has the user etcdha")
+	}
+	t.Chdir(t.TempDir())
+	expect.Contains(t, giveToService("store"), "unknown user etcdha")
+	if _, err := os.Stat("store"); err == nil {
+		t.Error("the directory was made")
+	}
 }
