@@ -210,7 +210,10 @@ func (r RestartOptions) Check(o *Observation) (warning string, err error) {
 	case m == nil || !o.able(m.ID):
 		return "", fail.WithHint(fail.Unsafef("%s is not healthy: %s", o.Label(r.Member), o.missing(m)), "etcdha member status")
 	}
-	if err := cmp.Or(o.checkOthers(m), o.checkComeback(m, r.Settings)); err != nil {
+	if err := o.checkOthers(m); err != nil {
+		return "", err
+	}
+	if err := o.checkComeback(m, r.Settings); err != nil {
 		return "", err
 	}
 	if left := o.State().Lose(m.ID).Count(); r.InTurn && left.Tolerates() < 0 {

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,10 @@ func (c *Catalog) fetchCached(ctx context.Context, b *Backup, w io.Writer) error
 		err = c.copyPlain(ctx, b, to, cached)
 	} else {
 		plain := newPlainCheck(b.DB)
-		err = cmp.Or(dbcopy.Copy(ctx, io.MultiWriter(w, plain), cached, 0, b.DB.Size+dbfile.DigestSize, c.Progress), plain.check())
+		err = dbcopy.Copy(ctx, io.MultiWriter(w, plain), cached, 0, b.DB.Size+dbfile.DigestSize, c.Progress)
+		if err == nil {
+			err = plain.check()
+		}
 	}
 	if errors.Is(err, fail.ErrVerification) {
 		err = fail.WithHint(err, "the backup was sound when it was fetched: check the disk of this host, and repeat the command")

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,7 +28,10 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 		return "", nil
 	}
 	all, omitted, err := c.lines(ctx, listed)
-	if err := cmp.Or(err, unavailable(omitted)); err != nil { // the lineage that is meant may be among them
+	if err != nil {
+		return "", err
+	}
+	if err := unavailable(omitted); err != nil { // the lineage that is meant may be among them
 		return "", err
 	}
 	if s := askLive(ctx, live, all); s != nil {

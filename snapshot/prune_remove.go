@@ -62,7 +62,10 @@ func (p *PrunePlan) ApplyAll(ctx context.Context, o ApplyOptions) error {
 		stale = p.checkAllKept(ctx)
 	}
 	for _, l := range p.ExpiredChanges { // before their backups, by which the next prune would find them
-		err := cmp.Or(stale, mayAct())
+		err := stale
+		if err == nil {
+			err = mayAct()
+		}
 		if err == nil {
 			err = l.Remove(ctx)
 		}

@@ -124,7 +124,10 @@ func (c *Catalog) byWord(ctx context.Context, listed []Listing, s Search) (found
 	if found, err = c.newest(ctx, listed, w); err != nil || found.Backup != nil {
 		return found, err
 	}
-	return found, cmp.Or(found.Doubt, c.whyNone(s.Ref, w.lineage, found))
+	if found.Doubt != nil {
+		return found, found.Doubt
+	}
+	return found, c.whyNone(s.Ref, w.lineage, found)
 }
 
 // whyNone explains why ref means no backup although the store has some. It returns nil if there is nothing to explain.

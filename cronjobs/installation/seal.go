@@ -33,7 +33,10 @@ func Seal(ctx context.Context, file string, c config.Cluster, recipients *seal.R
 		return nil, nil
 	}
 	to := new(seal.Recipients)
-	if err := cmp.Or(err, to.Add(recovery)); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := to.Add(recovery); err != nil {
 		return nil, err
 	}
 	if !slices.Contains(recipients.Fingerprints(), to.Fingerprints()[0]) {

@@ -1,7 +1,6 @@
 package jobs
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +97,10 @@ func (w *Worker) rehearseNow(ctx context.Context, v *vault, latest *snapshot.Bac
 	o.Keys = now.Backup.TotalKeys
 	checks, logs, err := now.Source(w.Now).Rehearse(ctx, o)
 	w.keepLogs(v.name, logs)
-	if err := cmp.Or(err, checks.Err()); err != nil {
+	if err != nil {
+		return "", w.ofChanges(v, err)
+	}
+	if err := checks.Err(); err != nil {
 		return "", w.ofChanges(v, err)
 	}
 	renewed := ""

@@ -176,7 +176,10 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 	defer in.Close()
 	checks, logs, err := rehearsal.RunVerified(ctx, in.Verification, in.Plain, in.Size, w.rehearsalOptions())
 	w.keepLogs(w.cluster.Foreign.Store.Name, logs)
-	if err := cmp.Or(err, checks.Err()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := checks.Err(); err != nil {
 		return nil, err
 	}
 	if in.Report.TotalKeys == 0 {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -103,6 +102,9 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 	}
 	defer stored.Close()
 	data, err := io.ReadAll(stored)
+	if err != nil {
+		return err
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(8)
 	for i, age := range ages {
@@ -120,7 +122,7 @@ func (in *installation) addBackups(ctx context.Context, ages []time.Duration) er
 			group.Go(func() error { return store.Put(ctx, path.Join(dir, m.ID, name), bytes.NewReader(content)) })
 		}
 	}
-	return cmp.Or(err, group.Wait())
+	return group.Wait()
 }
 
 // asRecord encodes a manifest or a report as docs/store-format.md describes.

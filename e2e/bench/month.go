@@ -78,7 +78,13 @@ func (m *month) count(ctx context.Context) error {
 	// The day goes from noon to noon, so that the capture after it lists a half day of backups, as it does on average.
 	noon := time.Now().Truncate(day).Add(day + day/2)
 	m.ahead.Store(int64(time.Until(noon)))
-	if err := cmp.Or(m.runJob(ctx, active, jobname.Snapshot), observe(ctx, active), observe(ctx, passive)); err != nil {
+	if err := m.runJob(ctx, active, jobname.Snapshot); err != nil {
+		return err
+	}
+	if err := observe(ctx, active); err != nil {
+		return err
+	}
+	if err := observe(ctx, passive); err != nil {
 		return err
 	}
 	m.o.progress("counting a day")
@@ -162,9 +168,14 @@ func (m *month) countChanges(ctx context.Context, w *jobs.Worker) error {
 
 // countRehearsal needs the real time, for the certificates of its member. A rehearsal follows its backup by half an hour.
 func (m *month) countRehearsal(ctx context.Context, w *jobs.Worker) error {
-	err := cmp.Or(m.runJob(ctx, w, jobname.Snapshot), m.capture(ctx, w, 2))
+	if err := m.runJob(ctx, w, jobname.Snapshot); err != nil {
+		return err
+	}
+	if err := m.capture(ctx, w, 2); err != nil {
+		return err
+	}
 	m.meter.take()
-	err = cmp.Or(err, m.runJob(ctx, w, jobname.Rehearse))
+	err := m.runJob(ctx, w, jobname.Rehearse)
 	m.add("`rehearse`", m.meter.take(), daysOfAMonth)
 	m.item("`rehearse`").changes *= float64(time.Hour/2) / float64(2*m.cluster.CaptureInterval)
 	return err

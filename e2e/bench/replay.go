@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,7 +79,10 @@ func (t *tools) replayJobs(g *gateway, prefix string, b *snapshot.Backup) (jobs 
 // makeStore puts a backup of some data below a prefix, and a log that continues it.
 func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data shape, segments int) (*snapshot.Backup, error) {
 	dir, sealing := t.path(prefix), seal.Options{Recipients: new(seal.Recipients)}
-	if err := cmp.Or(sealing.Recipients.Add(t.recipient), t.saveCompacted(ctx, data, dir)); err != nil {
+	if err := sealing.Recipients.Add(t.recipient); err != nil {
+		return nil, err
+	}
+	if err := t.saveCompacted(ctx, data, dir); err != nil {
 		return nil, err
 	}
 	store, err := file.Open(ctx, &url.URL{Scheme: "file", Path: dir}, false)
@@ -93,7 +95,10 @@ func (t *tools) makeStore(ctx context.Context, g *gateway, prefix string, data s
 	}
 	t.o.progress("writing a log with %d segments", segments)
 	log := new(memoryStore)
-	if err := cmp.Or(writeLog(ctx, log, b, segments, sealing), log.copyTo(ctx, store)); err != nil {
+	if err := writeLog(ctx, log, b, segments, sealing); err != nil {
+		return nil, err
+	}
+	if err := log.copyTo(ctx, store); err != nil {
 		return nil, err
 	}
 	_, err = t.run(ctx, nil, job{steps: []pipeline{{{t.s5cmd, "cp", dir + "/", "s3://" + bucket + "/" + prefix + "/"}}}, env: g.env(), clear: []string{dir}})

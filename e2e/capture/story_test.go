@@ -1,7 +1,6 @@
 package capture
 
 import (
-	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -142,7 +141,10 @@ func (s *story) untilCaptured() {
 	revision := s.write()
 	wait.Until(s.T, "the second site has the last write", func(ctx context.Context) error {
 		standby, err := replay.FindStandby(ctx, s.site)
-		return cmp.Or(err, wait.That(standby != nil && standby.Revision >= revision, "revision %d is not in %+v", revision, standby))
+		if err != nil {
+			return err
+		}
+		return wait.That(standby != nil && standby.Revision >= revision, "revision %d is not in %+v", revision, standby)
 	})
 }
 

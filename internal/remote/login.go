@@ -186,7 +186,10 @@ func login(ctx context.Context, d Destination, script string, input io.Reader, l
 		return c, nil
 	}
 	p.end()
-	return nil, cmp.Or(context.Cause(ctx), d.explain(status, strings.TrimSpace(printed+" "+p.stderr.lastLine())))
+	if err := context.Cause(ctx); err != nil {
+		return nil, err
+	}
+	return nil, d.explain(status, strings.TrimSpace(printed+" "+p.stderr.lastLine()))
 }
 
 // explain returns the error of a login. said is the end of its output.

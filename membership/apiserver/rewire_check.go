@@ -113,7 +113,10 @@ func (c *rewrite) askServers(ctx context.Context) (answers, error) {
 		return answers{}, fail.As(fail.ErrUnsafe, fmt.Errorf("none of the etcd servers is responding: %w", all[0].err))
 	}
 	found := answers{clusterID: id, all: all}
-	return found, cmp.Or(sameHistory(all), found.checkNotEmpty(c.file.Servers))
+	if err := sameHistory(all); err != nil {
+		return found, err
+	}
+	return found, found.checkNotEmpty(c.file.Servers)
 }
 
 // checkNotEmpty refuses an empty etcd that cannot be compared with the present one. Kubernetes would end all pods.

@@ -72,7 +72,10 @@ func tlsFiles(setup *etcdflags.Setup, prefix string) etcdclient.Config {
 
 // checkCertificates returns an error if a certificate, key or CA of an etcd cannot be read, or is not valid for its URLs.
 func checkCertificates(setup *etcdflags.Setup) error {
-	err := cmp.Or(checkListener(setup, "", "advertise-client-urls"), checkListener(setup, "peer-", "initial-advertise-peer-urls"))
+	err := checkListener(setup, "", "advertise-client-urls")
+	if err == nil {
+		err = checkListener(setup, "peer-", "initial-advertise-peer-urls")
+	}
 	return fail.WithHint(err, certificateHint)
 }
 

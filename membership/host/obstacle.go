@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,11 +26,16 @@ const podRoom = 1 << 20
 // CheckWritable returns an error if a disk that etcd needs is full or read-only. It writes nothing. user is as from [Program.User].
 func CheckWritable(setup *etcdflags.Setup, dataDir, user string) error {
 	walDir, _ := setup.WALDir() // an unknown directory is not judged
-	err := cmp.Or(checkRoom(dataDir, user, diskspace.WALSegment), checkRoom(walDir, user, diskspace.WALSegment))
-	if setup.Image == "" {
+	if err := checkRoom(dataDir, user, diskspace.WALSegment); err != nil {
 		return err
 	}
-	return cmp.Or(err, checkRoom("/var/lib/kubelet", "root", podRoom), checkRoom("/var/log/pods", "root", podRoom))
+	if err := checkRoom(walDir, user, diskspace.WALSegment); err != nil || setup.Image == "" {
+		return err
+	}
+	if err := checkRoom("/var/lib/kubelet", "root", podRoom); err != nil {
+		return err
+	}
+	return checkRoom("/var/log/pods", "root", podRoom)
 }
 
 // roomFor returns the bytes that a user can write. Root can use the reserve of a disk, and so can a static Pod, whose user is "".
@@ -103,7 +107,10 @@ and run: etcdha recover --target cluster.yaml`)
 
 // obstacleOf returns why this host cannot run an etcd, or nil if no cause was found.
 func obstacleOf(ctx context.Context, p *Program, setup *etcdflags.Setup, dataDir string) error {
-	if err := cmp.Or(CheckWritable(setup, dataDir, p.User(ctx)), checkCertificates(setup)); err != nil {
+	if err := CheckWritable(setup, dataDir, p.User(ctx)); err != nil {
+		return err
+	}
+	if err := checkCertificates(setup); err != nil {
 		return err
 	}
 	if p.manager == nil || p.HasProcess(ctx) { // etcd itself may have the ports

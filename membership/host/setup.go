@@ -67,7 +67,10 @@ func Directories(setup *etcdflags.Setup) (data, wal string, err error) {
 	case setup.DataDir() == "" || !known:
 		return "", "", fail.WithHint(UnknownData(setup), "set --data-dir to an absolute path in that file")
 	}
-	return setup.DataDir(), wal, cmp.Or(CheckDisk(setup.DataDir()), CheckDisk(wal))
+	if err := CheckDisk(setup.DataDir()); err != nil {
+		return setup.DataDir(), wal, err
+	}
+	return setup.DataDir(), wal, CheckDisk(wal)
 }
 
 // UnknownData returns the [fail.ErrUsage] for a setup whose data directory is not known.

@@ -14,7 +14,12 @@ import (
 )
 
 // checkIdentity returns an error if the hosts and the store do not all belong to one cluster.
-func (v *View) checkIdentity() error { return cmp.Or(v.checkHosts(), v.CheckStore()) }
+func (v *View) checkIdentity() error {
+	if err := v.checkHosts(); err != nil {
+		return err
+	}
+	return v.CheckStore()
+}
 
 func (v *View) checkHosts() error {
 	for i, a := range v.Hosts {

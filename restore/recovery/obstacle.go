@@ -14,19 +14,36 @@ import (
 
 // obstacle returns why the etcd of a host cannot work with some peers, or nil. No step mends that.
 func (v *View) obstacle(h *Host, peers []*Host) error {
-	err := cmp.Or(v.failed[h.Destination], h.certificateErr(), h.unknown(), h.unprepared())
+	err := v.failed[h.Destination]
+	if err == nil {
+		err = h.certificateErr()
+	}
+	if err == nil {
+		err = h.unknown()
+	}
+	if err == nil {
+		err = h.unprepared()
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", h.Name, err)
 	}
 	for _, peer := range peers {
-		err = cmp.Or(err, h.linkErr(peer), peer.linkErr(h))
+		if err := h.linkErr(peer); err != nil {
+			return err
+		}
+		if err := peer.linkErr(h); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // unprepared returns why the programs of the host would not start again.
 func (h *Host) unprepared() error {
-	return cmp.Or(h.Unmovable, h.Etcd.AddressErr.Err(), h.Unprepared.Err())
+	if h.Unmovable != nil {
+		return h.Unmovable
+	}
+	return cmp.Or(h.Etcd.AddressErr, h.Unprepared).Err()
 }
 
 // unknown returns why the host cannot say what its etcd has or does.
@@ -60,8 +77,9 @@ func (v *View) checkUnreachablePeers(s *State, group []*Host) (err error) {
 		}
 		peer := &Host{Name: m.Name, Etcd: Etcd{PeerURLs: m.PeerURLs}}
 		return slices.ContainsFunc(group, func(h *Host) bool {
-			err = cmp.Or(err, h.linkErr(peer))
-			return h.linkErr(peer) == nil
+			linkErr := h.linkErr(peer)
+			err = cmp.Or(err, linkErr)
+			return linkErr == nil
 		})
 	}
 	if s.isMajority(isConnected) {

@@ -12,7 +12,10 @@ import (
 
 // Next returns the next step, or nil if no step is left. It does not ask for consent: see [Plan].
 func (v *View) Next() (*Step, error) {
-	if err := cmp.Or(v.checkIdentity(), v.checkMoves()); err != nil {
+	if err := v.checkIdentity(); err != nil {
+		return nil, err
+	}
+	if err := v.checkMoves(); err != nil {
 		return nil, err
 	}
 	if v.Rollback != nil && v.Backup == nil {
@@ -23,7 +26,10 @@ func (v *View) Next() (*Step, error) {
 	case unclear:
 		return newStep(AwaitEtcd, s.hosts, nil), nil
 	case lost:
-		return nil, cmp.Or(v.checkAllSeen(), v.lostError(&s))
+		if err := v.checkAllSeen(); err != nil {
+			return nil, err
+		}
+		return nil, v.lostError(&s)
 	default:
 	}
 	if err := v.checkRivals(&s); err != nil {
@@ -32,7 +38,13 @@ func (v *View) Next() (*Step, error) {
 	if v.Rollback.isPending(&s) {
 		return v.goBack(&s)
 	}
-	if err := cmp.Or(v.checkNoRollback(&s), v.checkNotReplaced(&s), v.checkNotBehind(&s)); err != nil {
+	if err := v.checkNoRollback(&s); err != nil {
+		return nil, err
+	}
+	if err := v.checkNotReplaced(&s); err != nil {
+		return nil, err
+	}
+	if err := v.checkNotBehind(&s); err != nil {
 		return nil, err
 	}
 	switch s.way {
@@ -124,14 +136,26 @@ func (v *View) checkRestore(s *source) error {
 		return fail.WithHint(errors.New("this recovery has already restored the data, but the restored data is now missing or damaged"),
 			"to see the current state of the hosts: etcdha recover --dry-run")
 	}
-	err := cmp.Or(v.checkAllSeen(), v.checkNoOriginal(), v.checkNotAlive(s), v.checkLogins(s))
+	err := v.checkAllSeen()
+	if err == nil {
+		err = v.checkNoOriginal()
+	}
+	if err == nil {
+		err = v.checkNotAlive(s)
+	}
+	if err == nil {
+		err = v.checkLogins(s)
+	}
 	for _, h := range v.where(func(h *Host) bool { return h.unprepared() != nil }) {
 		err = errors.Join(err, v.obstacle(h, nil))
 	}
-	if s.way == restores {
-		err = cmp.Or(err, v.checkBackup(), v.checkRebuiltCAs())
+	if err != nil || s.way != restores {
+		return err
 	}
-	return err
+	if err := v.checkBackup(); err != nil {
+		return err
+	}
+	return v.checkRebuiltCAs()
 }
 
 // restoreHost returns the host of the first member. It reaches the most others, and if possible it has the store and the newest data.

@@ -115,13 +115,22 @@ func (v *View) RolledBack() *Rollback {
 // with the newest backup. The step, which may be nil, takes a backup at once: only the live cluster may still have the moment.
 func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, error) {
 	s, unfinished := v.source(), v.CurrentRollback()
-	if err := cmp.Or(v.checkIdentity(), v.checkRivals(&s), v.checkCanSave()); err != nil {
+	if err := v.checkIdentity(); err != nil {
+		return nil, nil, err
+	}
+	if err := v.checkRivals(&s); err != nil {
+		return nil, nil, err
+	}
+	if err := v.checkCanSave(); err != nil {
 		return nil, nil, err
 	}
 	if unfinished != nil && unfinished.isSame(wanted) {
 		return unfinished, nil, nil
 	}
-	if err := cmp.Or(v.checkNotRepeated(&s, wanted, now), v.checkAllSeen()); err != nil {
+	if err := v.checkNotRepeated(&s, wanted, now); err != nil {
+		return nil, nil, err
+	}
+	if err := v.checkAllSeen(); err != nil {
 		return nil, nil, err
 	}
 	wanted.Above = v.highestRevision() + 1
@@ -199,7 +208,16 @@ func (v *View) checkNotReplaced(s *source) error {
 
 // goBack returns the next step of a rollback, up to the restore. s is the present, whose members stay.
 func (v *View) goBack(s *source) (*Step, error) {
-	if err := cmp.Or(v.checkRestore(s), v.checkBackup(), v.checkCanSave(), v.checkKeys(s)); err != nil {
+	if err := v.checkRestore(s); err != nil {
+		return nil, err
+	}
+	if err := v.checkBackup(); err != nil {
+		return nil, err
+	}
+	if err := v.checkCanSave(); err != nil {
+		return nil, err
+	}
+	if err := v.checkKeys(s); err != nil {
 		return nil, err
 	}
 	isSaved := v.isPresentSaved(s)

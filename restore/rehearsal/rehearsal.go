@@ -6,7 +6,6 @@
 package rehearsal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -166,7 +165,10 @@ func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 	if len(o.KubeAPIServer) > 0 {
 		others = footprint.APIServer
 	}
-	return cmp.Or(footprint.CheckRehearsal(size, o.Keys, o.Members, others), footprint.CheckAvailable(size, o.Keys, o.Members, others))
+	if err := footprint.CheckRehearsal(size, o.Keys, o.Members, others); err != nil {
+		return err
+	}
+	return footprint.CheckAvailable(size, o.Keys, o.Members, others)
 }
 
 // quota returns a quota that is larger than the db, so that writes are possible.

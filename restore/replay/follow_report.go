@@ -64,7 +64,12 @@ func (s State) Problem(now time.Time) error {
 // report passes the state on to the caller, to the log and to the store. A problem is logged once for as long as it lasts.
 func (f *follower) report(ctx context.Context, failure error) {
 	s, problem := f.state(), ""
-	failure = cmp.Or(failure, s.check(), s.Problem(f.Now()))
+	if failure == nil {
+		failure = s.check()
+	}
+	if failure == nil {
+		failure = s.Problem(f.Now())
+	}
 	f.Report(s, failure)
 	if failure != nil {
 		problem = failure.Error()

@@ -208,7 +208,8 @@ func (h *History) Lost(revision int64) error {
 		case s.Continues(reached):
 			reached, damage = s.Last, s.Damage
 		case s.First-1 > reached && isNewest: // a capture takes a backup before it goes on after a hole
-			damage = cmp.Or(damage, h.damage, hole(reached+1, s.First-1))
+			missing := hole(reached+1, s.First-1)
+			damage = cmp.Or(damage, h.damage, missing)
 		}
 	}
 	if reached >= revision {

@@ -80,7 +80,10 @@ func (d *db) applySegment(ctx context.Context, s *changelog.Segment, until int64
 		return errReached
 	}
 	if s.First > d.state.Revision+1 {
-		return cmp.Or(d.commit(), hole(d.state.Revision+1, s.First-1))
+		if err := d.commit(); err != nil {
+			return err
+		}
+		return hole(d.state.Revision+1, s.First-1)
 	}
 	if err := d.begin(); err != nil {
 		return err
@@ -191,7 +194,10 @@ func (d *db) checkHash(ctx context.Context, want *changelog.Hash) error {
 		d.state.Mismatch = fmt.Sprintf("HashKV at revision %d is %08x, but the cluster had %08x according to change log segment %d",
 			want.Revision, hash, want.Hash, d.state.Next.Number-1)
 	}
-	if err := cmp.Or(d.begin(), d.commit()); err != nil || d.lenient { // a standby stores its state
+	if err := d.begin(); err != nil {
+		return err
+	}
+	if err := d.commit(); err != nil || d.lenient { // a standby stores its state
 		return err
 	}
 	return d.state.check()

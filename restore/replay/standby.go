@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -137,8 +136,9 @@ func (s *Standby) Build(ctx context.Context, path string) (State, error) {
 		return State{}, err
 	}
 	err = d.settle(ctx)
-	if d.rollback(); !s.Lenient {
-		err = cmp.Or(err, d.state.check())
+	d.rollback()
+	if err == nil && !s.Lenient {
+		err = d.state.check()
 	}
 	return d.state, errors.Join(err, d.close())
 }

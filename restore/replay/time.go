@@ -102,5 +102,8 @@ func (h *History) ForEachChange(ctx context.Context, s changelog.Span, since tim
 	if errors.Is(err, errReached) {
 		return nil
 	}
-	return cmp.Or(err, hole(before+1, s.Last))
+	if err != nil {
+		return err
+	}
+	return hole(before+1, s.Last)
 }

@@ -145,7 +145,10 @@ func (m *Member) describeDB() {
 		if t.alone.diverged > 0 || t.RaftIndex > m.Last.Index && m.LogErr == nil {
 			m.Damage = append(m.Damage, Damage{File: db.name, Err: errors.New("the db contains writes that are missing from the WAL")})
 		}
-		m.Applied, m.Revision, d.Err = t.applied(), t.alone.revision, cmp.Or(d.Err, t.err())
+		m.Applied, m.Revision = t.applied(), t.alone.revision
+		if d.Err == nil {
+			d.Err = t.err()
+		}
 	}
 	m.DBErr = d.Err
 	if m.DBErr == nil && m.Applied.Index > m.Last.Index {

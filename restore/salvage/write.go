@@ -1,7 +1,6 @@
 package salvage
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -42,7 +41,10 @@ type Result struct {
 func (p *Plan) Write(ctx context.Context, file string) (*Result, error) {
 	ctx = diskspace.WithDefault(ctx, diskspace.Urgent)
 	dir := filepath.Dir(file)
-	if err := cmp.Or(p.Err(), p.checkOutside(dir)); err != nil {
+	if err := p.Err(); err != nil {
+		return nil, err
+	}
+	if err := p.checkOutside(dir); err != nil {
 		return nil, err
 	}
 	if err := diskspace.Check(ctx, dir, 2*p.size()+p.size()/4, "set --out or --spool-dir to a disk with more room"); err != nil {

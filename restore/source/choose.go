@@ -84,7 +84,10 @@ func (s *Stores) Choose(ctx context.Context, q Query) (*Choice, error) {
 		q.Live = func(context.Context) *pb.StatusResponse { return once() }
 	}
 	all := s.answers(ctx, q)
-	if err := cmp.Or(ctx.Err(), q.checkUnique(all)); err != nil {
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	if err := q.checkUnique(all); err != nil {
 		return nil, err
 	}
 	rivals, err := s.ofOneLineage(ctx, q, all)

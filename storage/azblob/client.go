@@ -116,7 +116,11 @@ func (s *sender) Do(r *http.Request) (*http.Response, error) {
 	if response.Header.Get("X-Ms-Resource-Type") != "" {
 		s.hierarchical.Store(true)
 	}
-	if err := cmp.Or(s.checkExpiry(response), check(response)); err != nil {
+	err = s.checkExpiry(response)
+	if err == nil {
+		err = check(response)
+	}
+	if err != nil {
 		response.Body.Close()
 		return nil, err
 	}

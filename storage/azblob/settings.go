@@ -1,7 +1,6 @@
 package azblob
 
 import (
-	"cmp"
 	"net/url"
 	"regexp"
 	"slices"
@@ -98,7 +97,13 @@ func defaults(container, prefix string) settings {
 // parse parses azblob://container/prefix?name=value. Its errors are [fail.ErrUsage], and never contain a value.
 func parse(u *url.URL) (settings, error) {
 	s := defaults(u.Host, strings.Trim(u.Path, "/"))
-	if err := cmp.Or(s.checkPlace(u), s.query().Parse(u.RawQuery), s.checkTogether()); err != nil {
+	if err := s.checkPlace(u); err != nil {
+		return settings{}, err
+	}
+	if err := s.query().Parse(u.RawQuery); err != nil {
+		return settings{}, err
+	}
+	if err := s.checkTogether(); err != nil {
 		return settings{}, err
 	}
 	s.endpoint = strings.TrimRight(s.endpoint, "/")

@@ -90,7 +90,10 @@ func TestHiddenVersions(t *testing.T) {
 	const db, manifest = "c/1-0000000a/snapshots/b/db", "c/1-0000000a/snapshots/b/manifest.json"
 	container := &versioned{contents: map[string][]string{db: {"data", "pay"}, manifest: {"{}"}}, deleted: map[string]bool{}}
 	s, view := openImitation(t, container, ""), &hidden.View{Now: time.Now}
-	if err := cmp.Or(storage.DeleteAll(t.Context(), s, []string{manifest}), view.Find(t.Context(), s.(storage.Versioner), "c")); err != nil {
+	if err := storage.DeleteAll(t.Context(), s, []string{manifest}); err != nil {
+		t.Fatal(err)
+	}
+	if err := view.Find(t.Context(), s.(storage.Versioner), "c"); err != nil {
 		t.Fatal(err)
 	}
 	if got := hidden.Describe(view.Backups()); got != "1 locked backup was overwritten at 2026-12-27T02:00:00Z" {

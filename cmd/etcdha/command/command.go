@@ -25,7 +25,6 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -97,7 +96,10 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if _, ok := line.given["version"]; ok || len(line.path) == 0 && len(line.given["v"]) > 0 {
 		return printVersion(app)
 	}
-	if err := cmp.Or(line.checkFlags(), refuseKeyInVariables(line.known)); err != nil {
+	if err := line.checkFlags(); err != nil {
+		return err
+	}
+	if err := refuseKeyInVariables(line.known); err != nil {
 		return err
 	}
 	if err := unsetEmpty(); err != nil {
@@ -186,7 +188,10 @@ func usageError(c *cli.Context, err error, _ bool) error {
 func checked(action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) (err error) {
 		defer fail.Recover(cmdline.NewLog(c), &err) // a panic would exit with 2, the code of a usage error
-		if err := cmp.Or(option.CheckStoreParams(c), option.CheckFiles(c)); err != nil {
+		if err := option.CheckStoreParams(c); err != nil {
+			return err
+		}
+		if err := option.CheckFiles(c); err != nil {
 			return err
 		}
 		return action(c)

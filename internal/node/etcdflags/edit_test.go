@@ -1,7 +1,6 @@
 package etcdflags_test
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -55,7 +54,10 @@ func TestSet(t *testing.T) {
 				if f[1] == "" {
 					continue
 				}
-				if err := cmp.Or(os.MkdirAll(filepath.Dir(root+f[0]), 0o700), os.WriteFile(root+f[0], []byte(f[1]), 0o600)); err != nil {
+				if err := os.MkdirAll(filepath.Dir(root+f[0]), 0o700); err != nil {
+					t.Fatal(err)
+				}
+				if err := os.WriteFile(root+f[0], []byte(f[1]), 0o600); err != nil {
 					t.Fatal(err)
 				}
 			}

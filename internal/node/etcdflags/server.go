@@ -38,7 +38,8 @@ func serverOf(host fs.FS, usual *installer.Installer, u service) installer.Serve
 			continue
 		}
 		s.Configs = append(s.Configs, name)
-		s.Unknown = cmp.Or(s.Unknown, err, mergeFile(merged, f))
+		mergeErr := mergeFile(merged, f) // also after an invalid file
+		s.Unknown = cmp.Or(s.Unknown, err, mergeErr)
 	}
 	if len(s.Configs) == 0 && s.Config != usual.Config {
 		s.Unknown = &fs.PathError{Op: "open", Path: s.Config, Err: fs.ErrNotExist}

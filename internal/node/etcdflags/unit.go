@@ -44,7 +44,10 @@ func (s *Setup) readService() service {
 	for _, c := range commands {
 		u.command = append(u.command, commandLine(c, vars)...)
 	}
-	u.unknown = cmp.Or(loadErr, commandsErr, checkKnown(u.command, unit, vars))
+	u.unknown = cmp.Or(loadErr, commandsErr)
+	if u.unknown == nil {
+		u.unknown = checkKnown(u.command, unit, vars)
+	}
 	return u
 }
 

@@ -103,7 +103,8 @@ func (s *Service) load(main, named string) error {
 // addAll adds each file, and returns the first error.
 func (s *Service) addAll(names []string) (err error) {
 	for _, name := range names {
-		err = cmp.Or(err, s.add(name))
+		addErr := s.add(name)
+		err = cmp.Or(err, addErr)
 	}
 	return err
 }

@@ -1,7 +1,6 @@
 package systemdunit
 
 import (
-	"cmp"
 	"errors"
 	"strings"
 	"unicode/utf8"
@@ -44,7 +43,9 @@ func settings(src File) (all []setting, err error) {
 		switch {
 		case line == "" || !utf8.ValidString(line):
 		case line[0] == '[' && !strings.HasSuffix(line, "]"):
-			err = cmp.Or(err, badUnit(src, first, errors.New("a section header has no closing bracket")))
+			if err == nil {
+				err = badUnit(src, first, errors.New("a section header has no closing bracket"))
+			}
 		case line[0] == '[':
 			section = line[1 : len(line)-1]
 		case ok && name != "" && section != "":

@@ -37,7 +37,8 @@ func (s *Service) Variables() (v *Variables, err error) {
 		}
 	}
 	for _, set := range s.set["EnvironmentFile"] {
-		err = cmp.Or(err, v.readFiles(set))
+		readErr := v.readFiles(set)
+		err = cmp.Or(err, readErr)
 	}
 	if err != nil {
 		v.unread = err.Error()

@@ -135,5 +135,6 @@ func (f *Fleet) runSalvage(ctx context.Context, s *recovery.Salvage) error {
 	if err == nil {
 		err = c.decode(ctx, etcdha(r.Limit, "recover", "inspect", s.File), &s.Content)
 	}
-	return cmp.Or(err, c.TempDir(ctx, copies)) // the restore needs their room
+	emptyErr := c.TempDir(ctx, copies) // also after a failure: the restore needs their room
+	return cmp.Or(err, emptyErr)
 }

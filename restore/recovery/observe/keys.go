@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -46,7 +45,9 @@ func AddKeys(ctx context.Context, c *recovery.Content, src *source.Source, in *s
 	maps.Copy(available, files)
 	if len(in.Report.Values.Encrypted) > 0 {
 		c.Encryption, err = kubernetes.TryKeys(ctx, in.DB, files)
-		err = cmp.Or(err, decryptKubeadm(ctx, c, in.DB, available))
+		if err == nil {
+			err = decryptKubeadm(ctx, c, in.DB, available)
+		}
 	}
 	used := strings.TrimSuffix(c.CertificatesDir, "/") + "/" // kubeadm would not find a copy elsewhere
 	maps.DeleteFunc(files, func(name string, _ []byte) bool { return !strings.HasPrefix(name, used) })

@@ -84,7 +84,10 @@ func (j *joiner) findDirectories(setup *etcdflags.Setup) error {
 		}
 	}
 	j.service.DataDir, j.service.WALDir = cmp.Or(j.dataDir, own, datadir.Default), cmp.Or(j.walDir, wal)
-	return cmp.Or(host.CheckDisk(j.service.DataDir), host.CheckDisk(j.service.WALDir))
+	if err := host.CheckDisk(j.service.DataDir); err != nil {
+		return err
+	}
+	return host.CheckDisk(j.service.WALDir)
 }
 
 // identify finds the name and the peer URLs of the member on this host, unless they are known: those of a listed member at one of its

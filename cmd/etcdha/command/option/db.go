@@ -179,7 +179,11 @@ func (o *DB) verify(ctx context.Context, c *cmdline.Call, src *source.Source) (*
 		}
 		return &OpenDB{Verification: in.Verification, Name: src.Name, Close: in.Close}, nil
 	}
-	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
+	err = in.Readable()
+	if err == nil {
+		err = in.Checks.ContentErr()
+	}
+	if err != nil {
 		if in.DB != nil && !in.DB.HasDigest() {
 			err = fail.WithHint(err,
 				"a db that was copied while etcd was running is inconsistent: take a snapshot, or stop etcd and copy the whole data "+

@@ -106,7 +106,10 @@ func (s *Salvage) open(ctx context.Context, src *source.Source) (salvage.Snapsho
 	}
 	s.opened = append(s.opened, in)
 	if in.DB == nil || src.Backup != nil { // the pages of a damaged file can help, but a store may have been tampered with
-		err = cmp.Or(in.Readable(), in.Checks.ContentErr())
+		err = in.Readable()
+		if err == nil {
+			err = in.Checks.ContentErr()
+		}
 	}
 	if err != nil {
 		return salvage.Snapshot{}, fmt.Errorf("%s: %w", src.Name, err)

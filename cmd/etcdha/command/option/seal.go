@@ -1,8 +1,6 @@
 package option
 
 import (
-	"cmp"
-
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -60,11 +58,13 @@ func (o *Seal) Encrypts() bool { return len(o.Recipients.Value())+len(o.Recipien
 
 // Apply reads the keys, and sets how a backup is sealed.
 func (o *Seal) Apply(s *snapshot.SaveOptions) error {
-	err := cmp.Or(
-		checkKnown("encrypt-to", o.Recipients.Value()...),
-		checkKnown("recipients-file", o.RecipientFiles.Value()...),
-		checkKnown("sign-key", o.SignKey),
-	)
+	err := checkKnown("encrypt-to", o.Recipients.Value()...)
+	if err == nil {
+		err = checkKnown("recipients-file", o.RecipientFiles.Value()...)
+	}
+	if err == nil {
+		err = checkKnown("sign-key", o.SignKey)
+	}
 	if err != nil {
 		return err
 	}

@@ -170,7 +170,10 @@ func (o options) apply(ctx context.Context, c *cmdline.Call, r *request, s Setti
 		s.isChosenByFlag = !r.givesMembers && c.IsTyped("cluster", "store")
 	}
 	o.seal.use(s)
-	err := cmp.Or(o.store.use(ctx, c, s, r.saves), o.etcd.use(ctx, c, s))
+	err := o.store.use(ctx, c, s, r.saves)
+	if err == nil {
+		err = o.etcd.use(ctx, c, s)
+	}
 	if o.store != nil && o.store.Settings.Cluster != s.Cluster { // the command means other backups after all
 		return Settings{File: s.File}, err
 	}

@@ -1,7 +1,6 @@
 package recovercmd
 
 import (
-	"cmp"
 	"context"
 	"io"
 	"math"
@@ -62,7 +61,8 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 			"if it was copied from a data directory, add --skip-hash-check"))
 	}
 	if err != nil {
-		return nil, nil, cmp.Or(err, in.Close())
+		_ = in.Close() // the first error is the cause
+		return nil, nil, err
 	}
 	var until time.Time
 	if timeline, err := objects.ReadTimeline(ctx, in.DB, nil); err == nil { // only Kubernetes has leases

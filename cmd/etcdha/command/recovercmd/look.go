@@ -1,7 +1,6 @@
 package recovercmd
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -206,7 +205,11 @@ func inspect(ctx context.Context, c *cmdline.Call, o *inspectOptions) error {
 }
 
 func contentOf(ctx context.Context, src *source.Source, in *source.Opened) (*recovery.Content, error) {
-	if err := cmp.Or(in.Readable(), in.Checks.ContentErr()); err != nil {
+	err := in.Readable()
+	if err == nil {
+		err = in.Checks.ContentErr()
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", src.Name, err)
 	}
 	content, err := observe.Content(ctx, in.DB, in.Report)

@@ -188,7 +188,10 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 		o.printUndo(c, v.RolledBack())
 		err = errors.Join(v.LeftOut()...)
 		if err == nil { // no step is left to go on with
-			return cmp.Or(ctx.Err(), v.EndpointErr(endpoint))
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return v.EndpointErr(endpoint)
 		}
 	}
 	if err != nil && p.mayGiveUp {
@@ -213,7 +216,10 @@ func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.
 		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
 	}
 	printStores(c, v, len(o.store.URLs.Value()))
-	if err := cmp.Or(checkOneName(v), o.checkReadable(v)); err != nil {
+	if err := checkOneName(v); err != nil {
+		return nil, err
+	}
+	if err := o.checkReadable(v); err != nil {
 		return nil, err
 	}
 	plan, err := v.Plan()

@@ -55,7 +55,10 @@ func (o *recoverOptions) beginRollback(ctx context.Context, c *cmdline.Call, r *
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkOneName(v), o.checkReadable(v)); err != nil {
+	if err := checkOneName(v); err != nil {
+		return err
+	}
+	if err := o.checkReadable(v); err != nil {
 		return err
 	}
 	rollback, save, err := v.BeginRollback(o.wanted, cmdline.Now())

@@ -129,7 +129,10 @@ func (o *recoverOptions) stores(c *cmdline.Call, shell remote.Environment) (all 
 	for i, rawURL := range given {
 		o.store.WarnOfMissingSecret(c, rawURL)
 		store, err := portable(o.store.WithParams(rawURL), o.store.Secrets(rawURL))
-		switch err = cmp.Or(err, option.AddCredentials(shell, store.URL)); {
+		if err == nil {
+			err = option.AddCredentials(shell, store.URL)
+		}
+		switch {
 		case err == nil:
 			all = append(all, store)
 		case len(all) == 0 && i == len(given)-1:

@@ -1,7 +1,6 @@
 package restorecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +46,10 @@ func (m *standbyMonitor) report(s replay.State, problem error) {
 func (m *standbyMonitor) current() (replay.State, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.state, cmp.Or(m.problem, m.state.Problem(cmdline.Now()))
+	if m.problem != nil {
+		return m.state, m.problem
+	}
+	return m.state, m.state.Problem(cmdline.Now())
 }
 
 // serve answers at an address until stop is called. The address may be empty.

@@ -3,7 +3,6 @@
 package restorecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -209,7 +208,10 @@ func (o *restoreOptions) printDryRun(ctx context.Context, c *cmdline.Call, src *
 		name += fmt.Sprint(" at revision ", revision)
 	}
 	storage := o.storageVersion(ctx, c, src)
-	if err := cmp.Or(ctx.Err(), o.server().Check(storage)); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := o.server().Check(storage); err != nil {
 		return err
 	}
 	o.result.setSource(src, revision)

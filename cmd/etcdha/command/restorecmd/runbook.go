@@ -1,7 +1,6 @@
 package restorecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -233,7 +232,10 @@ func (o *runbookOptions) rehearse(ctx context.Context, c *cmdline.Call, book *ru
 	for _, name := range logs {
 		c.Log.Info("member log kept", "file", name)
 	}
-	if err := cmp.Or(checks.ContentErr(), checks.Err()); err != nil {
+	if err := checks.ContentErr(); err != nil {
+		return err
+	}
+	if err := checks.Err(); err != nil {
 		return err
 	}
 	console.PrintNext(c.Stdout, "etcdha restore runbook%s > new && mv new runbook.md", option.RepeatConnection(c)+o.source.Store.Repeat(c))

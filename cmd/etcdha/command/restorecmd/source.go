@@ -43,7 +43,10 @@ func (o *restoreOptions) openSource(ctx context.Context, c *cmdline.Call) (src *
 		src, err = o.openBesideStandby(ctx, c)
 		return src, func() {}, err
 	}
-	if err := cmp.Or(o.checkDirs(c), o.moment.Check(c)); err != nil {
+	if err := o.checkDirs(c); err != nil {
+		return nil, nil, err
+	}
+	if err := o.moment.Check(c); err != nil {
 		return nil, nil, err
 	}
 	if src, done, err = o.salvage(ctx, c); err == nil {

@@ -80,7 +80,10 @@ func (o *restoreOptions) storeOrStandby(ctx context.Context, c *cmdline.Call, st
 			c.Log.Warn("the stores configured in "+store.Settings.File+" cannot be used: using the standby, which is at "+at, "error", err)
 			return alone
 		}
-		if err := cmp.Or(err, checkContinues(ctx, src, standby)); err != nil {
+		if err != nil {
+			return fallBack(err), nil
+		}
+		if err := checkContinues(ctx, src, standby); err != nil {
 			return fallBack(err), nil
 		}
 		o.fallBack = fallBack

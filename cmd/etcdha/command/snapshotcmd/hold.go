@@ -1,7 +1,6 @@
 package snapshotcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,7 +112,10 @@ type storedBackup struct {
 // copies returns the backup in the arguments from each store that has it, and at least one.
 func (o *holdOptions) copies(ctx context.Context, c *cmdline.Call) (all []storedBackup, _ error) {
 	id, err := c.OneArg("ID")
-	if err := cmp.Or(err, o.source.Store.CheckGiven()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := o.source.Store.CheckGiven(); err != nil {
 		return nil, err
 	}
 	urls := o.source.Store.URLs.Value()
