@@ -1,5 +1,5 @@
 # Lint rules. `make check` runs them, `make fmt` applies the formatters.
-# hack/layers/layers.md has the rules for imports, and hack/density the limits for new lines.
+# hack/layers/layers.md has the rules for imports, hack/density the limits for new lines, and hack/cmpor the rule for cmp.Or.
 version: "2"
 
 linters:
@@ -56,7 +56,7 @@ linters:
         path: ^(cmd/|e2e/bench/|e2e/lab/up/)
         text: results are written by cmd
       - linters: [forbidigo]
-        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/density)/main\.go$
+        path: ^(cmd/etcdha|e2e/bench|e2e/lab/up|hack/ci/runner|hack/cmpor|hack/density)/main\.go$
         text: main alone knows exit codes
       # A deferred Close is for the ways out that gave up, or for what was only read: what was written is
       # synced or closed before, with its error checked.

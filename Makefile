@@ -6,6 +6,9 @@ VERSION := $(shell git describe --tags --always --dirty 2>/dev/null || echo deve
 # for the example of a program outside this module.
 MODULES := . e2e/outside e2e/page $(patsubst %/go.mod,%,$(wildcard hack/tools/*/go.mod))
 
+# The modules that have Go files.
+LINTED := . e2e/outside e2e/page hack/tools/versitygw
+
 PLATFORMS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # Variables to set on the command line: the platform of dist, a pattern that selects stories on hosts, the duration of soak, the size
@@ -31,7 +34,7 @@ say  = @printf '  %-9s %s\n'
 .DELETE_ON_ERROR:
 # The go command already uses every core, and two linters would wait for each other.
 .NOTPARALLEL:
-.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint workflows layers density tidy cross vuln released
+.PHONY: help build bin/etcdha dist clean packages tools lab bench check fmt format lint cmpor workflows layers density tidy cross vuln released
 .PHONY: test test-gate test-all test-long test-race test-page test-install test-kubernetes test-nodes test-versions test-ceph test-chaos soak
 
 include hack/tools/tools.mk
@@ -126,7 +129,7 @@ bench: build packages $(ETCD) $(VERSITYGW) $(S5CMD) ## measure etcdha beside the
 	$(say) bench './e2e/bench'
 	$(Q)$(static) go run ./e2e/bench $(BENCH)
 
-check: format lint layers density tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works
+check: format lint cmpor layers density tidy cross vuln released workflows ## check format, lint rules, workflows, modules, platforms, vulnerabilities, and that what was released still works
 
 fmt: $(LINT) ## format the code
 	$(Q)$(LINT) fmt
@@ -138,10 +141,15 @@ format: $(LINT)
 
 lint: $(LINT)
 	$(Q)status=0; $(LINT) config verify || status=1; \
-	for m in . e2e/outside e2e/page hack/tools/versitygw; do \
+	for m in $(LINTED); do \
 	  printf '  %-9s %s\n' lint "$$m/..."; \
 	  (cd "$$m" && $(hurry) '$(CURDIR)/$(LINT)' run --allow-serial-runners --show-stats=false) || status=1; \
 	done; exit $$status
+
+# It uses the packages that lint has compiled.
+cmpor:
+	$(say) lint 'cmp.Or of errors'
+	$(Q)$(hurry) go run ./hack/cmpor $(LINTED)
 
 # Without shellcheck and pyflakes, so that the result does not depend on what is installed.
 workflows: $(ACTIONLINT)
