@@ -130,12 +130,17 @@ func (l *Local) planChange(ctx context.Context, c Change) (p ChangePlan, _ error
 	if err := c.checkValues(ctx, next.Flags); err != nil {
 		return p, err
 	}
+	return p, c.checkAndPrepare(ctx, running, lookAtEtcd().StagedProgram(), next.Flags, host.ProgramOf(next).Prepare)
+}
+
+// checkAndPrepare calls prepare, which may pull an image, unless the staged etcd of an upgrade refuses the flags.
+func (c Change) checkAndPrepare(ctx context.Context, running, staged string, flags []string, prepare func(context.Context) error) error {
 	if c.Upgrades {
-		if err := checkSettings(ctx, running, lookAtEtcd().StagedProgram(), next.Flags); err != nil {
-			return p, err
+		if err := checkSettings(ctx, running, staged, flags); err != nil {
+			return err
 		}
 	}
-	return p, host.ProgramOf(next).Prepare(ctx)
+	return prepare(ctx)
 }
 
 // applyChange notes the old files, writes the new ones, and restarts etcd.

@@ -1,6 +1,7 @@
 package provision
 
 import (
+	"context"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -144,6 +145,27 @@ func TestImageIsNotMountedIfItCannotBePulled(t *testing.T) {
 	expect.Contains(t, extract(t.Context(), "etcd:3.7", "etcd"), socket)
 	if strings.Contains(ran(), " mount ") {
 		t.Errorf("ran:\n%s", ran())
+	}
+}
+
+func TestImageIsNotPulledIfTheNewEtcdRefusesASetting(t *testing.T) {
+	inNewHost(t, nil)
+	const version = "echo etcd Version: 3.6.0\n"
+	expect.NoError(t, os.WriteFile("running", []byte("#!/bin/sh\n"+version), 0o700))
+	expect.NoError(t, os.WriteFile("staged", []byte("#!/bin/sh\ncase $* in *--enable-v2*) exit 2; esac\n"+version), 0o700))
+	pulls := 0
+	upgradeWith := func(flag string) error {
+		pull := func(context.Context) error { pulls++; return nil }
+		return Change{Upgrades: true}.checkAndPrepare(t.Context(), "./running", "./staged", []string{flag}, pull)
+	}
+
+	expect.Contains(t, upgradeWith("--enable-v2=true"), "would refuse or ignore --enable-v2")
+	if pulls != 0 {
+		t.Fatal("the image was pulled after the check had failed")
+	}
+	expect.NoError(t, upgradeWith("--name=m1"))
+	if pulls != 1 {
+		t.Errorf("got %d pulls after the check had passed, want 1", pulls)
 	}
 }
 
