@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/backend"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/diskspace"
 	"github.com/etcdha/etcdha/internal/throwaway"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -28,6 +29,7 @@ func CutSnapshot(ctx context.Context, in Input, at Moment, dir string, w io.Writ
 // BumpSnapshot is [CutSnapshot] that also adds to the revision, and marks everything before as compacted. Both outlast the restore
 // of another tool. The report is from before the bump.
 func BumpSnapshot(ctx context.Context, in Input, at Moment, by uint64, dir string, w io.Writer) (*dbfile.Report, error) {
+	ctx = diskspace.Temporary(ctx)
 	throwaway.Sweep(dir) // of killed processes
 	work, err := throwaway.NewDir(dir)
 	if err != nil {

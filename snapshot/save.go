@@ -116,7 +116,7 @@ type Stored struct {
 // returns the error and a Saved that lists what was kept. If nothing was kept, it
 // returns no Saved.
 //
-// On a disk with etcd's data, only an emergency backup takes the space that etcd needs.
+// On a disk with etcd's data, only an emergency backup, or a small spool, takes the space that is reserved for etcd.
 func Save(ctx context.Context, o SaveOptions) (*Saved, error) {
 	if err := o.fill(); err != nil {
 		return nil, err

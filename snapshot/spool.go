@@ -55,9 +55,9 @@ func NewSpool(dir string) (*Spool, error) {
 }
 
 // NewSpoolFor is [NewSpool] for about size bytes. It fails if they do not fit. On a disk with etcd's data, it also fails, then or
-// in a later write, before it takes the space that etcd needs.
+// in a later write, before it takes the space that etcd needs, unless it stays below a sixteenth of the free space.
 func NewSpoolFor(ctx context.Context, dir string, size int64) (*Spool, error) {
-	dir = cmp.Or(dir, os.TempDir())
+	ctx, dir = diskspace.Temporary(ctx), cmp.Or(dir, os.TempDir())
 	if err := diskspace.Check(ctx, dir, size, spoolHint); err != nil {
 		return nil, err
 	}

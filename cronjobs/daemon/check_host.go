@@ -94,7 +94,7 @@ func (s *Service) checkedHost(ctx context.Context, clusters []Checked) Checked {
 		err = usable(dir)
 	}
 	if err == nil {
-		err = diskspace.Check(ctx, dir, largest, "set spoolDir to a directory with more free space")
+		err = diskspace.Check(diskspace.Temporary(ctx), dir, largest, "set spoolDir to a directory with more free space")
 	}
 	detail := dir
 	if largest > 0 {

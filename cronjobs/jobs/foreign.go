@@ -162,7 +162,7 @@ func (w *Worker) rehearseForeign(ctx context.Context, f storage.File) (*dbfile.R
 	}
 	defer work.Close()
 	name := filepath.Join(work.Path, "snapshot")
-	if err := download(ctx, f, name); err != nil {
+	if err := download(diskspace.Temporary(ctx), f, name); err != nil {
 		return nil, err
 	}
 	src, err := source.FromFile(name, func() (*seal.Identities, error) { return w.identities, nil }, w.Now)

@@ -2,6 +2,7 @@
 // while it writes.
 //
 // A writer leaves etcd and kubelet their share of a disk. How much that is depends on the [Priority] in its context.
+// The exception is [Temporary] work that is small beside the free space.
 package diskspace
 
 import (
@@ -40,6 +41,14 @@ func WithDefault(ctx context.Context, p Priority) context.Context {
 	return With(ctx, p)
 }
 
+type temporaryKey struct{}
+
+// Temporary returns a context for files that are removed when the work ends. Whatever their priority, they may take a sixteenth of
+// the free space: a nearly full disk is when a backup matters most.
+func Temporary(ctx context.Context) context.Context {
+	return context.WithValue(ctx, temporaryKey{}, true)
+}
+
 type promiseKey struct{}
 
 type promise struct {
@@ -73,6 +82,10 @@ const (
 	// kubeletPercent is of [Disk.Size]. By default, kubelet evicts pods if less than 15 % of the disk with its images is available
 	// (imagefs.available; nodefs.available is 10 %). Its total includes the 5 % that ext4 keeps for root.
 	kubeletPercent = 16
+
+	// smallParts divides the free space for [Temporary] work. Where kubelet's share begins, one part is the single percent between
+	// that share and kubelet's threshold. Where [EtcdReserve] begins, it is less than dbGrowth, so the WAL keeps all of its room.
+	smallParts = kubeletPercent / (kubeletPercent - 15)
 )
 
 // ErrReserved means that a write would take space that is left to etcd or kubelet.
@@ -81,6 +94,11 @@ var ErrReserved = errors.New("the free space is reserved")
 // Check returns an error unless work with the priority of ctx may write need bytes to dir. The hint says what to choose instead.
 // The error can be [ErrReserved]. Other processes may use the space later, so writers must still handle a full disk.
 func Check(ctx context.Context, dir string, need int64, hint string) error {
+	return checkMore(ctx, dir, 0, need, hint)
+}
+
+// checkMore is [Check] for a file that already has some bytes.
+func checkMore(ctx context.Context, dir string, written, need int64, hint string) error {
 	d, err := measure(dir)
 	if err != nil {
 		err = fmt.Errorf("directory %s: %w", dir, err)
@@ -88,6 +106,9 @@ func Check(ctx context.Context, dir string, need int64, hint string) error {
 			return fail.WithHint(err, "create it, or choose an existing directory")
 		}
 		return fail.WithHint(err, "%s", hint)
+	}
+	if ctx.Value(temporaryKey{}) != nil && d.isSmall(written, need) {
+		return nil
 	}
 	if p, ok := ctx.Value(promiseKey{}).(promise); ok && d.Shares(p.disk) {
 		need += p.bytes()
@@ -99,6 +120,9 @@ func Check(ctx context.Context, dir string, need int64, hint string) error {
 	}
 	return fail.WithHint(d.check(priority, need), "%s", hint)
 }
+
+// isSmall reports whether a whole file is small beside the space that would be free without it.
+func (d Disk) isSmall(written, need int64) bool { return written+need <= (d.Free+written)/smallParts }
 
 func (d Disk) check(p Priority, need int64) error {
 	kept, purpose := int64(0), "for etcd"

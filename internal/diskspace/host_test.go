@@ -50,7 +50,7 @@ func TestWritersShareTheRoom(t *testing.T) {
 		count := 1 + random.Int64N(4)
 		var writers []io.Writer
 		for range count {
-			writers = append(writers, (&Meter{check: func(need int64) error { return d.check(Routine, need) }}).Writer(io.Discard))
+			writers = append(writers, (&Meter{check: func(_, need int64) error { return d.check(Routine, need) }}).Writer(io.Discard))
 		}
 		for data := make([]byte, meterStep); len(writers) > 0; {
 			i := random.IntN(len(writers))
@@ -62,6 +62,39 @@ func TestWritersShareTheRoom(t *testing.T) {
 		}
 		if left := d.Free - EtcdReserve; left < -(count-1)*meterStep || left > meterStep {
 			t.Fatalf("%d writers have stopped %d bytes before the reserve", count, left)
+		}
+	}
+}
+
+func TestSmallWorkLeavesTheMargins(t *testing.T) {
+	const size = 100 << 30
+	for name, c := range map[string]struct{ free, left int64 }{
+		"etcd":    {EtcdReserve, walGrowth},
+		"kubelet": {size / 100 * kubeletPercent, size / 100 * 15},
+	} {
+		d := Disk{Free: c.free}
+		if !d.isSmall(0, c.free/16) || d.isSmall(0, c.free-c.left+1) {
+			t.Errorf("small work is not a sixteenth of %d bytes, or leaves %s less than %d", c.free, name, c.left)
+		}
+	}
+}
+
+// The size of a spool can be unknown. It must not pass the limit in small steps, nor stop before it.
+func TestAGrowingFileStaysSmall(t *testing.T) {
+	for _, free := range []int64{2 << 20, 330 << 20} {
+		d := Disk{Free: free, Reserve: EtcdReserve}
+		meter := &Meter{check: func(written, need int64) error {
+			if d.isSmall(written, need) {
+				return nil
+			}
+			return d.check(Routine, need)
+		}}
+		const page = 4 << 10
+		for meter.Allow(page) == nil {
+			d.Free -= page
+		}
+		if written := free - d.Free; written != free/16 {
+			t.Errorf("%d of %d free bytes were written", written, free)
 		}
 	}
 }

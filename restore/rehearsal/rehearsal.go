@@ -91,7 +91,7 @@ func Run(ctx context.Context, snap Snapshot, o Options) (checks snapshot.Checks,
 	if o.BootTimeout == 0 {
 		o.BootTimeout = DefaultBootTimeout
 	}
-	ctx = diskspace.WithDefault(ctx, diskspace.Routine)
+	ctx = diskspace.Temporary(diskspace.WithDefault(ctx, diskspace.Routine))
 	r := &rehearsal{Options: o, snap: snap}
 	for _, dir := range throwaway.Sweep(o.Dir) {
 		o.Log.Info("removed files left by an interrupted rehearsal", "dir", dir)
@@ -158,7 +158,7 @@ func (o Options) CheckHost(ctx context.Context, size, beside int64) error {
 	if o.Dir == "" {
 		o.Dir = os.TempDir()
 	}
-	if err := diskspace.Check(ctx, o.Dir, o.Room(size)+beside, roomHint); err != nil {
+	if err := diskspace.Check(diskspace.Temporary(ctx), o.Dir, o.Room(size)+beside, roomHint); err != nil {
 		return err
 	}
 	others := int64(0)
