@@ -15,7 +15,7 @@ import (
 func (c *Catalog) PlanDelete(ctx context.Context, b *Backup, now time.Time) (*PrunePlan, error) {
 	own := *c
 	own.Lineage = b.Cluster.Lineage
-	p, err := own.PlanPrune(ctx, retention.Policy{Last: 1, Location: time.UTC}, now)
+	p, err := own.planPrune(ctx, &PrunePlan{Lineage: own.Lineage}, retention.Policy{Last: 1, Location: time.UTC}, now)
 	if err != nil {
 		return nil, err
 	}

@@ -66,12 +66,16 @@ func newMember(t testing.TB, id uint64) *fakeMember {
 	return m
 }
 
+// sourceURL is what every source advertises. Each has another port, which a prune would take for a move.
+const sourceURL = "http://127.0.0.1:1"
+
 // newSource starts a follower that streams the db of e and computes its hashes.
 func newSource(t testing.TB, e *etcd) *fakeMember {
 	m := newMember(t, 1)
 	m.status.Header.Revision = e.KV.Rev()
 	m.snapshot = sends(e.Snapshot())
 	m.hashKV = e.hashKV
+	m.members[0].ClientURLs = []string{sourceURL}
 	return m
 }
 

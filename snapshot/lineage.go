@@ -58,7 +58,7 @@ func (c *Catalog) chooseLineage(ctx context.Context, listed []Listing, live func
 	if err := c.addLogs(ctx, current, newest); err != nil {
 		return "", err
 	}
-	if several := contenders(current); len(several) > 1 {
+	if several := c.candidates(ctx, current); len(several) > 1 {
 		return "", fail.WithHint(c.askWhich(several), "specify a backup id instead of latest; "+lineageHint)
 	}
 	return newest.name, nil

@@ -1,7 +1,9 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"path"
 	"regexp"
@@ -75,20 +77,16 @@ func (f *strayFilter) isStray(key string) bool {
 // backupPrefixes returns prefixes that together have all backups below dir, in order.
 func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []string, _ error) {
 	const ofCluster, ofLineage = 1, 2
-	lister, ok := c.Store.(storage.DirLister)
 	depth := strings.Count(dir, "/")
 	if depth == ofLineage {
 		return []string{dir + snapshotsDir + "/"}, nil
 	}
-	if !ok || depth > ofLineage {
+	if _, ok := c.Store.(storage.DirLister); !ok || depth > ofLineage {
 		return []string{dir}, nil
 	}
-	var names []string
-	for name, err := range lister.ListDir(ctx, dir) {
-		if err != nil || len(names) == maxDirs {
-			return []string{dir}, err
-		}
-		names = append(names, name)
+	names, err := c.listDir(ctx, dir)
+	if err != nil || len(names) > maxDirs {
+		return []string{dir}, err
 	}
 	if depth == ofCluster && len(names) > 0 && !slices.ContainsFunc(names, lineageDir.MatchString) {
 		return []string{dir}, nil
@@ -105,4 +103,54 @@ func (c *Catalog) backupPrefixes(ctx context.Context, dir string) (prefixes []st
 		prefixes = append(prefixes, below...)
 	}
 	return prefixes, nil
+}
+
+// listDir returns the entries of a directory. It stops when it has more than maxDirs.
+func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ error) {
+	for name, err := range storage.ListDir(ctx, c.Store, dir) {
+		if err != nil {
+			return nil, err
+		}
+		if names = append(names, name); len(names) > maxDirs {
+			break
+		}
+	}
+	return names, nil
+}
+
+// LineagesElsewhere returns the lineages with a cluster id in hex that the store has under other names, by name. It enters none of
+// them. With an error, it returns those that it has found.
+func (c *Catalog) LineagesElsewhere(ctx context.Context, clusterID string) (map[string][]string, error) {
+	names, first := c.possibleNames(ctx)
+	found := make(map[string][]string)
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == c.Cluster }) {
+		dirs, err := c.listDir(ctx, name+"/")
+		if errors.Is(err, storage.ErrUnavailable) || ctx.Err() != nil {
+			return found, err
+		}
+		first = cmp.Or(first, err) // a directory of others may be closed
+		for _, dir := range dirs {
+			if lineageDir.MatchString(dir) && strings.HasPrefix(dir, name+"/"+clusterID+"-") {
+				found[name] = append(found[name], path.Base(dir))
+			}
+		}
+	}
+	return found, first
+}
+
+// possibleNames returns the directories at the top of the store. If they are too many to enter, it is [Catalog.Clusters].
+func (c *Catalog) possibleNames(ctx context.Context) (names []string, _ error) {
+	if _, ok := c.Store.(storage.DirLister); !ok {
+		return c.Clusters(ctx)
+	}
+	entries, err := c.listDir(ctx, "")
+	if len(entries) > maxDirs {
+		return c.Clusters(ctx)
+	}
+	for _, entry := range entries {
+		if name, isDir := strings.CutSuffix(entry, "/"); isDir {
+			names = append(names, name)
+		}
+	}
+	return names, err
 }

@@ -74,3 +74,16 @@ func (c *Catalog) withoutOvertaken(line []*Backup) []*Backup {
 	isOvertaken := c.overtaken(listed)
 	return slices.DeleteFunc(line, func(b *Backup) bool { return isOvertaken(Listing{ID: b.ID}) })
 }
+
+// warnOfClock warns if the store has a backup with a later date than the new one. The save cannot tell which clock is right.
+func (s *save) warnOfClock(t *target) {
+	if t.Err != nil || len(t.whose.listed) == 0 {
+		return
+	}
+	last := slices.MaxFunc(t.whose.listed, func(a, b Listing) int { return a.began().Compare(b.began()) })
+	if last.began().After(s.Now().Add(usualSkew)) {
+		s.Log.Warn("a stored backup is dated after this host's clock, so 'latest' may select that backup instead of the new one",
+			"store", t.Catalog.Store.String(), "id", last.ID, "now", s.started.UTC().Format(time.RFC3339),
+			"hint", "correct the clock. If it is right, remove the misdated backup: etcdha snapshot delete "+last.ID)
+	}
+}

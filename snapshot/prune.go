@@ -29,12 +29,13 @@ type PrunePlan struct {
 	IsPast         bool               // the live cluster has chosen Lineage, which has fallen silent while another one went on
 	ExpiredChanges []storage.Leftover // the logs of the earlier lineages that are removed
 
-	catalog  *Catalog
-	isShared bool                 // another cluster may still use the name
-	forked   time.Time            // earlier backups may belong to such a cluster; zero: none does
-	proven   *Backup              // see newestProven
-	retained []*Backup            // would stay without their locks, too
-	reliedOn map[string][]*Backup // by the id of a backup that goes; see reliedOn
+	catalog    *Catalog
+	keepsMoves bool                 // see beforeMoves; false if the user has named the backup that goes
+	isShared   bool                 // another cluster may still use the name
+	forked     time.Time            // earlier backups may belong to such a cluster; zero: none does
+	proven     *Backup              // see newestProven
+	retained   []*Backup            // would stay without their locks, too
+	reliedOn   map[string][]*Backup // by the id of a backup that goes; see reliedOn
 }
 
 // PruneDecision is the decision about one backup.
@@ -61,7 +62,14 @@ func (p *PrunePlan) Remove() []PruneDecision {
 // or the newest one if the catalog has none. Only in the second case, and only with
 // [retention.Policy.Lineages], it also removes earlier lineages. While several clusters write in turn, the
 // live cluster has to show which one is meant; see [Catalog.Connect] and [ErrOtherCluster].
+//
+// For 30 days, it keeps the last backup before each change of the members' client addresses, and the log after that backup.
 func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now time.Time) (*PrunePlan, error) {
+	return c.planPrune(ctx, &PrunePlan{Lineage: c.Lineage, keepsMoves: true}, policy, now)
+}
+
+// planPrune completes a plan.
+func (c *Catalog) planPrune(ctx context.Context, p *PrunePlan, policy retention.Policy, now time.Time) (*PrunePlan, error) {
 	everything := *c
 	everything.Lineage = ""
 	all, err := everything.entries(ctx, everything.prefix())
@@ -72,7 +80,7 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	if err != nil {
 		return nil, err
 	}
-	p := &PrunePlan{Lineage: c.Lineage, Problems: problems}
+	p.Problems = problems
 	if p.Lineage == "" && len(backups) > 0 {
 		if err := c.choosePruned(ctx, p, backups, now); err != nil {
 			return nil, err
@@ -83,7 +91,7 @@ func (c *Catalog) PlanPrune(ctx context.Context, policy retention.Policy, now ti
 	}
 	p.catalog = c
 	if c.Lineage == "" && policy.Lineages > 0 && policy.Check() == nil {
-		p.expireLineages(ctx, backups, policy.Lineages)
+		p.expireLineages(ctx, backups, policy.Lineages, now)
 	}
 	p.Leftovers, err = c.leftovers(ctx, all, p.Lineage, now)
 	return p, err
@@ -114,22 +122,22 @@ func (c *Catalog) choosePruned(ctx context.Context, p *PrunePlan, backups []*Bac
 		p.isShared, p.forked = true, now
 	}
 	for _, l := range w.all {
-		isRival := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned)
-		if !isRival || l.hasEnded(pruned) {
+		isRival, goesOn := l.isRival(pruned) || w.own != nil && l.ranBeside(pruned), !l.hasEnded(pruned)
+		if competes := isRival && (goesOn || c.isAwaited(ctx, l, pruned)); !competes {
 			continue
 		}
-		if w.own == nil && l.writesInTurn(pruned) {
+		mayBeOurs := w.own == nil && goesOn // the rules may be those of that cluster
+		if mayBeOurs && l.savedTwiceDuring(pruned) {
 			return fail.WithHint(fmt.Errorf("cannot tell which cluster's backups to prune: several clusters use the name %s", c.Cluster),
 				"connect to your cluster with the flags of snapshot save, or select its lineage:\n"+
 					"  --cluster %[1]s/%[2]s  # %[3]s\n  --cluster %[1]s/%[4]s  # %[5]s",
 				c.Cluster, pruned.name, pruned.head.Writer(), l.name, l.head.Writer())
 		}
 		p.isShared = true
-		hasLeft := l.head.origin().Replaces == pruned.name && l.head.Cluster.ID == pruned.head.Cluster.ID
 		switch {
-		case w.own == nil && l.last.After(p.forked): // these may be the rules of that cluster
+		case mayBeOurs && l.last.After(p.forked):
 			p.forked = l.last
-		case hasLeft && l.since.After(p.forked):
+		case l.hasLeft(pruned) && l.since.After(p.forked):
 			p.forked = l.since
 		}
 	}
@@ -197,6 +205,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 	}
 	byID := make(map[string]*Backup)
 	var readable []retention.Backup
+	moved := beforeMoves(backups, nil, now)
 	for i, b := range backups {
 		if problems[i] != nil {
 			p.Problems = append(p.Problems, Problem{ID: b.ID, Lineage: b.Cluster.Lineage, Err: problems[i]})
@@ -207,6 +216,7 @@ func (c *Catalog) decide(ctx context.Context, p *PrunePlan, backups []*Backup, p
 				inputs[i].LogUntil = s.Until
 			}
 		}
+		inputs[i].IsBeforeMove = p.keepsMoves && slices.Contains(moved, b)
 		byID[b.ID] = b
 		readable = append(readable, inputs[i])
 	}

@@ -35,6 +35,7 @@ func (c *Catalog) retentionInputs(ctx context.Context, backups []*Backup) (input
 // accept them, and they must not push out the trusted ones.
 func (c *Catalog) retentionInput(ctx context.Context, b *Backup) (retention.Backup, error) {
 	in := retention.Backup{ID: b.ID, Lineage: b.Cluster.Lineage, Started: b.Started, Emergency: b.Kind == KindEmergency}
+	in.Revision = b.Period().Last
 	if !b.Trusted() {
 		in.Lineage += " (suspicious)"
 	}

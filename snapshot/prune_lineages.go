@@ -17,13 +17,13 @@ import (
 
 // expireLineages adds the earlier lineages that have expired to a plan; see [retention.Policy.Lineages]. A lineage that cannot be
 // judged stays, and does not affect the others.
-func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time.Duration) {
+func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time.Duration, now time.Time) {
 	for i := range p.Others {
 		other := &p.Others[i]
 		own := slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool { return b.Cluster.Lineage != other.Lineage })
-		changes, err := p.checkExpired(ctx, *other, keep)
+		changes, err := p.checkExpired(ctx, *other, own[len(own)-1], keep)
 		if err == nil {
-			err = p.expire(ctx, other, own, changes)
+			err = p.expire(ctx, other, own, changes, now)
 		}
 		if err != nil {
 			other.Reason = err.Error()
@@ -34,7 +34,7 @@ func (p *PrunePlan) expireLineages(ctx context.Context, all []*Backup, keep time
 
 // checkExpired returns why a whole lineage stays, or else its changes, which may be nil. No prune would find a log without
 // backups, so they wait for it.
-func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep time.Duration) (*storage.Leftover, error) {
+func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, newest *Backup, keep time.Duration) (*storage.Leftover, error) {
 	isRecent := func(end time.Time) bool { return p.proven.Started.Sub(end) <= keep }
 	switch {
 	case p.isShared:
@@ -43,6 +43,8 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep t
 		return nil, errors.New("it cannot expire until a trusted backup in the newest lineage passes a full verification or a rehearsal")
 	case isRecent(other.Newest):
 		return nil, errors.New("it has not expired")
+	case !p.proven.Started.After(newest.origin().Ahead[p.Lineage]):
+		return nil, errors.New("it began later than its dates say, because a clock was wrong")
 	case slices.ContainsFunc(p.Problems, func(problem Problem) bool { return problem.Lineage == other.Lineage }):
 		return nil, errors.New("one of its backups cannot be read, so etcdha cannot tell whether that backup has expired")
 	}
@@ -62,15 +64,21 @@ func (p *PrunePlan) checkExpired(ctx context.Context, other OtherLineage, keep t
 	return new(log.Whole(index)), nil
 }
 
-// expire removes a lineage, except for its held and locked backups. Its changes go only if no backup stays.
-func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Backup, changes *storage.Leftover) error {
+// expire removes a lineage, except for the backups that are held, locked or before a move. Its changes go only if no backup stays.
+func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Backup, changes *storage.Leftover, now time.Time) error {
 	inputs, problems, err := p.catalog.retentionInputs(ctx, own)
 	if err := cmp.Or(err, cmp.Or(problems...)); err != nil {
 		return err
 	}
-	*other = OtherLineage{Lineage: other.Lineage, Reason: "held or locked"}
+	*other = OtherLineage{Lineage: other.Lineage}
+	moved := keptForMoves(own, inputs, p.proven, now)
 	for i, b := range slices.Backward(own) {
-		if !inputs[i].Held && inputs[i].Locked == "" {
+		switch {
+		case inputs[i].Held || inputs[i].Locked != "":
+			other.Reason = "held or locked"
+		case moved[b.ID]:
+			other.Reason = cmp.Or(other.Reason, retention.BeforeMove)
+		default:
 			p.Decisions = append(p.Decisions, PruneDecision{Backup: b, Reasons: []string{"its lineage " + other.Lineage + " has expired"}})
 			p.reliedOn[b.ID] = []*Backup{p.proven}
 			continue
@@ -88,6 +96,18 @@ func (p *PrunePlan) expire(ctx context.Context, other *OtherLineage, own []*Back
 		p.ExpiredChanges = append(p.ExpiredChanges, checked)
 	}
 	return nil
+}
+
+// keptForMoves returns the ids of the backups that retention keeps because of a move, which includes the move to the backup next.
+func keptForMoves(own []*Backup, inputs []retention.Backup, next *Backup, now time.Time) map[string]bool {
+	moved, kept := beforeMoves(own, next, now), make(map[string]bool)
+	for i, b := range own {
+		inputs[i].IsBeforeMove = slices.Contains(moved, b)
+	}
+	for _, d := range retention.Plan(inputs, retention.Policy{Last: 1, Location: time.UTC}, now) {
+		kept[d.ID] = slices.Contains(d.Reasons, retention.BeforeMove)
+	}
+	return kept
 }
 
 // checkAllRemovable returns [ErrChanged] if the lineage of some backups has got another one, or if one of them has to stay now.

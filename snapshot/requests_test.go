@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"iter"
 	"strings"
@@ -120,5 +121,28 @@ func TestAStoreThatFailsBeginsNoLineage(t *testing.T) {
 		if saved, err := s.save(); (err == nil) != passes || passes && saved.Stores[0].Backup.Cluster.Lineage != life {
 			t.Errorf("beside %d backups: %+v, %v", backups, saved, err)
 		}
+	}
+}
+
+// dirsMetered also lists directories, as the real stores do.
+type dirsMetered struct{ *metered }
+
+func (d dirsMetered) ListDir(ctx context.Context, dir string) iter.Seq2[string, error] {
+	d.requests.Add(1)
+	return storage.ListDir(ctx, d.Store, dir)
+}
+
+func TestTheSearchForOtherNamesEntersNoLineage(t *testing.T) {
+	const others = 50
+	store := hourly(3)
+	for i := range others {
+		m := manifestAt("20260101T000000Z")
+		m.Cluster.Name, m.Cluster.Lineage = fmt.Sprint("cluster", i), fmt.Sprintf("c%d-aaaaaaaa", i)
+		store.Store.(*memory).commit(m)
+	}
+	c := &snapshot.Catalog{Store: dirsMetered{store}, Cluster: "prod"}
+	found := must1(c.LineagesElsewhere(t.Context(), "c1"))
+	if fmt.Sprint(found) != "map[cluster1:[c1-aaaaaaaa]]" || store.requests.Load() != 1+others || store.listed.Load() != 0 {
+		t.Errorf("found %v with %d requests, which listed %d objects", found, store.requests.Load(), store.listed.Load())
 	}
 }

@@ -87,6 +87,7 @@ func (s *save) openTargets(ctx context.Context) error {
 	}
 	for _, t := range s.targets {
 		t.prefix = backupPrefix(t.Catalog.Cluster, t.lineage, s.id)
+		s.warnOfClock(t)
 		if t.before != nil && t.before.Encryption != nil && s.Seal.Recipients == nil {
 			s.Log.Warn("this backup is NOT encrypted, although the one before it is", "store", t.Catalog.Store.String(),
 				"before", t.before.ID, "hint", "give --encrypt-to, or the --config of the other backups")

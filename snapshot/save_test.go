@@ -146,7 +146,7 @@ func TestManifest(t *testing.T) {
 		Cluster: etcdha.ClusterRef{Name: "prod", ID: "c1", Lineage: got.Cluster.Lineage},
 		Member:  etcdha.MemberRef{ID: "1", Name: "m1", Version: "3.6.5"},
 		Origin: &etcdha.Origin{
-			Host: must1(os.Hostname()), ClientURLs: map[string][]string{"1": {s.options.Member.Endpoint}}, Since: start.UTC(),
+			Host: must1(os.Hostname()), ClientURLs: map[string][]string{"1": {sourceURL}}, Since: start.UTC(),
 		},
 		Started: start.UTC(), Finished: got.Finished,
 		Revision: status.Revision, CompactRevision: 4, RaftTerm: raftTerm, RaftIndex: raftIndex,

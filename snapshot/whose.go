@@ -15,8 +15,10 @@ import (
 //  1. History decides, never an address or a host name. A cluster continues a lineage if its id, raft log and content continue the
 //     newest backup (findOwn). A clone is therefore found only once its content differs.
 //  2. Two lineages compete only while both are being written. Then neither prunes the other, and a restore without a live cluster
-//     asks (contenders). A lineage that has fallen silent is the past, whichever is older (hasEnded).
-//  3. Doubt does not stop a prune. Without a live cluster, it is refused only while two clusters write in turn (writesInTurn).
+//     asks (contenders). A lineage that has fallen silent is the past (hasEnded). If it is the original, a restore
+//     asks for 30 days (isAwaited).
+//  3. Doubt does not stop a prune. Without a live cluster, it is refused only while two clusters write in turn (choosePruned).
+//     It keeps the last backup before the doubt (beforeMoves).
 //
 // No rule refuses a backup: a cluster that continues no lineage begins a new one.
 

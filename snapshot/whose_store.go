@@ -19,6 +19,7 @@ type line struct {
 	trusted     *Backup // the newest trusted one, or nil
 	since, last time.Time
 	starts      []time.Time // of all backups, oldest first
+	listed      []Listing
 	isMisdated  bool
 }
 
@@ -30,7 +31,7 @@ func (c *Catalog) lines(ctx context.Context, listed []Listing) (all []*line, omi
 		byName[l.Lineage] = append(byName[l.Lineage], l)
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		l := &line{name: name, since: byName[name][0].began()}
+		l := &line{name: name, since: byName[name][0].began(), listed: byName[name]}
 		for _, b := range byName[name] {
 			l.starts = append(l.starts, b.began())
 		}
@@ -95,14 +96,13 @@ func (l *line) wroteDuring(other *line) bool {
 	return !l.isMisdated && l.last.After(other.since) && l.last.After(other.head.origin().Ahead[l.name])
 }
 
-// writesInTurn reports whether l has taken two backups since the other lineage began, and goes on. A drill or a late save takes one.
-func (l *line) writesInTurn(other *line) bool {
-	hasTwo := l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
-	return hasTwo && !l.hasEnded(other)
+// savedTwiceDuring reports whether l has taken two backups since the other lineage began. A drill or a late save takes one.
+func (l *line) savedTwiceDuring(other *line) bool {
+	return l.head.origin().Previous.After(other.since) || len(l.starts) > 1 && l.starts[len(l.starts)-2].After(other.since)
 }
 
-// A lineage has fallen silent when it has missed two backups while another one went on. The lower limit gives an operator time to
-// restore production while its copy runs. The upper limit allows for weekly backups, and for gaps that retention has widened.
+// A lineage has fallen silent when it has missed two backups while another one went on. The lower limit allows for a short
+// outage. The upper limit allows for weekly backups, and for gaps that retention has widened.
 const (
 	minSilence = 2 * 24 * time.Hour
 	maxSilence = 8 * 24 * time.Hour

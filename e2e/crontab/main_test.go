@@ -31,14 +31,31 @@ type site struct {
 	now        time.Time
 	member     *member
 	writes     int
+	prefix     string // of all keys
 }
 
-func newSite(t *testing.T, seed uint64) *site {
-	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), now: time.Date(2020, 1, 1, 2, 0, 0, 0, time.UTC)}
+const nowhere = "http://127.0.0.1:1"
+
+// newSite returns a site with the keys of Kubernetes.
+func newSite(t *testing.T, seed uint64) *site { return newSiteWith(t, seed, "/registry") }
+
+// newPlainSite returns a site without Kubernetes. Its db is too large for a sample of keys, so that a copy cannot be told by its content.
+func newPlainSite(t *testing.T, seed uint64) *site {
+	s := newSiteWith(t, seed, "/app")
+	for i := range 17 {
+		_, err := s.member.Put(s.Context(), fmt.Sprint("/app/large/", i), strings.Repeat("x", 1<<20))
+		s.check(err)
+	}
+	return s
+}
+
+func newSiteWith(t *testing.T, seed uint64, prefix string) *site {
+	s := &site{T: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), prefix: prefix}
+	s.now = time.Date(2020, 1, 1, 2, 0, 0, 0, time.UTC)
 	s.store = filepath.Join(s.dir, "store")
 	cmdline.Now = func() time.Time { return s.now }
 	t.Setenv("ETCDHA_CONFIG", os.DevNull)
-	t.Setenv("ETCDHA_ENDPOINTS", "http://127.0.0.1:1") // only a line with --endpoints reaches etcd
+	t.Setenv("ETCDHA_ENDPOINTS", nowhere) // only a line with --endpoints reaches etcd
 	s.member = s.newMember()
 	s.start(s.member)
 	s.createJobs()
@@ -122,11 +139,16 @@ func (s *site) restoreLatest() (string, error) {
 	return s.run("etcdha restore latest --store %s --data-dir %s/restored", s.store, s.dir)
 }
 
+func (s *site) has(b backup) bool { return len(s.find("snapshots/"+b.id+"/manifest.json")) == 1 }
+
 // hasRestored reports whether the last restore has given a backup, and removes its result.
-func (s *site) hasRestored(b backup) bool {
-	has := e2etest.KeysIn(s.T, s.dir+"/restored/member/snap/db")[b.key]
+func (s *site) hasRestored(b backup) bool { return s.restoredKeys()[b.key] }
+
+// restoredKeys returns the keys of the last restore, and removes its result.
+func (s *site) restoredKeys() map[string]bool {
+	keys := e2etest.KeysIn(s.T, s.dir+"/restored/member/snap/db")
 	s.check(os.RemoveAll(s.dir + "/restored"))
-	return has
+	return keys
 }
 
 type member struct {
@@ -161,11 +183,11 @@ const object = "k8s\x00"
 // work renews a lease, replaces an object, and compacts as Kubernetes does. It returns the new key.
 func (s *site) work(m *member) string {
 	s.writes++
-	slot := fmt.Sprintf("/registry/configmaps/%d/", s.writes%10)
+	slot := fmt.Sprintf("%s/configmaps/%d/", s.prefix, s.writes%10)
 	key := fmt.Sprint(slot, s.writes)
 	ops := []clientv3.Op{clientv3.OpDelete(slot, clientv3.WithPrefix()), clientv3.OpPut(key, object)}
 	for range 1 + s.random.IntN(6) {
-		ops = append(ops, clientv3.OpPut("/registry/leases/kube-node-lease/a", object))
+		ops = append(ops, clientv3.OpPut(s.prefix+"/leases/kube-node-lease/a", object))
 	}
 	var last clientv3.OpResponse
 	for _, op := range ops {
@@ -181,7 +203,7 @@ func (s *site) work(m *member) string {
 func (s *site) createJobs() {
 	var ops []clientv3.Op
 	for i := range 120 {
-		ops = append(ops, clientv3.OpPut(fmt.Sprint("/registry/jobs/default/", i), object))
+		ops = append(ops, clientv3.OpPut(fmt.Sprint(s.prefix, "/jobs/default/", i), object))
 	}
 	_, err := s.member.Txn(s.Context()).Then(ops...).Commit()
 	s.check(err)

@@ -50,7 +50,7 @@ func TestSavesThroughAProxy(t *testing.T) {
 	for range 3 {
 		s.expectLatest(s.night(s.member), settleNights)
 	}
-	s.expectBackups(3)
+	s.expectBackups(3 + 1) // the proxy lists the member with its own address
 }
 
 // The original and its clone write in turn. Then the original falls silent.
@@ -83,6 +83,9 @@ func TestLineagesCompeteOnlyWhileBothAreWritten(t *testing.T) {
 	}
 
 	s.now = s.now.Add(2 * day)
+	s.night(clone)
+	s.expectLineGives(s.refusal(), "etcdha restore "+original.id, original)
+	s.now = s.now.Add(month)
 	newest := s.night(clone)
 	if out, err := s.restoreLatest(); err != nil || !s.hasRestored(newest) || !strings.Contains(out, original.id) {
 		t.Errorf("latest should be the clone's, and name the original: %v\n%s", err, out)
@@ -190,6 +193,7 @@ func TestAStoreThatWasSplitBefore(t *testing.T) {
 		s.expectLatest(s.night(s.member), night)
 	}
 	s.expectBackups(4 + 3)
+	s.now = s.now.Add(month) // the last backup from each address stays that long
 	for line := range strings.SplitSeq(s.printedLine(s.must(pruneLine, s.store), "etcdha snapshot verify"), " && ") {
 		s.must("%s", line)
 	}

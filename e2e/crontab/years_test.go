@@ -19,7 +19,7 @@ import (
 	"github.com/etcdha/etcdha/internal/testing/wait"
 )
 
-var seed = flag.Uint64("crontab-seed", 1, "the seed of the three years")
+var seed = flag.Uint64("crontab-seed", 1, "the seed of the random stories")
 
 var events = []struct {
 	name     string

@@ -1,59 +1,86 @@
 package source
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
-	"strings"
 
 	"github.com/etcdha/etcdha/snapshot"
 )
 
-// OtherName is a second name under which a store has backups of a cluster, as when a configuration has begun to apply to a cron line.
+// OtherName is a second name under which a store has backups that continue those of a cluster. Either a configuration has begun to
+// apply to a cron line, or a copy of the cluster has its own name.
 type OtherName struct {
 	Name   string
 	Newest *snapshot.Backup // trusted
-	// HasMoved is false if Newest is a single extra backup, or if both names are in use. After a day, it is always true.
+	// HasMoved means that the name is the successor: it began after the last backup under the first name, with the same addresses. A
+	// single backup counts only after a day.
 	HasMoved bool
 }
 
-// FindOtherName returns a name that continues the history of b with newer backups, or nil. It lists the whole store.
-func FindOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (*OtherName, error) {
-	names, listErr := catalog.Clusters(ctx)
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == catalog.Cluster }) {
+// FindOtherName returns a name that continues the history of b with newer backups, or nil. It prefers a successor. It needs one
+// request for each name, and lists only the lineages with the cluster id of b.
+func FindOtherName(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (first *OtherName, _ error) {
+	lineages, listErr := catalog.LineagesElsewhere(ctx, b.Cluster.ID)
+	for _, name := range slices.Sorted(maps.Keys(lineages)) {
 		other := *catalog
 		other.Cluster, other.Lineage = name, ""
-		heir, err := findHeir(ctx, &other, b)
+		found, err := compareName(ctx, &other, lineages[name], b)
 		if err != nil {
-			return nil, err
+			return first, err
 		}
-		if heir == nil {
-			continue
+		if found != nil && found.HasMoved {
+			return found, nil
 		}
-		found, err := other.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}) // the cluster may have been restored since
-		if err != nil {
-			return nil, err
-		}
-		own, err := catalog.Index(ctx)
-		since := slices.DeleteFunc(own, func(l snapshot.Listing) bool {
-			began, _ := l.Began()
-			return heir.Origin != nil && began.Before(heir.Origin.Since)
-		})
-		tookOver := found.Backup.ID != heir.ID && len(since) < 2
-		return &OtherName{name, found.Backup, tookOver || found.Backup.Started.Sub(b.Started) > maxSkipped}, err
+		first = cmp.Or(first, found)
 	}
-	return nil, listErr
+	return first, listErr
 }
 
-// findHeir returns a newer backup in a catalog that follows b, or nil. It reads the first candidate of each lineage.
-func findHeir(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup) (*snapshot.Backup, error) {
-	listed, err := catalog.Index(ctx)
-	listed = slices.DeleteFunc(listed, func(l snapshot.Listing) bool {
-		return l.ID <= b.ID || !strings.HasPrefix(l.Lineage, b.Cluster.ID+"-")
-	})
-	for _, l := range slices.CompactFunc(listed, func(a, b snapshot.Listing) bool { return a.Lineage == b.Lineage }) {
-		if heir, err := catalog.Read(ctx, l); err != nil || heir.Follows(b.Manifest) {
-			return heir, err
+// compareName returns nil if the lineages of a catalog do not continue b, or belong to a copy that has run beside its cluster.
+func compareName(ctx context.Context, other *snapshot.Catalog, lineages []string, b *snapshot.Backup) (*OtherName, error) {
+	heir, wroteBefore, err := findHeir(ctx, *other, lineages, b)
+	if heir == nil || err != nil {
+		return nil, err
+	}
+	isElsewhere := heir.HasOtherAddresses(b.Manifest)
+	if wroteBefore && isElsewhere {
+		return nil, nil
+	}
+	found, err := other.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true}) // the cluster may have been restored since
+	if err != nil {
+		return nil, err
+	}
+	goesOn := found.Backup.ID != heir.ID || found.Backup.Started.Sub(b.Started) > maxSkipped
+	return &OtherName{other.Cluster, found.Backup, goesOn && !wroteBefore && !isElsewhere}, nil
+}
+
+// findHeir returns a newer backup that follows b, or nil. It reads the first candidate of each lineage. wroteBefore means that one
+// of the lineages is older than b.
+func findHeir(
+	ctx context.Context, other snapshot.Catalog, lineages []string, b *snapshot.Backup,
+) (heir *snapshot.Backup, wroteBefore bool, _ error) {
+	for _, other.Lineage = range lineages {
+		listed, err := other.Index(ctx)
+		if err != nil {
+			return nil, false, err
+		}
+		i := slices.IndexFunc(listed, func(l snapshot.Listing) bool { return l.ID > b.ID })
+		wroteBefore = wroteBefore || len(listed) > 0 && i != 0
+		if i < 0 {
+			continue
+		}
+		next, err := other.Read(ctx, listed[i])
+		if err != nil {
+			return nil, false, err
+		}
+		if next.Origin != nil && next.Origin.Since.Before(b.Started) { // its first backups were pruned
+			wroteBefore = true
+		}
+		if heir == nil && next.Follows(b.Manifest) {
+			heir = next
 		}
 	}
-	return nil, err
+	return heir, wroteBefore, nil
 }

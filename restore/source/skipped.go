@@ -51,3 +51,26 @@ func (c *Choice) OtherLineage(ctx context.Context) *snapshot.Backup {
 	found, _ := all.Find(ctx, snapshot.Search{Ref: snapshot.Latest, AnyLineage: true, Skip: isOwn})
 	return found.Backup
 }
+
+// Alternatives are the backups that a person may want although the choice has a later date.
+type Alternatives struct {
+	Higher string             // id of a backup of the same lineage with a higher revision, from a clock that fell back; may be ""
+	Moved  []*snapshot.Backup // see [snapshot.Catalog.BeforeMoves]
+}
+
+// Alternatives returns none if the store fails: the restore does not depend on them.
+func (c *Choice) Alternatives(ctx context.Context) (found Alternatives) {
+	all := *c.Catalog
+	all.Lineage = ""
+	listed, _ := all.Index(ctx)
+	highest := c.Revision
+	for _, l := range listed {
+		began, _ := l.Began()
+		isEarlier := l.Lineage == c.Backup.Cluster.Lineage && began.Before(c.Backup.Started.Truncate(time.Second))
+		if revision := snapshot.HighestRevision([]snapshot.Listing{l}); isEarlier && revision > c.Revision && revision >= highest {
+			found.Higher, highest = l.ID, revision
+		}
+	}
+	found.Moved = all.BeforeMoves(ctx, listed, c.Backup)
+	return found
+}

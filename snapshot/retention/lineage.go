@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -36,6 +37,9 @@ func (l lineage) decide(p Policy, now time.Time) {
 	ordinary.keepNewest("of its lineage", func(*Decision) bool { return true })
 	ordinary.keepNewest("verified again", (*Decision).verified)
 	ordinary.keepNewest("rehearsed", (*Decision).rehearsed)
+	l.keepHighestRevision()
+	l.where(func(d *Decision) bool { return d.flaw() == "" }).keepHighestRevision()
+	l.keepBeforeMoves()
 	dated.keepUntilBetter(better)
 	for _, r := range p.rules() {
 		sound.keepByRule(r)
@@ -90,6 +94,32 @@ func (l lineage) keepNewest(what string, has func(*Decision) bool) {
 	d = l.newest(func(d *Decision) bool { return has(d) && !d.failed() })
 	if d != nil {
 		d.keep("newest " + what + " that has not failed")
+	}
+}
+
+// keepHighestRevision keeps the newest data, even if a wrong clock gave them an earlier date.
+func (l lineage) keepHighestRevision() {
+	if len(l) == 0 {
+		return
+	}
+	if d := slices.MaxFunc(l, func(a, b *Decision) int { return cmp.Compare(a.Revision, b.Revision) }); d != l[0] {
+		d.keep("highest revision")
+	}
+}
+
+// keepBeforeMoves keeps the backups before a move with their log. If one has failed, it also keeps the one that replaces it.
+func (l lineage) keepBeforeMoves() {
+	for i, d := range l {
+		if !d.IsBeforeMove {
+			continue
+		}
+		sound := l[i:].newest(func(d *Decision) bool { return d.flaw() == "" })
+		for _, kept := range []*Decision{d, sound} {
+			if kept != nil {
+				kept.keep(BeforeMove)
+				kept.KeepLog = true
+			}
+		}
 	}
 }
 

@@ -4,8 +4,8 @@
 // These rules hold for every policy:
 //
 //   - A plan never removes the newest backup of a lineage, the newest one that was verified
-//     again after it was stored, or the newest rehearsed one. It never removes a backup that is held, locked, or dated in
-//     the future.
+//     again after it was stored, the newest rehearsed one, or the one with the highest revision. It never removes a
+//     backup that is held, locked, dated in the future, or the last before a move.
 //   - A backup that has failed or has a wrong date does not replace another one.
 //   - Lineages do not affect each other.
 //   - After a plan was applied, the next plan with the same policy removes nothing more.
@@ -38,9 +38,17 @@ type Backup struct {
 	Held        bool   // by a hold
 	Locked      string // describes the lock of the store; "" if there is none
 
+	// Revision shows the newest data if a clock has fallen back.
+	Revision int64
+	// IsBeforeMove means that the members had other addresses in the next backup, which may therefore come from a copy of the machine.
+	IsBeforeMove bool
+
 	// LogUntil is the end of the unbroken log that continues the backup, or zero. Backups with the same time are on the same log.
 	LogUntil time.Time
 }
+
+// BeforeMove is the reason for a backup with [Backup.IsBeforeMove].
+const BeforeMove = "last before the members' addresses changed (30 days)"
 
 // Decision is the decision about one backup. It always has a reason. A backup that is
 // kept has all reasons that apply.
@@ -72,8 +80,8 @@ type Decision struct {
 // If one of these has failed, as the newest of all or in the other kind of proof, the
 // newest one that has not failed is protected as well.
 //
-// The log is kept after the backups that [Policy.Moments] selects, and after the newest two that stay and have not failed:
-// if the newest one turns out to be damaged, the other one leads to the same moments.
+// The log is kept after a backup before a move, after the backups that [Policy.Moments] selects, and after the newest two that
+// stay and have not failed: if the newest one turns out to be damaged, the other one leads to the same moments.
 func Plan(backups []Backup, p Policy, now time.Time) []Decision {
 	plan := make([]Decision, len(backups))
 	for i, b := range backups {
@@ -109,6 +117,8 @@ func newestFirst(a, b Decision) int {
 		compareBool(a.Held, b.Held),
 		cmp.Compare(b.Locked, a.Locked),
 		b.LogUntil.Compare(a.LogUntil),
+		cmp.Compare(b.Revision, a.Revision),
+		compareBool(a.IsBeforeMove, b.IsBeforeMove),
 	)
 }
 
@@ -124,7 +134,9 @@ func compareBool(a, b bool) int {
 
 func (d *Decision) keep(reason string) {
 	d.Keep = true
-	d.Reasons = append(d.Reasons, reason)
+	if !slices.Contains(d.Reasons, reason) {
+		d.Reasons = append(d.Reasons, reason)
+	}
 }
 
 func (d *Decision) failed() bool { return d.Verified == Failed || d.Rehearsed == Failed }

@@ -99,6 +99,9 @@ func runApp(ctx context.Context, app *cli.App, args []string) error {
 	if err := line.checkFlags(); err != nil {
 		return err
 	}
+	if slices.Equal(line.path, []string{"snapshot", "prune"}) {
+		option.UnsetMalformedConnection()
+	}
 	if err := refuseKeyInVariables(line.known); err != nil {
 		return err
 	}

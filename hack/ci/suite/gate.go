@@ -13,7 +13,6 @@ var shortInGate = map[string][]string{
 	"./cronjobs":             {"TestRandomDays"},
 	"./cronjobs/election":    {"TestStories"},
 	"./cronjobs/schedule":    {"TestMinutesAroundChanges", "TestMinutesOfMonths"},
-	"./membership":           {"TestKilledByChance", "TestRandomPlans"},
 	"./membership/apiserver": {"TestRandomHistories", "TestRandomHistoriesWithFailures", "TestChoiceInvariants"},
 	"./membership/quorum":    {"TestRemediesAreTheShortest", "TestOracleNoticesEachRule"},
 }
@@ -30,6 +29,10 @@ var gateLong = []string{
 	"TestRecoverByHand_long",
 	"TestKilledSave_long",
 	"TestKilledPrune_long",
+	"TestTwoMachinesWithOneCrontab_long",
+	"TestNewAddressesCostAFewBackups_long",
+	"TestOnlyASilentOriginalIsAwaited_long",
+	"TestACopyWithItsOwnNameIsNoSuccessor_long",
 	"TestMembership_long",
 	"TestChartRendersWhatTheCommandsPrint_long",
 }

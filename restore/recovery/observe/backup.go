@@ -64,9 +64,19 @@ func alternatives(ctx context.Context, choice *source.Choice) (all []string) {
 		all = append(all, fmt.Sprintf("suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
 			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious))
 	}
+	const byFile = "To use it, run: etcdha snapshot get %[1]s backup.db && etcdha recover backup.db"
+	found := choice.Alternatives(ctx)
 	if b := choice.OtherLineage(ctx); b != nil && b.IsRivalOf(choice.Backup) {
+		found.Moved = slices.DeleteFunc(found.Moved, func(moved *snapshot.Backup) bool { return moved.ID == b.ID })
 		all = append(all, fmt.Sprintf("backup %s of another cluster with this name, from %s. To use it, add --cluster %s/%s",
 			b.ID, b.Writer(), b.Cluster.Name, b.Cluster.Lineage))
+	}
+	for _, b := range found.Moved {
+		from := b.WriterBefore(choice.Backup.Manifest)
+		all = append(all, fmt.Sprintf("backup %[1]s from %[2]s, the last before the addresses changed. "+byFile, b.ID, from))
+	}
+	if found.Higher != "" {
+		all = append(all, fmt.Sprintf("backup %[1]s, which has a higher revision but an earlier date. "+byFile, found.Higher))
 	}
 	other, _ := source.FindOtherName(ctx, choice.Catalog, choice.Backup) // credentials may be limited to one name
 	if other != nil && other.Newest.Started.After(choice.Until) {

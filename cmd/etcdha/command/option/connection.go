@@ -2,6 +2,7 @@ package option
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -121,6 +122,21 @@ func (f ConnectionFlag) flag(o *Connection) cli.Flag {
 		return flag
 	default:
 		panic(fmt.Sprintf("--%s: unsupported flag type %T", f.Name, field))
+	}
+}
+
+// UnsetMalformedConnection unsets the variables of the connection that a command would refuse. It is for a command that can do without
+// a connection, and has to run before the parser.
+func UnsetMalformedConnection() {
+	for _, row := range ConnectionTable {
+		for _, name := range cmdline.Env(row.Name) { // in the order in which the parser looks
+			value := os.Getenv(name)
+			isParsed := row.flag(new(Connection)).Apply(new(flag.FlagSet)) == nil
+			isRefused := textfile.HasPrivateKey(value) || row.nonEmpty && cmdline.IsBlank(value)
+			if !isParsed || isRefused {
+				_ = os.Unsetenv(name) // fails only for names that no environment has
+			}
+		}
 	}
 }
 

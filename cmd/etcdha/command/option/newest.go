@@ -29,20 +29,51 @@ func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, c
 	if err := o.checkNames(ctx, c, ref, choice); err != nil {
 		return err
 	}
-	if strings.Contains(o.Store.Cluster, "/") { // the user has chosen the lineage
-		return nil
+	var named *snapshot.Backup
+	isChosen := strings.Contains(o.Store.Cluster, "/") // the user has chosen the lineage
+	if !isChosen {
+		named = choice.OtherLineage(ctx)
+		o.logOtherLineage(ctx, c, choice, named)
 	}
-	if other := choice.OtherLineage(ctx); other != nil {
-		level, age := slog.LevelInfo, "older"
-		if other.Started.After(choice.Backup.Started) {
-			level, age = slog.LevelWarn, "NEWER"
-		} else if o.Restores {
-			level = slog.LevelWarn
-		}
-		c.Log.Log(ctx, level, "not using another lineage (cluster history), whose last backup is "+age,
-			"lineage", other.Cluster.Name+"/"+other.Cluster.Lineage, "newest", other.ID, "from", other.Writer())
+	if o.Restores {
+		found := choice.Alternatives(ctx)
+		found.Moved = slices.DeleteFunc(found.Moved, func(b *snapshot.Backup) bool {
+			isNamed := named != nil && b.ID == named.ID
+			return isNamed || isChosen && b.Cluster.Lineage != choice.Backup.Cluster.Lineage
+		})
+		warnOfAlternatives(c, choice.Backup, found)
 	}
 	return nil
+}
+
+func (o *Source) logOtherLineage(ctx context.Context, c *cmdline.Call, choice *source.Choice, other *snapshot.Backup) {
+	if other == nil {
+		return
+	}
+	level, age := slog.LevelInfo, "older"
+	if other.Started.After(choice.Backup.Started) {
+		level, age = slog.LevelWarn, "NEWER"
+	} else if o.Restores {
+		level = slog.LevelWarn
+	}
+	c.Log.Log(ctx, level, "not using another lineage (cluster history), whose last backup is "+age,
+		"lineage", other.Cluster.Name+"/"+other.Cluster.Lineage, "newest", other.ID, "from", other.Writer())
+}
+
+// warnOfAlternatives logs one line for each kind.
+func warnOfAlternatives(c *cmdline.Call, chosen *snapshot.Backup, found source.Alternatives) {
+	if found.Higher != "" {
+		c.Log.Warn("not using a backup with a HIGHER revision, because its date is earlier: a clock was wrong",
+			"id", found.Higher, "hint", "to use the newest data, give that id")
+	}
+	var moved []string
+	for _, b := range found.Moved {
+		moved = append(moved, b.ID+" from "+b.WriterBefore(chosen.Manifest))
+	}
+	if len(moved) > 0 {
+		c.Log.Warn("not using the last backup from before the members' addresses changed", "id", strings.Join(moved, "; "),
+			"hint", "if the newer backups come from a copy of the machine, give that id")
+	}
 }
 
 // restores reports whether ref is what the command restores, and not what a preview compares with.
@@ -99,7 +130,7 @@ func FindOtherName(ctx context.Context, c *cmdline.Call, catalog *snapshot.Catal
 
 // WarnOfOtherName logs that the command ignores a name. The flag that selects the name is appended to advice.
 func WarnOfOtherName(c *cmdline.Call, other *source.OtherName, advice string) {
-	c.Log.Warn("ignoring newer backups of this cluster under the name "+other.Name, "newest", other.Newest.ID,
+	c.Log.Warn("ignoring newer backups under the name "+other.Name+", which come from this cluster or a copy of it", "newest", other.Newest.ID,
 		"hint", advice+" --cluster "+text.Quote(other.Name))
 }
 

@@ -24,10 +24,10 @@ func deleteCommand() *cli.Command {
 		Usage:     "delete one backup, unless it is protected",
 		UsageText: "etcdha snapshot delete 20261120T235211Z-r48213-9f3a --store /var/backups/etcd",
 		ArgsUsage: "ID",
-		Description: `Held and locked backups cannot be deleted. The newest backup and the newest re-verified or
-rehearsed backup are also protected. After you delete a backup, the changes captured
-after it can be restored only from an older backup. This needs a change log that
-has every change since that older backup.`,
+		Description: `Held and locked backups cannot be deleted. The newest backup, the one with the highest
+revision, and the newest re-verified or rehearsed backup are also protected. After you
+delete a backup, the changes captured after it can be restored only from an older backup.
+This needs a change log that has every change since that older backup.`,
 		Flags:  append([]cli.Flag{cmdline.DryRunFlag(), cmdline.YesFlag(&o.yes)}, o.source.Flags()...),
 		Action: cmdline.Action(deleteBackup, o),
 	}

@@ -35,12 +35,15 @@ func pruneCommand() *cli.Command {
 		Usage: "remove old backups according to a retention policy; without --apply, only show the plan",
 		UsageText: `etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14
 etcdha snapshot prune --store /var/backups/etcd --keep-last 3 --keep-daily 14 --apply`,
-		Description: `The command always keeps the newest backup, the newest re-verified backup, and the newest
-rehearsed one. It also keeps backups that are held, locked by the store, or dated in the
-future. Backups of other lineages of the cluster are removed only by --keep-lineages. To
-prune a specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and
-copies are removed after a day. Without --keep-moments, only the changes captured after the
-two newest remaining backups are kept.
+		Description: `The command always keeps the newest backup, the newest re-verified backup, the newest
+rehearsed one, and the one with the highest revision. It also keeps backups that are held,
+locked by the store, or dated in the future. For 30 days, it keeps the last backup before
+each change of the members' client addresses, and the changes captured after it.
+
+Backups of other lineages of the cluster are removed only by --keep-lineages. To prune a
+specific lineage, pass --cluster NAME/LINEAGE. Files left by interrupted saves and copies
+are removed after a day. Without --keep-moments, only the changes captured after the two
+newest remaining backups are kept.
 
 If several clusters use the name, the live cluster decides which backups are pruned. The
 command connects as snapshot save does.`,
@@ -147,7 +150,7 @@ func (o *pruneOptions) printExpiry(c *cmdline.Call, catalog *snapshot.Catalog, p
 	}
 	if len(plan.Decisions) > 0 && plan.Decisions[0].Backup.Trusted() {
 		newest := plan.Decisions[0].Backup
-		console.Printf(c.Stdout, "\nOther lineages stay forever. If no cluster needs them, this removes all that ended over a week ago:\n"+
+		console.Printf(c.Stdout, "\nOther lineages stay forever. If no cluster needs them, this lets them expire a week after their end:\n"+
 			"  etcdha snapshot verify %s%s%s && %s --keep-lineages 1w --apply\n",
 			newest.ID, o.source.Store.Repeat(c), o.source.Store.MissingIdentity(newest), o.retype(c))
 	}
