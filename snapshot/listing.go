@@ -118,8 +118,8 @@ func (c *Catalog) listDir(ctx context.Context, dir string) (names []string, _ er
 	return names, nil
 }
 
-// LineagesElsewhere returns the lineages with a cluster id in hex that the store has under other names, by name. It enters none of
-// them. With an error, it returns those that it has found.
+// LineagesElsewhere returns the lineages of a cluster that are stored under other names, keyed by name. clusterID is in hex.
+// It does not list their backups. If an error occurs, it returns the lineages found so far along with the error.
 func (c *Catalog) LineagesElsewhere(ctx context.Context, clusterID string) (map[string][]string, error) {
 	names, first := c.possibleNames(ctx)
 	found := make(map[string][]string)

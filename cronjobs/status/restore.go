@@ -41,8 +41,8 @@ func (j *judgement) restore() {
 		j.addCaused(Warning, cmp.Or(r.Hint, "etcdha storage check"), r.Err, "cannot determine which backup a restore would use")
 	case r.Asks && j.hasNamesake(): // that has its own reason
 	case r.Asks:
-		j.addCaused(Warning, lines("a cluster that no longer saves may be the one that you need: etcdha snapshot list",
-			"if a restore should use this cluster's backups: etcdha snapshot accept latest"),
+		j.addCaused(Warning, lines("to see the backups of each cluster with this name: etcdha snapshot list",
+			"to restore from this cluster, even if the other one is the original: etcdha snapshot accept latest"),
 			r.Err, "a restore cannot choose a backup automatically")
 	case r.Err != "":
 		j.addCaused(Danger, lines(r.Hint, "to check the backup: etcdha snapshot verify now"), r.Err, "a restore would fail")

@@ -107,7 +107,8 @@ func (l lineage) keepHighestRevision() {
 	}
 }
 
-// keepBeforeMoves keeps the backups before a move with their log. If one has failed, it also keeps the one that replaces it.
+// keepBeforeMoves keeps the last backup before each change of addresses, and its change log.
+// If that backup is flawed, it also keeps the newest sound backup before it.
 func (l lineage) keepBeforeMoves() {
 	for i, d := range l {
 		if !d.IsBeforeMove {
