@@ -75,7 +75,7 @@ func (s *setup) prepareService(ctx context.Context, f *config.File) error {
 	}
 	dirs := option.StoreDirs(f)
 	for _, dir := range dirs {
-		if err := giveToService(dir); err != nil {
+		if err := giveToService("etcdha", dir); err != nil {
 			return err
 		}
 	}
@@ -257,7 +257,7 @@ func inUnit(path string) string { return strconv.Quote(strings.ReplaceAll(path, 
 
 // giveToService makes the user of the service the owner of an empty store. Root gives each object to the owner of its directory.
 // A share may refuse that, or map the users. The proof shows whether the service can write there.
-func giveToService(dir string) error {
+func giveToService(userName, dir string) error {
 	if isHidden(dir) {
 		return fail.WithHint(fail.Usagef("systemd sandboxing prevents the service from accessing %s", dir),
 			"set the store to a directory such as /var/backups/etcd in %s", option.DefaultConfig)
@@ -265,7 +265,7 @@ func giveToService(dir string) error {
 	if err := mountpoint.Check(dir); err != nil {
 		return fail.As(storage.ErrUnavailable, err)
 	}
-	owner, err := user.Lookup("etcdha")
+	owner, err := user.Lookup(userName)
 	if err != nil {
 		return err
 	}

@@ -2,7 +2,6 @@ package initcmd
 
 import (
 	"os"
-	"os/user"
 	"testing"
 
 	"github.com/etcdha/etcdha/cronjobs/config"
@@ -22,11 +21,8 @@ func TestAStoreThatOnlyTheShellCanReadIsRefused(t *testing.T) {
 }
 
 func TestNoStoreIsMadeWithoutTheUserOfTheService(t *testing.T) {
-	if _, err := user.Lookup("etcdha"); err == nil {
-		t.Skip("this host has the user etcdha")
-	}
 	t.Chdir(t.TempDir())
-	expect.Contains(t, giveToService("store"), "unknown user etcdha")
+	expect.Contains(t, giveToService("etcdha-missing", "store"), "unknown user etcdha-missing")
 	if _, err := os.Stat("store"); err == nil {
 		t.Error("the directory was made")
 	}
