@@ -68,6 +68,11 @@ func TestFurtherHostScripts(t *testing.T) {
 	runOnHosts(t, "testdata/host/further", "test-gate")
 }
 
+func TestNightlyHostScripts(t *testing.T) {
+	rounds.FullOnly(t)
+	runOnHosts(t, "testdata/host/nightly", "test-long")
+}
+
 func TestHostScripts_long(t *testing.T) { runOnHosts(t, "testdata/host/long", "test-long") }
 
 // runOnHosts runs each script of a directory in a process of its own, which is the first one of a new host.

@@ -36,6 +36,12 @@ func TestFurtherScripts(t *testing.T) {
 	runScripts(t, "testdata/further")
 }
 
+// The nightly scripts are about flags, messages and settings. They hold no promise about data.
+func TestNightlyScripts(t *testing.T) {
+	rounds.FullOnly(t)
+	runScripts(t, "testdata/nightly")
+}
+
 func TestScripts_long(t *testing.T) { runScripts(t, "testdata/long") }
 
 // dependOnBinaries lets go test run the scripts again if a binary has changed. It does not see what the processes of a

@@ -8,11 +8,17 @@ import (
 // The gate runs for every change. Besides make test, it has the full form of most tests that make test shortens, all tests of the page
 // and of the packages, and the long tests and stories in this file.
 
-// shortInGate has the sweeps whose full form only the tier "all" runs. None of them holds a promise about data or quorum.
+// shortInGate has the tests whose full form only the tier "all" runs. None of them holds a promise about data or quorum.
 var shortInGate = map[string][]string{
+	"./cmd/etcdha/command":   {"TestEveryCommandRefusesAStrayArgument", "TestHelpHasEveryFlag"},
 	"./cronjobs":             {"TestRandomDays"},
 	"./cronjobs/election":    {"TestStories"},
+	"./cronjobs/jobs":        {"TestSamplesTakeTurns", "TestErrorsNameNoFlags"},
 	"./cronjobs/schedule":    {"TestMinutesAroundChanges", "TestMinutesOfMonths"},
+	"./e2e":                  {"TestNightlyScripts", "TestNightlyHostScripts"},
+	"./e2e/daemon":           {"TestHangupEndsOtherCommands"},
+	"./e2e/members":          {"TestEndpointsAsEtcdctl", "TestDefragAsEtcdctl", "TestThroughProxy"},
+	"./e2e/restore":          {"TestTypedNamesStayOnOneLine"},
 	"./membership/apiserver": {"TestRandomHistories", "TestRandomHistoriesWithFailures", "TestChoiceInvariants"},
 	"./membership/quorum":    {"TestRemediesAreTheShortest", "TestOracleNoticesEachRule"},
 }
