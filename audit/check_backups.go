@@ -76,6 +76,7 @@ func (o *observation) cluster(stores []store) *status.Cluster {
 	c := new(status.Cluster)
 	if o.etcd != nil {
 		c.Observation = observed.Identity(o.etcd)
+		c.LacksKubeSystem = o.lacksKubeSystem
 	}
 	c.Observed, c.Remedies, c.Daemons = o.at, o.remedies(), o.daemons
 	c.Jobs = []status.Job{

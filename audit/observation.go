@@ -35,6 +35,8 @@ type observation struct {
 	idle       []schedule // DaemonSets of the daemon without a Pod that runs
 	daemons    status.Daemons
 
+	lacksKubeSystem bool // as in [status.Observation]
+
 	virtual map[string][]string // hosts that take an IP address over from each other, by this address
 
 	api    *kube        // for requests to one apiserver; nil: the API does not serve

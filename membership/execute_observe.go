@@ -73,6 +73,9 @@ func (r *run) pin(o *Observation) error {
 		}
 	}
 	r.last, r.cluster = o, o.ClusterID
+	if o.isSplit {
+		return fail.WithHint(fail.Unsafef("%s", o.Conflict), splitRemedy)
+	}
 	if o.Conflict != "" {
 		return fail.WithHint(fail.Unsafef("%s", o.Conflict),
 			"stop the etcd that lost its data and bootstrapped a new cluster (it usually lists fewer members), then replace that member")

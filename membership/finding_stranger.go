@@ -32,6 +32,8 @@ func findStrangers(o *Observation) []Finding {
 			Remedy: "stop the etcd that was started with its old flags on an empty disk, and replace that member\n" + stopThere}
 		if m := o.find(isStranger); m != nil {
 			f.Member, f.Remedy = m.Label(), o.stopFounder(m)
+		} else if o.isSplit {
+			f.Remedy = splitRemedy
 		}
 		found = append(found, f)
 	}

@@ -38,6 +38,7 @@ type Observation struct {
 	Lists     []List    // of every member that answered
 	Alarms    []Alarm   // also of members that do not exist any more
 	Foreign   []Foreign // endpoints of other clusters
+	isSplit   bool      // Conflict names servers with one member id
 	Conflict  string    // why the current member list is ambiguous, so that nothing may be changed; "" if it is not
 
 	promotesOnOldEtcd bool // as in [Executor]

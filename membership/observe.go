@@ -84,7 +84,8 @@ func (l *look) observe(ctx context.Context) (*Observation, error) {
 		l.askSilentAgain(ctx)
 		l.setFoundersAside()
 	}
-	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, Conflict: cmp.Or(l.foundersIn(list, newest), l.conflict())}
+	o := &Observation{At: at, ClusterID: l.clusterID, HasQuorum: linearizable, Foreign: l.foreign, isSplit: len(l.twins) > 0}
+	o.Conflict = cmp.Or(l.split(), l.foundersIn(list, newest), l.conflict())
 	if linearizable {
 		o.Leader, o.Committed = l.waitCaughtUp(ctx, list)
 	}

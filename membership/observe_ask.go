@@ -23,6 +23,7 @@ type look struct {
 	foreign   []Foreign
 	errs      map[quorum.ID]error // why a listed member did not answer
 	founders  []*answer           // of clusters of their own, with the ids of this one
+	twins     []*answer           // of other servers that have the id of a member in answers
 }
 
 // answer is the answer of an endpoint.
@@ -153,6 +154,8 @@ func (l *look) keep(answers []*answer) {
 			l.foreign = append(l.foreign, Foreign{a.endpoint, a.status.ClusterID, a.status.Revision, a.status.RaftTerm})
 		case l.answerOf(a.id) == nil:
 			l.answers = append(l.answers, a)
+		case a.isTwinOf(l.answerOf(a.id)):
+			l.twins = append(l.twins, a)
 		}
 	}
 }

@@ -67,3 +67,33 @@ func isStranger(m *Member) bool {
 }
 
 func (e *strangerError) Error() string { return e.endpoint + ": " + e.what }
+
+// isTwinOf reports whether two answers with one member id come from two servers. Each server publishes its own client URLs.
+func (a *answer) isTwinOf(other *answer) bool {
+	published := func(a *answer) []string {
+		if a.list == nil {
+			return nil
+		}
+		return a.list.Members[slices.IndexFunc(a.list.Members, func(m Listed) bool { return m.ID == a.id })].ClientURLs
+	}
+	ours, theirs := published(a), published(other)
+	return len(ours) > 0 && len(theirs) > 0 && !slices.Equal(ours, theirs)
+}
+
+// split describes the servers that claim to be one member, or returns "".
+func (l *look) split() string {
+	if len(l.twins) == 0 {
+		return ""
+	}
+	var words []string
+	for _, a := range slices.Concat(l.answers, l.twins) {
+		if a.status != nil {
+			words = append(words, fmt.Sprintf("%s is member %s at revision %d", a.endpoint, a.id, a.status.Revision))
+		}
+	}
+	return "the endpoints belong to separate clusters with the same ids, as after a restore on each host by itself: " +
+		strings.Join(words, ", ")
+}
+
+// splitRemedy is for [look.split].
+const splitRemedy = "to see the lines that make one cluster again, name all hosts: etcdha recover --dry-run --hosts HOST,HOST,HOST"

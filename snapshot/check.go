@@ -44,6 +44,8 @@ type Check struct {
 	LacksKeys bool `json:"lacksKeys,omitempty"`
 	// FilesUnread is set if no key was tried, because the kept files could not be read.
 	FilesUnread bool `json:"filesUnread,omitempty"`
+	// Hint says what to do about a Mismatch. It may be "", and is not stored.
+	Hint string `json:"-"`
 }
 
 // Checks are the checks of a verification or a rehearsal, in order.
@@ -53,9 +55,14 @@ type Checks []Check
 func (cs Checks) Err() error {
 	var errs []error
 	for _, c := range cs {
-		if c.Verdict == Mismatch {
-			errs = append(errs, fmt.Errorf("%s: %s", c.Name, c.Detail))
+		if c.Verdict != Mismatch {
+			continue
 		}
+		err := fmt.Errorf("%s: %s", c.Name, c.Detail)
+		if c.Hint != "" {
+			err = fail.WithHint(err, "%s", c.Hint)
+		}
+		errs = append(errs, err)
 	}
 	return fail.As(fail.ErrVerification, errors.Join(errs...))
 }

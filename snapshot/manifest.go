@@ -47,6 +47,9 @@ type Manifest struct {
 	SizeInUse       int64  `json:"sizeInUse"`        // bytes of the db in pages that are not free
 	StorageVersion  string `json:"storageVersion,omitempty"`
 
+	// KubeSystem means that the backup has the key [dbfile.KubeSystem]. It is false in backups of earlier versions of etcdha.
+	KubeSystem bool `json:"kubeSystem,omitempty"`
+
 	// HistorySince is when the history of the snapshot begins, which is its newest compaction. It is known for
 	// Kubernetes only, whose leases have times.
 	HistorySince time.Time `json:"historySince,omitzero"`
@@ -210,6 +213,7 @@ func newManifest(r *dbfile.Report) *Manifest {
 		RaftIndex:       r.RaftIndex,
 		TotalKeys:       r.TotalKeys,
 		Events:          events,
+		KubeSystem:      r.KubeSystem,
 		Leases:          new(r.Leases),
 		SizeInUse:       r.SizeInUse,
 		StorageVersion:  r.StorageVersion,

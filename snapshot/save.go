@@ -104,6 +104,7 @@ type Saved struct {
 type Stored struct {
 	Catalog *Catalog
 	Backup  *Backup // nil if it failed
+	Trusted *Backup // the newest trusted backup before it, with which it was compared; nil if there was none
 	Check   Check   // of the bytes that were read back
 	Err     error
 }

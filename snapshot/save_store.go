@@ -259,7 +259,7 @@ func (s *save) keep(ctx context.Context, t *target) (err error) {
 	if err := t.Catalog.commit(ctx, b, s.SignKey); err != nil {
 		return fmt.Errorf("commit backup %s: %w", b.ID, err)
 	}
-	t.Backup = b
+	t.Backup, t.Trusted = b, t.before
 	return nil
 }
 

@@ -89,12 +89,28 @@ func suspicion(m *Manifest, before *Backup, lost bool) string {
 		return ""
 	}
 	behind := (lost || begins && m.Revision < before.Revision) && before.TotalKeys > 0
-	if !behind && (!begins && !before.Values.HasKubernetes() || !mostGone(m, before.Manifest)) {
+	hasLostKeys := (begins || before.Values.HasKubernetes()) && mostGone(m, before.Manifest)
+	if !behind && !hasLostKeys && !m.lacksKubeSystemOf(before.Manifest) {
 		return ""
 	}
 	return fmt.Sprintf("has %s %s and revision %s; %s had %s and revision %s",
 		humanize.Comma(m.TotalKeys), english.PluralWord(int(m.TotalKeys), "key", ""), humanize.Comma(m.Revision),
 		before.ID, humanize.Comma(before.TotalKeys), humanize.Comma(before.Revision))
+}
+
+// lacksKubeSystemOf reports whether that namespace is known to be gone since an earlier backup.
+func (m *Manifest) lacksKubeSystemOf(earlier *Manifest) bool {
+	return earlier.KubeSystem && !m.KubeSystem && m.Events != nil
+}
+
+// HasLostKubernetes reports whether a cluster has begun anew since an earlier backup of Kubernetes. It lacks kube-system, or has left
+// that history without a restore, which would give it more revisions than raft entries. It returns false if earlier is nil.
+func (b *Backup) HasLostKubernetes(earlier *Backup) bool {
+	if earlier == nil || !earlier.Values.HasKubernetes() {
+		return false
+	}
+	isBootstrapped := b.Cluster.Lineage != earlier.Cluster.Lineage && b.Revision <= int64(b.RaftIndex)
+	return isBootstrapped || b.lacksKubeSystemOf(earlier.Manifest)
 }
 
 // mostGone reports whether more than half of the keys are gone. Events do not count,

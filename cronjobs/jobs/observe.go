@@ -159,14 +159,11 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		}
 		seen.Findings = append(seen.Findings, status.Finding{Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy})
 	}
-	seen.Certificates, seen.Daemons = w.certificates(o), w.seeDaemons(ctx, o)
-	return seen
-}
-
-func (w *Worker) seeDaemons(ctx context.Context, o *membership.Observation) status.Daemons {
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
-	return observed.Daemons(ctx, client, o, w.cluster.Name)
+	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
+	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
+	return seen
 }
 
 func (w *Worker) findUnused(ctx context.Context, o *membership.Observation) []membership.Finding {

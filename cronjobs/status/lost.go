@@ -18,9 +18,14 @@ type Lost struct {
 	Store    string
 	Had      int64 // revision of the backup, or of its changes
 	InLog    bool  // Had is of the changes
+
+	LacksKubeSystem bool // the backup has that namespace
 }
 
 func (l *Lost) String() string {
+	if l.LacksKubeSystem && l.Revision >= l.Had {
+		return fmt.Sprintf("the cluster has lost its data: it lacks the namespace kube-system of backup %s in %s", l.Backup, l.Store)
+	}
 	if l.InLog {
 		return fmt.Sprintf("the cluster has lost its data: it lacks writes up to revision %s, which were captured after backup %s in %s",
 			humanize.Comma(l.Had), l.Backup, l.Store)
@@ -39,7 +44,9 @@ func (l *Lost) String() string {
 const LostHint = "if the cluster was restored or created again on purpose: etcdha snapshot save, and then etcdha snapshot accept ID in " +
 	"each store; if not, stop the kube-apiservers and this etcd before anything is written, then see docs/disasters.md"
 
-// FindLost compares the members with stores that were read before them, so that no backup is newer than what was seen of
+// FindLost decides whether a cluster has lost its data, for the verdict, the alert, the audit and etcdha recover.
+//
+// It compares the members with stores that were read before them, so that no backup is newer than what was seen of
 // the members. The stores must omit the backups that snapshot.Catalog.Whose gives to other clusters. It returns nil if a newer backup
 // was accepted, and if the backups have neither the id of the cluster nor the name of a member.
 func FindLost(o *Observation, before []Store) *Lost {
@@ -47,11 +54,18 @@ func FindLost(o *Observation, before []Store) *Lost {
 	for i := range before {
 		s := &before[i]
 		b := s.last(func(b *Backup) bool { return b.Suspicious == "" && o.has(b) })
-		if b != nil && (b.Revision > o.Revision || s.outgrown(b, o)) && (lost == nil || b.Revision > lost.Had) {
-			lost = &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
+		if b == nil {
+			continue
 		}
-		if b != nil && lost == nil && s.hasLostChanges(b, o) {
-			lost = &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: o.Restore.Revision, InLog: true}
+		found := &Lost{Members: o.names(), Revision: o.Revision, Backup: b.ID, Store: s.Name, Had: b.Revision}
+		found.LacksKubeSystem = b.KubeSystem && o.LacksKubeSystem
+		lacksBackup := b.Revision > o.Revision || found.LacksKubeSystem || s.outgrown(b, o)
+		switch {
+		case lacksBackup && (lost == nil || b.Revision > lost.Had):
+			lost = found
+		case lost == nil && s.hasLostChanges(b, o):
+			found.Had, found.InLog = o.Restore.Revision, true
+			lost = found
 		}
 	}
 	return lost

@@ -60,6 +60,8 @@ type Observation struct {
 	Remedies Remedies
 	Daemons  Daemons // see [Cluster.KnownDaemons]
 
+	LacksKubeSystem bool // that namespace is known to be missing, as in every etcd without Kubernetes
+
 	Stores       []Store // all stores of the configuration, in its order
 	EtcdDisks    []Disk  // with the data of the member on this host
 	ForeignStore ForeignStore
@@ -171,6 +173,7 @@ type Backup struct {
 	Encryption        Stage     // of that rehearsal; zero: no object was found to be encrypted at rest
 	Held              bool
 	Kubernetes        bool   // it has the objects of a cluster
+	KubeSystem        bool   // it is known to have that namespace
 	HostKeys          string // the keys of a control plane among its files; "": not known
 	Encrypted         bool
 	Recipients        []string // fingerprints of the keys that open it

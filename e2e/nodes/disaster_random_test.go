@@ -17,8 +17,9 @@ import (
 )
 
 var (
-	disasters     = flag.Int("disasters", 8, "how many random disasters to play")
+	disasters     = flag.Int("disasters", 8, "how many random disasters to play, each once untouched and once after first attempts")
 	firstDisaster = flag.Int("first-disaster", 10, "the seed of the first one; 10 to 17 have every fate except foreign")
+	onlyAttempts  = flag.Bool("only-attempts", false, "play each disaster only after first attempts")
 	disasterSites = flag.Int("sites", 1, "how many to play at a time")
 )
 
@@ -36,7 +37,10 @@ func TestRandomDisasters(t *testing.T) {
 				s.install(s.otherCA, stranger).withKubernetes().save(foreignStore)
 				for n := int(played.Add(1)); n <= *disasters; n = int(played.Add(1)) {
 					seed := uint64(*firstDisaster + n - 1)
-					t.Run(fmt.Sprint(seed), func(t *testing.T) { newDisaster(s.in(t), seed).recover() })
+					if !*onlyAttempts {
+						t.Run(fmt.Sprint(seed), func(t *testing.T) { newDisaster(s.in(t), seed).recover() })
+					}
+					t.Run(fmt.Sprint(seed, "-attempts"), func(t *testing.T) { newAttempts(s.in(t), seed).recover() })
 				}
 			})
 		})
@@ -83,9 +87,10 @@ type disaster struct {
 
 func pick[T any](random *rand.Rand, from ...T) T { return from[random.IntN(len(from))] }
 
-func newDisaster(s *site, seed uint64) *disaster {
-	random := rand.New(rand.NewPCG(seed, 0))
-	names := []string{"w1", "w2", "w3", "w4", "w5"}[:pick(random, 1, 1, 2, 3, 3, 3, 3, 4, 5)]
+var hostNames = []string{"w1", "w2", "w3", "w4", "w5"}
+
+// beforeDisaster returns a cluster that has taken writes, and has a backup.
+func beforeDisaster(s *site, random *rand.Rand, names []string) *disaster {
 	check(s.t, os.RemoveAll(filepath.Join(s.lab.Share(), "store")))
 	d := &disaster{installation: s.install(s.ca, names...), random: random, fates: make(map[*node]fate), untouched: make(map[*node]string)}
 	s.t.Cleanup(d.end)
@@ -94,6 +99,13 @@ func newDisaster(s *site, seed uint64) *disaster {
 	}
 	d.work()
 	d.save(store)
+	return d
+}
+
+func newDisaster(s *site, seed uint64) *disaster {
+	random := rand.New(rand.NewPCG(seed, 0))
+	names := hostNames[:pick(random, 1, 1, 2, 3, 3, 3, 3, 4, 5)]
+	d := beforeDisaster(s, random, names)
 	if isOld := random.IntN(3) > 0; isOld {
 		d.work()
 	}
@@ -103,7 +115,7 @@ func newDisaster(s *site, seed uint64) *disaster {
 		d.logf("%s is %s", n.name, d.fates[n])
 	}
 	d.strike()
-	d.store, d.at, d.hosts = pick(random, store, store, store, store, foreignStore, ""), d.node(laptop), names
+	d.store, d.at, d.hosts = pick(random, store, store, store, store, foreignStore, ""), d.node(laptop), slices.Clone(names)
 	if own := d.with(healthy, rebooted, stopped, wiped, damaged); len(own) > 0 && random.IntN(2) == 0 {
 		d.at, d.hosts = pick(random, own...), nil
 	} else if random.IntN(6) == 0 {

@@ -44,6 +44,19 @@ type Login struct {
 	InsecureSkipVerify bool
 }
 
+// WithUser returns a copy of a login, which may be nil, with another user. For the user "", it returns the login itself.
+func (l *Login) WithUser(user, password string) *Login {
+	if user == "" {
+		return l
+	}
+	var login Login
+	if l != nil {
+		login = *l
+	}
+	login.User, login.Password = user, password
+	return &login
+}
+
 // Received are the settings that this process has got with a request.
 type Received struct {
 	Settings

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -31,16 +32,21 @@ type Backup struct {
 	Log      Log              `json:"log"`
 	Cut      time.Time        `json:"cut,omitzero"` // a rollback ends at this time in its history, and uses no log
 
-	Lineage  string  `json:"lineage"`
-	Misdated bool    `json:"misdated,omitempty"` // Started is in the future
-	Store    Store   `json:"store"`
-	Copies   []Store `json:"copies,omitempty"` // other stores with the same backup and changes
+	Lineage      string  `json:"lineage"`
+	IsKubernetes bool    `json:"kubernetes,omitempty"` // by its values
+	KubeSystem   bool    `json:"kubeSystem,omitempty"` // as in its manifest
+	Misdated     bool    `json:"misdated,omitempty"`   // Started is in the future
+	Store        Store   `json:"store"`
+	Copies       []Store `json:"copies,omitempty"` // other stores with the same backup and changes
+
+	// ClientURLs are those of its members. Backups of earlier versions have none.
+	ClientURLs []string `json:"clientURLs,omitempty"`
 
 	// Installation is nil if none is known.
 	Installation *Installation `json:"installation,omitempty"`
 
-	// Suspects are the other lineages that the stores of this host mark as suspicious.
-	Suspects []string `json:"suspects,omitempty"`
+	// Suspicious has the later backups that are not trusted, oldest first.
+	Suspicious []status.Backup `json:"suspicious,omitempty"`
 	// HasBranched means that its cluster has gone on from an earlier state, in a suspicious lineage.
 	HasBranched bool   `json:"hasBranched,omitempty"`
 	End         string `json:"end,omitempty"` // the value of --at for the end of its log
@@ -123,7 +129,8 @@ func (b *Backup) IsNewer(other *Backup) bool {
 }
 
 func (b *Backup) suspects(other *Backup) bool {
-	return other.IsUnjudged && slices.Contains(b.Suspects, other.Lineage)
+	isOfOther := func(later status.Backup) bool { return later.Lineage == other.Lineage && later.Lineage != b.Lineage }
+	return other.IsUnjudged && slices.ContainsFunc(b.Suspicious, isOfOther)
 }
 
 // began returns a time up to which the backup has every write. It is never in the future.
@@ -161,10 +168,18 @@ func (v *View) NeedsContent() bool {
 		return true
 	}
 	s := v.sourceOnHosts()
-	if s.state.KubeadmUnread && len(v.Target) > 0 {
+	if v.mayBeWiped(s.state) || s.state.KubeadmUnread && len(v.Target) > 0 {
 		return true
 	}
 	return s.way < starts || s.state.Cluster != v.Backup.Cluster || len(v.where(v.isBare)) > 0
+}
+
+// mayBeWiped reports whether a cluster may have lost kube-system. Only the content of an earlier version's backup shows whether it had that
+// key, or another prefix.
+func (v *View) mayBeWiped(s *State) bool {
+	b := v.Backup
+	isBehind := b.IsKubernetes && s.Revision < b.Revision
+	return s.LacksSystem && (b.KubeSystem || isBehind)
 }
 
 // Readers returns the hosts that can read the backup, those with the longest log first. A copy of a directory can lack the log.
@@ -254,22 +269,4 @@ func (v *View) checkBackup() error {
 			"omit --rev to restore the newest revision; for an older revision, see etcdha restore --help")
 	}
 	return b.ContentErr
-}
-
-// checkNotBehind refuses to go on with a cluster that serves less than was saved of it, as after its disks were reverted.
-func (v *View) checkNotBehind(s *source) error {
-	b := v.Backup
-	if b == nil || s.way != serves || len(v.done) > 0 {
-		return nil
-	}
-	hasCaughtUp := b.HasBranched && len(s.hosts) == len(s.state.voters()) // the repair of members comes first
-	if b.Cluster != s.state.Cluster || s.state.Revision >= b.Log.Revision && !hasCaughtUp {
-		return nil
-	}
-	err := fail.Unsafef("the cluster has lost writes: it serves %s, and lacks some of %s", s.state.describe(), v.Stored())
-	if b.IsFile {
-		return fail.WithHint(err, "to restore the file and lose what was written since, add: --replace %s", s.state.Fingerprint())
-	}
-	return fail.WithHint(err, "to get them back and undo what was written since, add: --at %s\n"+
-		"to keep the present data: etcdha snapshot save, and then etcdha snapshot accept ID", cmp.Or(b.End, b.ID))
 }

@@ -147,7 +147,7 @@ func (v *View) compare(h *Host) []remote.Command {
 	if v.checkBackup() != nil || lacksLog { // a salvage has needed neither the key nor the log
 		args = args[:1]
 	}
-	return []remote.Command{etcdha("restore check", args...)}
+	return []remote.Command{etcdha("recover compare", args...)}
 }
 
 func clientURLs(members []dbfile.Member) (urls []string) {

@@ -21,6 +21,24 @@ type Plan struct {
 	view *View
 }
 
+// Overwritten describes the intact data that joins will set aside. Such a host has gone another way than the cluster, so no revision
+// shows whether the cluster has all of its writes.
+func (p *Plan) Overwritten() (all []string) {
+	s := p.view.source()
+	if s.way < starts || p.view.GoesBack() { // the plan names its loss
+		return nil
+	}
+	for _, h := range p.view.Hosts {
+		d := h.Etcd.Data
+		joins := p.does(func(other *Host) bool { return other.Destination == h.Destination }, Join)
+		isIntact := d != nil && d.isSound() && !d.Empty
+		if joins && isIntact && !h.isLearner(s.state) {
+			all = append(all, fmt.Sprintf("%s has data of its own (%s). Writes that only %[1]s has will be lost.", h.Name, d.describe()))
+		}
+	}
+	return all
+}
+
 // unknownTime is the time of a loss in data without the leases of Kubernetes. The times of files are later than their last write.
 var unknownTime = time.Unix(0, 0)
 

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -35,7 +36,23 @@ func (v *View) identifyFile() {
 	}
 }
 
-// UnusedFile says why a plan does not restore the file, and how it would. It returns "" for any other plan.
+// isNewerThanFile reports whether the cluster of the file serves a newer revision, and so has the newer list of members.
+func (v *View) isNewerThanFile() bool {
+	return v.hasFile() && slices.ContainsFunc(v.serving(), func(s *State) bool {
+		return s.sameHistory(v.Backup.state()) && s.Revision >= v.Backup.Revision && !v.replaces(s)
+	})
+}
+
+// ReplaceFlag returns the flag with which the file replaces the data of the hosts, or "" if it is restored anyway.
+func (v *View) ReplaceFlag() string {
+	s := v.sourceOnHosts()
+	if s.way < salvages {
+		return ""
+	}
+	return " --replace " + s.state.Fingerprint()
+}
+
+// UnusedFile says why a plan does not restore the file. It returns "" for any other plan.
 func (v *View) UnusedFile() string {
 	s := v.source()
 	if !v.hasFile() || s.way == restores || v.hasRestored(&s) {
@@ -45,6 +62,5 @@ func (v *View) UnusedFile() string {
 	if s.way == salvages {
 		newest = &v.Salvage.Content.State
 	}
-	return fmt.Sprintf("%s (%s) is not restored, because the hosts have %s. To restore it anyway and lose the later writes, add: --replace %s",
-		v.Backup.ID, v.Backup.state().describe(), newest.describe(), v.sourceOnHosts().state.Fingerprint())
+	return fmt.Sprintf("%s (%s) is not restored, because the hosts have %s.", v.Backup.ID, v.Backup.state().describe(), newest.describe())
 }

@@ -18,6 +18,7 @@ type Host struct {
 	Named       bool     `json:"-"` // by the user
 	Unmovable   error    `json:"-"` // why it cannot get the new addresses; see [View.Moves]
 	hasMoved    bool     // it has a new address
+	hasCopy     bool     // of the data of another host, which is not used
 
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
@@ -79,7 +80,11 @@ type Etcd struct {
 	WALFree    int64    `json:"walFree,omitempty"` // bytes on its disk
 	User       string   `json:"user,omitempty"`    // of its unit
 
+	// ForcedIn is its unit or manifest, if the settings have --force-new-cluster.
+	ForcedIn string `json:"forcedIn,omitempty"`
+
 	Server etcdversion.Server `json:"server,omitzero"`
+	Logins []string           `json:"logins,omitempty"` // the users as which etcdha can connect there
 
 	Enabled  bool   `json:"enabled"`            // it runs, or would be started again
 	Runs     bool   `json:"runs"`               // it has a process now

@@ -9,9 +9,12 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
+
+const addTarget = "list their names and peer URLs in a second file (docs/recover.md#new-hosts), and add --target cluster.yaml"
 
 // checkIdentity returns an error if the hosts and the store do not all belong to one cluster.
 func (v *View) checkIdentity() error {
@@ -55,9 +58,12 @@ func (v *View) difference(a, b *Host) string {
 	return "different members"
 }
 
-// members returns those of the host's cluster. If damage has hit their list, its own one is still known.
+// members returns those of the host's cluster. If damage has hit their list, or a restore with default flags has put localhost there,
+// its own one is still known.
 func (h *Host) members() []dbfile.Member {
-	if listed := h.state().Members; len(listed) > 0 || h.Etcd.Service == "" {
+	listed := h.state().Members
+	isLocal := len(listed) == 1 && slices.ContainsFunc(listed[0].PeerURLs, etcdclient.OnLoopback)
+	if len(listed) > 0 && !isLocal || h.Etcd.Service == "" {
 		return listed
 	}
 	return []dbfile.Member{h.member(0)}
@@ -104,12 +110,12 @@ func (v *View) CheckStore() error {
 	}
 	if v.hasFile() {
 		return fail.WithHint(fail.Unsafef("the file belongs to one cluster and the hosts to another (they have %s):\n  %s\n  %s",
-			why, h.identity(), v.Backup.identity()), "name a file of this cluster; to restore this file on new hosts, add --target FILE")
+			why, h.identity(), v.Backup.identity()), "name a file of this cluster\nto restore this file on new hosts, "+addTarget)
 	}
 	return fail.WithHint(fail.Unsafef("the store belongs to one cluster and the hosts to another "+
 		"(the two clusters have %s):\n  %s\n  %s", why, h.identity(), v.Backup.identity()),
 		"pass the --store and --cluster that belong to these hosts, or use --config /dev/null without a store\n"+
-			"to restore the store's backup on new hosts, add --target FILE")
+			"to restore the store's backup on new hosts, "+addTarget)
 }
 
 // strangerToBackup returns a host that shows that the backup is of another cluster, and how.
@@ -178,11 +184,18 @@ func (v *View) checkRebuiltCAs() error {
 func (v *View) rivalError(s *source, rival *Host) error {
 	source, keep := cmp.Or(names(s.hosts), "other hosts")+": "+s.state.identity(),
 		"--replace "+s.state.Fingerprint()+" (the first cluster must be running)"
+	what := rival.Name + " has the data of a different cluster, and the recovery would overwrite that data"
 	if s.way == restores {
 		source, keep = v.Backup.identity(), "repeat the command with --config /dev/null and without a store, and then take a backup"
 	}
-	return fail.WithHint(fail.Unsafef("%s has the data of a different cluster, and the recovery would overwrite that data:\n  %s\n  %s",
-		rival.Name, rival.identity(), source),
+	if s.way == restores && v.hasFile() {
+		keep = "repeat the command without the file"
+	}
+	if rival.state().lacksSystemOf(s.state) {
+		what = "etcd on " + rival.Name + " has lost its data, and lacks the namespace kube-system. The recovery would overwrite what " +
+			"clients have written there since"
+	}
+	return fail.WithHint(fail.Unsafef("%s:\n  %s\n  %s", what, rival.identity(), source),
 		"to overwrite the first cluster listed above and lose its objects: --replace %s\nto keep that cluster: %s",
 		rival.state().Fingerprint(), keep)
 }

@@ -3,7 +3,10 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
@@ -47,6 +50,9 @@ func (v *View) join(s *source) *Step {
 	if h == nil {
 		return nil
 	}
+	if step := v.repoint(s); step != nil {
+		return step
+	}
 	if h.isLearner(s.state) {
 		return newStep(Join, []*Host{h}, always(v.joinCommand(s, h, setAside)))
 	}
@@ -59,6 +65,18 @@ func (v *View) join(s *source) *Step {
 		commands = append(commands, etcdha("member remove", fmt.Sprintf("%x", m.ID), "--yes", "--apiservers=none", v.endpoints(s)))
 	}
 	return &Step{Kind: Remove, On: []*Host{h}, Commands: always(commands...), removes: lost}
+}
+
+// repoint lets other hosts reach the only member, to which a restore with default flags has given a peer URL at localhost.
+func (v *View) repoint(s *source) *Step {
+	m, h := first(s.state.Members), first(s.hosts)
+	isLocal := func(urls []string) bool { return slices.ContainsFunc(urls, etcdclient.OnLoopback) }
+	isAlone := len(s.state.Members) == 1 && h != nil
+	if !isAlone || !isLocal(m.PeerURLs) || isLocal(h.Etcd.PeerURLs) {
+		return nil
+	}
+	urls := "--peer-urls=" + strings.Join(h.Etcd.PeerURLs, ",")
+	return newStep(Repoint, []*Host{h}, always(etcdha("member update", fmt.Sprintf("%x", m.ID), urls, "--yes", v.endpoints(s))))
 }
 
 // inTheWayOf returns the members that keep etcd from adding a host.

@@ -7,17 +7,18 @@ import (
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
-// A Node is the object that Kubernetes has for a host of the control plane.
+// A Node is the object that Kubernetes has for a host. Of a worker, only the name is known.
 type Node struct {
 	Name      string    `json:"name"`
 	Addresses []string  `json:"addresses"`
+	IsWorker  bool      `json:"worker,omitempty"`
 	Heard     time.Time `json:"heard"` // when its kubelet last renewed its lease
 }
 
-// DeadNodes returns the names of the Nodes whose hosts were not reached, have no member, and were not heard since a time.
+// DeadNodes returns the names of the control-plane Nodes whose hosts were not reached, have no member, and were not heard since a time.
 func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 	members := v.source().state.Members
-	for _, n := range nodes {
+	for _, n := range filter(nodes, func(n Node) bool { return !n.IsWorker }) {
 		addresses := append([]string{n.Name}, n.Addresses...)
 		isReached := slices.ContainsFunc(v.Hosts, func(h *Host) bool { return slices.ContainsFunc(addresses, h.Is) })
 		isMember := slices.ContainsFunc(members, func(m dbfile.Member) bool { return m.Name == n.Name || intersect(addresses, addressesOf(m)) })
@@ -26,4 +27,10 @@ func (v *View) DeadNodes(nodes []Node, since time.Time) (names []string) {
 		}
 	}
 	return names
+}
+
+// HasStaleClients reports whether this recovery has undone writes of Kubernetes, which the caches of its clients may still have.
+func (v *View) HasStaleClients() bool {
+	isKubernetes := v.source().state.UID != "" || v.Backup != nil && v.Backup.IsKubernetes
+	return v.Loss() != nil && isKubernetes
 }

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
@@ -51,6 +52,10 @@ func (v *View) Tasks() (all []Task) {
 			all = append(all, Task{Why: m.Name + " was a learner. To add it again, with an empty data directory",
 				Command: etcdha("member add", m.Name, "--learner", "--peer-urls="+strings.Join(m.PeerURLs, ",")).String()})
 		}
+	}
+	if dropped := v.where(func(h *Host) bool { return v.wasDropped(h, &s) }); len(dropped) > 0 && len(s.state.Members) == 1 {
+		all = append(all, Task{"The cluster has only one member, and no longer lists " + names(dropped) + ". To add them again",
+			"etcdha recover" + HostsFlag(slices.Concat(s.hosts, dropped)), true})
 	}
 	for _, h := range filter(s.hosts, (*Host).lacksFiles) {
 		all = append(all, Task{Why: "etcd on " + h.Name + " is serving requests, but its files are not in " + h.Etcd.DataDir + ". " +

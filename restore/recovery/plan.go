@@ -18,6 +18,9 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkMoves(); err != nil {
 		return nil, err
 	}
+	if err := v.checkNotForced(); err != nil {
+		return nil, err
+	}
 	if v.Rollback != nil && v.Backup == nil {
 		return nil, ErrNoData
 	}
@@ -35,6 +38,9 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkRivals(&s); err != nil {
 		return nil, err
 	}
+	if err := v.checkOneGroup(&s); err != nil {
+		return nil, err
+	}
 	if v.Rollback.isPending(&s) {
 		return v.goBack(&s)
 	}
@@ -44,7 +50,7 @@ func (v *View) Next() (*Step, error) {
 	if err := v.checkNotReplaced(&s); err != nil {
 		return nil, err
 	}
-	if err := v.checkNotBehind(&s); err != nil {
+	if err := v.checkWorthRepairing(&s); err != nil {
 		return nil, err
 	}
 	switch s.way {
@@ -115,6 +121,9 @@ func (v *View) restore(s *source) (*Step, error) {
 	if err := v.checkRestore(s); err != nil {
 		return nil, err
 	}
+	if err := v.checkEtcdLogin(s); err != nil {
+		return nil, err
+	}
 	on, err := v.restoreHost(s)
 	if err != nil {
 		return nil, err
@@ -180,7 +189,7 @@ func (v *View) restoreHost(s *source) (*Host, error) {
 			"if the store is a directory, copy it to one of the etcd hosts")
 	}
 	return nil, cmp.Or(err, fail.WithHint(fail.Usagef("no host with a voting member is reachable"),
-		"specify the voters' hosts with --hosts cp1,cp2,cp3, or new hosts with --target FILE"))
+		"specify the voters' hosts with --hosts cp1,cp2,cp3\nfor new hosts, "+addTarget))
 }
 
 // stop stops the kube-apiservers of some hosts first, and then etcd: no apiserver sees another cluster.

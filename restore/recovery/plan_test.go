@@ -132,7 +132,7 @@ func TestSituations(t *testing.T) {
 			v.Backup.Unavailable = "503"
 		}, "is unavailable: 503: repeat the command; if the store keeps failing, add --rev 500"},
 		"a missing key":                       {"empty", (*View).loseKey, "none of the provided keys can decrypt it"},
-		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "etcdha host start apiserver\netcdha restore check backup\n"},
+		"a salvage needs no key":              {"whole off, empty, empty", (*View).loseKey, "apiserver\netcdha recover compare backup\n"},
 		"disks that were rolled back":         {"whole off", func(v *View) { v.Backup.Log.Revision = 700 }, "etcdha restore backup --rev 700 "},
 		"a copy of the store without the log": {"empty, empty", func(v *View) { v.Hosts[0].Backup = new(*v.Backup); v.Backup.Log.Revision = 700 }, "--rev 700 --set-aside --name=m2"},
 		"damaged data from before a restore": {"whole damaged off", func(v *View) {
@@ -205,7 +205,7 @@ func TestCapturedChangesComeBack(t *testing.T) {
 		{"empty", unread, 650, "503: repeat the command;"},
 		{"whole off, empty, empty", unread, 0, "The changes in the store may be newer, but could not be read: 503."},
 		{"empty", suspicious, 0, "backup later has no keys: choose the revision to restore, between --rev 500 .the backup. and --rev 700"},
-		{"empty", suspicious, 650, "etcdha restore check backup --rev 650"},
+		{"empty", suspicious, 650, "etcdha recover compare backup --rev 650"},
 		{"whole off, empty, empty", whole, 550, "--rev has no effect.*etcdha restore salvaged.db "},
 		{"whole off, empty, empty", whole, 0, "The store has newer data than m1"},
 		{"whole off, whole off, empty", Log{Revision: 550, Damage: "segment 9 is missing"}, 0, "will not lose any data"},

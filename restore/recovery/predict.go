@@ -106,6 +106,9 @@ func (v *View) after(step *Step) *View {
 	if h := step.On[0]; step.Kind == Join {
 		members = append(slices.DeleteFunc(members, h.runs), h.member(uint64(len(next.done))))
 	}
+	if step.Kind == Repoint {
+		members[0].PeerURLs = step.On[0].Etcd.PeerURLs
+	}
 	if step.Kind == Rewire && s.state.isExternal() {
 		s.state = new(*s.state)
 		s.state.KubeadmServers = clientURLs(members)

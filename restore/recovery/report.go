@@ -11,6 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 
+	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
 )
@@ -49,7 +50,7 @@ func (v *View) Faults() (all []error) {
 		if d := h.Etcd.Data; d != nil && d.Damage != "" {
 			all = append(all, fmt.Errorf("%s: %s", h.Name, d.Damage))
 		}
-		if old := h.Etcd.OldData; len(old) > 0 && h.Etcd.Data == nil && len(v.source().hosts) == 0 {
+		if old := h.Etcd.OldData; len(old) > 0 && len(v.source().hosts) == 0 {
 			all = append(all, fail.WithHint(fmt.Errorf("%s has old etcd data that was moved aside. The recovery will not use that data: %s",
 				h.Name, strings.Join(old, ", ")),
 				"if that is the newest data, stop etcd and rename the directory back to its original name"))
@@ -79,6 +80,8 @@ func (h *Host) describeEtcd() string {
 		return "running, but etcdha cannot connect"
 	case e.PathErr != nil:
 		return "directory not found"
+	case h.hasCopy:
+		return "a copy of another member's data"
 	case e.Data == nil && e.Name == "":
 		return "-"
 	case e.Data == nil:
@@ -160,7 +163,8 @@ func (v *View) describeServing(s *source) string {
 	}
 	var without []string
 	for _, m := range v.approvedRoster().Members {
-		if !m.IsLearner && !v.isUp(m, s) {
+		isNowhere := v.hostOf(m) == nil && slices.ContainsFunc(m.PeerURLs, etcdclient.OnLoopback) // from a restore with default flags
+		if !m.IsLearner && !isNowhere && !v.isUp(m, s) {
 			without = append(without, cmp.Or(m.Name, first(addressesOf(m))))
 		}
 	}

@@ -3,6 +3,7 @@ package recovery
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"time"
 
@@ -119,6 +120,9 @@ func (v *View) BeginRollback(wanted Rollback, now time.Time) (*Rollback, *Step, 
 		return nil, nil, err
 	}
 	if err := v.checkRivals(&s); err != nil {
+		return nil, nil, err
+	}
+	if err := errors.Join(v.checkNotForced(), v.checkOneGroup(&s)); err != nil { // a backup of one part would become the newest
 		return nil, nil, err
 	}
 	if err := v.checkCanSave(); err != nil {
@@ -239,6 +243,7 @@ func (v *View) goBack(s *source) (*Step, error) {
 	}
 	past := source{way: s.way, state: new(*s.state)}
 	past.state.Size, past.state.Storage = v.Backup.state().Size, v.restoredStorage(s)
+	past.state.Users = v.Backup.state().Users
 	if s.way == salvages { // the salvage is not used
 		past.way = starts
 	}

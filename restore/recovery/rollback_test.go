@@ -52,7 +52,7 @@ func TestRollbackPlans(t *testing.T) {
 		"lost, without room": {"whole, whole, empty", func(v *View) { v.Hosts[2].Free = 0 }, "etcdha restore backup "},
 		"no change log": {"whole", func(v *View) {
 			v.Backup.Cut, v.Backup.Log = installed, Log{}
-		}, "restore backup --at 2026-01-02T00:00:00Z .*restore check backup --at"},
+		}, "restore backup --at 2026-01-02T00:00:00Z .*recover compare backup --at"},
 	} {
 		v := world(c.hosts)
 		v.LoseAfter = time.Time{}

@@ -64,7 +64,8 @@ func (r *Roster) replaces(s *State) bool {
 	return r.isOf(s) || r.Rollback != nil && r.Rollback.From == s.Cluster
 }
 
-// shouldVote reports whether a host is meant to have a voter. A learner is not promoted, and a removed member does not come back.
+// shouldVote reports whether a host is meant to have a voter. A learner is not promoted. A removed member comes back only if the
+// user names its host, and one member is left, as after --force-new-cluster.
 func (v *View) shouldVote(h *Host, s *source) bool {
 	if len(v.Target) > 0 {
 		m := v.targetOf(h)
@@ -74,8 +75,8 @@ func (v *View) shouldVote(h *Host, s *source) bool {
 		return !m.IsLearner && h.Etcd.Name != ""
 	}
 	if d := h.Etcd.Data; d != nil {
-		wasRemoved := s.way != restores && d.sameHistory(s.state)
-		if m, _ := h.in(d.Members); wasRemoved || m.IsLearner {
+		isNamedAgain := h.Named && len(s.state.Members) == 1
+		if m, _ := h.in(d.Members); m.IsLearner || v.wasDropped(h, s) && !isNamedAgain {
 			return false
 		}
 	}
@@ -114,10 +115,14 @@ func (v *View) knownMembers() (all []dbfile.Member) {
 	return append(all, v.ownBackup().Members...)
 }
 
-// ownBackup returns the state of the backup, or an empty one if that is of another cluster. A rollback keeps the present hosts.
+// ownBackup returns the state of the backup, or an empty one if that is of another cluster. A rollback keeps the present hosts,
+// and so does a cluster that is newer than its file.
 func (v *View) ownBackup() *State {
 	keepsHosts := v.Rollback != nil && v.Rollback.From != 0
-	if v.Backup == nil || keepsHosts || v.CheckStore() != nil {
+	if v.Backup == nil || keepsHosts || v.isNewerThanFile() {
+		return new(State)
+	}
+	if v.CheckStore() != nil {
 		return new(State)
 	}
 	return v.Backup.state()

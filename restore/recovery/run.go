@@ -68,7 +68,9 @@ func (r *Recovery) Observe(ctx context.Context) (*View, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p, err := v.Plan(); confirmed || err == nil && len(p.LeftOut) == 0 {
+		p, err := v.Plan()
+		isPlain := err == nil && len(p.LeftOut) == 0 && v.haveEqualRevisions()
+		if confirmed || isPlain {
 			return v, nil
 		}
 		confirmed = true
@@ -79,6 +81,7 @@ func (r *Recovery) observe(ctx context.Context) (*View, error) {
 	v, err := r.Executor.Observe(ctx)
 	if err == nil {
 		v.progress = r.progress
+		r.earlier = v.serving()
 	}
 	return v, err
 }
@@ -103,11 +106,12 @@ func (r *Recovery) Run(ctx context.Context) (*View, error) {
 	for confirmed := false; err == nil; {
 		r.recordRestored(ctx, v)
 		step, refusal := v.Next()
+		isCertain := confirmed || v.haveEqualRevisions()
 		switch isDone := refusal == nil && step == nil; {
 		case refusal == nil && step != nil && r.plan.covers(v, step):
 			v, err = r.take(ctx, v, step)
 			confirmed = false
-		case isDone && len(v.LeftOut()) == 0:
+		case isDone && len(v.LeftOut()) == 0 && isCertain:
 			return v, r.finish(ctx, v)
 		case isDone && confirmed: // the next call goes on with the roster
 			return v, nil

@@ -138,7 +138,10 @@ func (v *View) bestData() (best *Data) {
 		if d == nil || d.Busy || !v.canWin(&d.State) {
 			continue
 		}
-		if isCurrent := v.Backup == nil || !d.isOlderThan(v.Backup); isCurrent && (best == nil || d.isBetterThan(best)) {
+		// The files of a running member show only an upper limit of its revision.
+		servesLess := v.Backup != nil && h.Etcd.Serving != nil && h.Etcd.Serving.beganAfter(v.Backup)
+		isOlder := servesLess || v.Backup != nil && d.isOlderThan(v.Backup)
+		if !isOlder && (best == nil || d.isBetterThan(best)) {
 			best = d
 		}
 	}
@@ -159,9 +162,10 @@ func (d *Data) isBetterThan(other *Data) bool {
 }
 
 // canWin reports whether a cluster may be the source. An empty one may only if its own backup shows that it never had more. One that the user
-// replaces may not while another one serves, or beside a snapshot file.
+// replaces may not while another one serves, beside a snapshot file, or if it is behind the backup.
 func (v *View) canWin(s *State) bool {
-	if v.hasFile() && v.replaces(s) {
+	isOutdated := v.hasFile() || v.Backup != nil && s.beganAfter(v.Backup)
+	if isOutdated && v.replaces(s) {
 		return false
 	}
 	if s.Empty {

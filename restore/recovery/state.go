@@ -25,6 +25,12 @@ type State struct {
 	// UID and InstalledAt are those of the namespace kube-system, which a restore keeps. They are zero without Kubernetes.
 	UID         string    `json:"uid,omitempty"`
 	InstalledAt time.Time `json:"born,omitzero"`
+	// LacksSystem means that the namespace is known to be missing. UID is also zero if it could not be read.
+	LacksSystem bool `json:"lacksSystem,omitempty"`
+	// DeletedSystem means that the db still has records of the missing namespace.
+	DeletedSystem bool `json:"deletedSystem,omitempty"`
+	// Users are those of a db with authentication enabled.
+	Users []string `json:"users,omitempty"`
 	// Empty means that it was not restored, and has only the objects that Kubernetes creates by itself.
 	Empty bool `json:"empty,omitempty"`
 	// APIServers has the addresses of recent kube-apiservers. The value is false if one has ended.
@@ -85,6 +91,13 @@ func (s *State) otherInstallation(other *State) bool {
 	return s.UID != "" && other.UID != "" && s.UID != other.UID
 }
 
+// lacksSystemOf reports whether a cluster was bootstrapped again since it had the other state, whatever its ids. A kube-apiserver
+// creates kube-system only when it starts, so one that kept running writes into an empty etcd without it.
+func (s *State) lacksSystemOf(other *State) bool {
+	isNew := s.LacksSystem && !s.DeletedSystem && s.Revision < RestoredRevision
+	return isNew && other.UID != ""
+}
+
 // sameIDs reports whether etcd would take two states for one cluster.
 func (s *State) sameIDs(other *State) bool {
 	if s.Cluster != 0 && other.Cluster != 0 {
@@ -98,6 +111,9 @@ func (s *State) sameHistory(other *State) bool {
 	if !s.sameIDs(other) || s.Empty != other.Empty || s.otherInstallation(other) {
 		return false
 	}
+	if s.lacksSystemOf(other) || other.lacksSystemOf(s) {
+		return false
+	}
 	isAlone := func(a, b *State) bool {
 		return len(a.Members) == 1 && len(b.Members) > 1 && a.Revision < RestoredRevision
 	}
@@ -109,22 +125,25 @@ func (s *State) outranks(other *State) bool {
 	if s.otherInstallation(other) {
 		return s.InstalledAt.Before(other.InstalledAt)
 	}
+	if s.lacksSystemOf(other) || other.lacksSystemOf(s) {
+		return other.LacksSystem
+	}
 	return s.Revision > other.Revision
 }
 
-// beganAfter reports whether the cluster began anew after a backup, and so lacks its data. A lower revision with other ids does not show that: it
-// can have been restored to an earlier moment on purpose.
+// beganAfter reports whether the cluster began anew after a backup, so that it cannot be the source. A lower revision with other ids does
+// not show that: it can have been restored to an earlier moment on purpose. See [View.CheckNotLost].
 func (s *State) beganAfter(b *Backup) bool {
 	if s.UID != "" {
 		return s.InstalledAt.After(b.Started) || s.otherInstallation(b.state())
 	}
-	return s.Cluster == b.Cluster && s.Revision < b.Revision
+	return s.lacksSystemOf(b.state()) || s.Cluster == b.Cluster && s.Revision < b.Revision
 }
 
 // isOlderThan reports whether a backup has all that these data could give.
 func (d *Data) isOlderThan(b *Backup) bool {
 	switch {
-	case d.UID != "" && d.beganAfter(b):
+	case d.UID != "" && d.beganAfter(b), d.lacksSystemOf(b.state()):
 		return true
 	case d.Cluster == b.Cluster:
 		return d.Damage == "" && (b.Last.Compare(d.Last) > 0 || d.Revision+d.Pending < b.Revision)

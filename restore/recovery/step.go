@@ -29,6 +29,7 @@ const (
 	StartEtcd      Kind = "start etcd"
 	StartEvents    Kind = "start the etcd for events"
 	ClearEvents    Kind = "start the etcd for events without its data"
+	Repoint        Kind = "give the member the peer URL of its host"
 	Remove         Kind = "remove lost members"
 	Resume         Kind = "start etcd with its data"
 	Rejoin         Kind = "start etcd, or join anew if its data do not let it start"

@@ -16,10 +16,12 @@
 package recovery
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -65,12 +67,14 @@ type progress struct {
 	done    []Kind
 	skipped []Kind           // they have failed, and the recovery does without them
 	failed  map[string]error // why the etcd of a host has not started, by its destination
+	earlier []*State         // what was served in the observation before
 }
 
 func (p *progress) hasDone(k Kind) bool { return slices.Contains(p.done, k) }
 
 // Resolve combines the reports of the hosts. Call it once, before any other method.
 func (v *View) Resolve() {
+	v.ignoreCopies()
 	v.identifyFile()
 	v.findMoves()
 	v.describeUnreachable()
@@ -109,4 +113,16 @@ func names(hosts []*Host) string {
 		all = append(all, h.Name)
 	}
 	return strings.Join(all, ", ")
+}
+
+// HostsFlag returns --hosts for some hosts, with a leading space, or "" for none.
+func HostsFlag(hosts []*Host) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	var all []string
+	for _, h := range hosts {
+		all = append(all, cmp.Or(h.Destination, h.Name))
+	}
+	return " --hosts " + text.Quote(strings.Join(all, ","))
 }

@@ -113,7 +113,7 @@ func (v *View) describe() string {
 	p, err := v.plan()
 	text := ""
 	if err == nil {
-		text, err = v.Diagnosis()+"\n", errors.Join(append(p.LeftOut, p.Unanswered())...)
+		text, err = v.Diagnosis()+"\n"+strings.Join(p.Overwritten(), "\n"), errors.Join(append(p.LeftOut, p.Unanswered())...)
 		for _, step := range p.Steps {
 			for _, c := range step.Commands(step.On[0]) {
 				text += c.String() + "\n"

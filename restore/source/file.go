@@ -172,7 +172,7 @@ func (s *file) verifyPacked(ctx context.Context, spoolDir string, now func() tim
 	size, err := s.size(ctx)
 	check := snapshot.Check{Name: snapshot.RungStored, Verdict: snapshot.Match, Detail: fmt.Sprintf("unpacked to %d bytes", size), Seconds: now().Sub(start).Seconds()}
 	if errors.Is(err, fail.ErrVerification) {
-		check.Verdict, check.Detail = snapshot.Mismatch, err.Error()
+		check.Verdict, check.Detail, check.Hint = snapshot.Mismatch, err.Error(), fail.Hint(err)
 		return &Opened{Verification: &snapshot.Verification{Checks: snapshot.Checks{check}}}, nil
 	}
 	if err != nil {

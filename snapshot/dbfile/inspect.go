@@ -17,6 +17,8 @@ type Report struct {
 	Events    int64  // live keys of Kubernetes' events, which expire; -1 if they cannot be counted
 	TotalSize int64  // bytes
 
+	KubeSystem bool // the key [KubeSystem] is live; false if Events cannot be counted
+
 	HashKV    uint32 // at Revision and CompactRevision
 	Records   int64  // records in the key bucket, tombstones included
 	Values    Values
@@ -64,6 +66,8 @@ func (f *File) Inspect(ctx context.Context) (*Report, error) {
 
 // inspection is what is known of the buckets so far, or of the second half of the key bucket.
 type inspection struct {
+	kubeSystem int64 // creations less deletions of that key
+
 	file   *File
 	walk   *walk
 	report Report
@@ -156,6 +160,7 @@ func (i *inspection) join(next *inspection) error {
 	i.report.Records += next.report.Records
 	i.report.TotalKeys += next.report.TotalKeys
 	i.report.Events += next.report.Events
+	i.kubeSystem += next.kubeSystem
 	i.report.Values.join(next.report.Values)
 	i.hasBump = i.hasBump || next.hasBump
 	return nil
@@ -186,7 +191,13 @@ func (i *inspection) change(key []byte, by int64) {
 	if isEvent(key) {
 		i.report.Events += by
 	}
+	if string(key) == KubeSystem {
+		i.kubeSystem += by
+	}
 }
+
+// KubeSystem is the key of the namespace kube-system, with the default --etcd-prefix. It is as old as Kubernetes in its cluster.
+const KubeSystem = "/registry/namespaces/kube-system"
 
 // isEvent reports whether kube-apiserver stores an event under a key, such as
 // /registry/events/NAMESPACE/NAME. --etcd-prefix can change its first part.
@@ -200,6 +211,7 @@ func isEvent(key []byte) bool {
 
 func (i *inspection) finish() (*Report, error) {
 	r := &i.report
+	r.KubeSystem = i.kubeSystem > 0
 	if i.history != nil {
 		r.TotalKeys, r.Events = i.history.live(), -1
 	}

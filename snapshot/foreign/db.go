@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"path"
+	"strings"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -22,6 +23,9 @@ const (
 	// ahead is how much larger than its pages a db may be. bbolt extends the file of a
 	// running member by 16 MiB at a time.
 	ahead = 64 << 20
+
+	// maxNamed limits the files of an archive that an error names.
+	maxNamed = 5
 )
 
 // db writes the db in r, whose beginning is head.
@@ -61,9 +65,10 @@ func sizeOf(head []byte) (int64, error) {
 // archive finds the only db among the files of an archive.
 type archive struct {
 	*unpacking
-	files int
-	found string // name of the db
-	other error  // why the first other file is not a db
+	files  int
+	found  string   // name of the db
+	packed []string // names of the first files that may have one
+	other  error    // why the first other file is not a db
 }
 
 func (a *archive) add(name string, r io.Reader) error {
@@ -79,13 +84,15 @@ func (a *archive) add(name string, r io.Reader) error {
 	_, notDB := sizeOf(head)
 	switch {
 	case notDB != nil:
+		if packing(head) != "" && len(a.packed) < maxNamed {
+			a.packed = append(a.packed, name)
+		}
 		if a.other == nil {
 			a.other = fmt.Errorf("%s: %w", name, notDB)
 		}
 		return nil
 	case a.found != "":
-		return fail.WithHint(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name),
-			"unpack the archive, then pass the db that you want")
+		return a.byHand(fail.Verificationf("the archive contains several etcd dbs: %s and %s", a.found, name), a.found, name)
 	}
 	a.found = name
 	return a.db(in, head)
@@ -96,6 +103,8 @@ func (a *archive) end() error {
 	switch {
 	case a.found != "":
 		return nil
+	case len(a.packed) > 0:
+		return a.byHand(fail.Verificationf("the archive has no plain etcd db, but packed files: %s", strings.Join(a.packed, ", ")), a.packed...)
 	case a.files == 1:
 		return a.other
 	}

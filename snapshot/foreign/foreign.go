@@ -5,6 +5,9 @@
 //   - zstd, age, or both: talos-backup;
 //   - tar, packed in one of these or not: people.
 //
+// For xz, bzip2, gpg, and an archive with several dbs or with packed files, the hint of the
+// error has a command line that unpacks the file.
+//
 // The content of a file decides how it is unpacked, not its name. An archive must have
 // exactly one etcd db, and may have other files. In memory the package keeps only the
 // window of the decoder.
@@ -47,6 +50,8 @@ func packing(head []byte) string {
 		{"\x28\xb5\x2f\xfd", "zstd"},
 		{"age-encryption.org/", "age"},
 		{armor.Header, "armored age"},
+		{"\xfd7zXZ\x00", "xz"},
+		{"BZh", "bzip2"},
 	} {
 		if bytes.HasPrefix(head, []byte(p.begin)) {
 			return p.name
@@ -54,6 +59,9 @@ func packing(head []byte) string {
 	}
 	if len(head) >= 262 && string(head[257:262]) == "ustar" {
 		return "tar"
+	}
+	if isOpenPGP(head) {
+		return "gpg"
 	}
 	return ""
 }
@@ -68,8 +76,8 @@ func packingOf(r io.ReaderAt) (string, error) {
 	return packing(head[:n]), nil
 }
 
-// IsPacked reports whether [Unpack] can unpack the file in r. A plain snapshot is not
-// packed, and neither is a file of an unknown type.
+// IsPacked reports whether the file in r is in a format that [Unpack] recognises. A plain
+// snapshot is not packed, and neither is a file of an unknown type.
 func IsPacked(r io.ReaderAt) (bool, error) {
 	how, err := packingOf(r)
 	return how != "", err
@@ -84,6 +92,9 @@ type unpacking struct {
 	err error // of the disk, the caller or an identity, and not because of a damaged file
 
 	member string // see MemberDir
+
+	filters []string // the commands that do what this pass has done so far
+	isZip   bool
 }
 
 // Unpack writes the snapshot in the packed file of size bytes in r to w. If it returns an
@@ -143,7 +154,12 @@ func (u *unpacking) layer(r io.Reader, layers int) error {
 	if layers == 0 {
 		how = ""
 	}
+	if filter := filters[how]; filter != "" {
+		u.filters = append(u.filters, filter)
+	}
 	switch how {
+	case "xz", "bzip2", "gpg":
+		return u.byHand(fail.Verificationf("%s data, not an etcd db", how))
 	case "gzip":
 		plain, err := gzip.NewReader(in)
 		if err != nil {
@@ -217,6 +233,7 @@ func (u *unpacking) zip(size int64) error {
 	if err != nil {
 		return err
 	}
+	u.isZip = true
 	a := archive{unpacking: u}
 	for _, file := range files.File {
 		if !file.Mode().IsRegular() {

@@ -160,7 +160,7 @@ func commands() []*cli.Command {
 			snapshotcmd.StorageCommand(),
 		),
 		forTask("Restore",
-			recovercmd.Command(snapshotcmd.RecoverSaveCommand(), restorecmd.RecoverPreviewCommand()),
+			recovercmd.Command(snapshotcmd.RecoverSaveCommand(), restorecmd.RecoverPreviewCommand(), restorecmd.RecoverCompareCommand()),
 			restorecmd.Command(),
 		),
 		forTask("Change the cluster", membercmd.Command(), apiservercmd.Command(), hostcmd.Command()),

@@ -8,7 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"github.com/etcdha/etcdha/cronjobs/election"
 	"github.com/etcdha/etcdha/cronjobs/status"
@@ -44,27 +43,15 @@ func Election(found *pb.RangeResponse) (active string, attending []status.Daemon
 	return active, attending
 }
 
-// Connector is a [membership.EtcdClient], which closes its connections itself.
-type Connector interface {
-	ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error)
-}
-
 // Daemons reads the working daemons of a cluster name, or with "" of all names. It returns nil if they cannot be read, and under an
 // alarm, which keeps daemons off the list.
 func Daemons(ctx context.Context, client Connector, o *membership.Observation, cluster string) status.Daemons {
-	i := slices.IndexFunc(o.Members, func(m membership.Member) bool { return m.ID == o.Leader })
-	if i < 0 || !o.HasQuorum || len(o.Alarms) > 0 {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
-	defer cancel()
-	conn, err := client.ConnWithin(ctx, o.Members[i].Endpoint)
-	if err != nil {
+	if len(o.Alarms) > 0 {
 		return nil
 	}
 	prefix := strings.TrimSuffix(ElectionPrefix+cluster, "/") + "/"
-	found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
-	if err != nil {
+	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(prefix))})
+	if found == nil {
 		return nil
 	}
 	_, attending := Election(found)

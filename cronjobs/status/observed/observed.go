@@ -22,7 +22,7 @@ func Backup(b *snapshot.Backup) status.Backup {
 		ID: b.ID, Lineage: b.Cluster.Lineage, Emergency: b.Kind == snapshot.KindEmergency,
 		Started: b.Started, Finished: b.Finished, Revision: b.Revision,
 		DBSize: b.DB.Size, StoredSize: b.Stored.Size, Member: b.Member.Name,
-		Rung: status.Listed, Held: b.Held(),
+		Rung: status.Listed, Held: b.Held(), KubeSystem: b.KubeSystem,
 	}
 	for _, m := range b.Members {
 		seen.Members = append(seen.Members, m.Name)

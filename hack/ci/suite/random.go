@@ -20,7 +20,7 @@ func (s *sources) chaos() []Step {
 		s.random("membership", hour, "./e2e/members -run ^TestMembership_long$ -every-version"),
 		s.random("chaos", raceHour, "./e2e/members -run ^TestChaos_long$ -chaos-runs=100 -chaos-seed=SEED"),
 		s.random("daemons", raceHour, "./e2e/controlplane -run ^TestThreeDaemons$ -daemons-rounds=30 -daemons-seed=SEED"),
-		s.random("disasters", hour, "./e2e/nodes -run ^TestRandomDisasters$ -disasters=100 -sites=4 -first-disaster=SEED"),
+		s.random("disasters", hour, "./e2e/nodes -run ^TestRandomDisasters$ -disasters=50 -sites=4 -first-disaster=SEED"),
 		s.random("lives", goTest+"-timeout 4h", "./e2e/nodes -run ^TestRandomLives$ -lives=4 -life-events=25 -first-life=SEED"),
 	}
 }

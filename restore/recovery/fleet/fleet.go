@@ -30,6 +30,8 @@ type Fleet struct {
 	// Settings and Credentials are for the commands on the hosts. Only a command that needs the stores gets them.
 	Settings    remote.Settings
 	Credentials remote.Environment
+	// User and Password are the login to etcd that the user has typed. Every host gets them, in place of those in Settings.
+	User, Password string
 	// Resolve adds the credentials in the user's files to a request, and reports whether there are any. It is for a host that cannot read
 	// the stores without them. They can expire, so each request gets new ones. It may be nil.
 	Resolve func(*remote.Request) bool

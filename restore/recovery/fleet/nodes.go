@@ -7,7 +7,7 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
-// Nodes returns the Nodes of the control plane, from a host that serves.
+// Nodes returns the Nodes, from a host that serves.
 func (f *Fleet) Nodes(ctx context.Context) (nodes []recovery.Node, err error) {
 	for _, c := range f.hosts {
 		if c.report.Etcd.Serving != nil {

@@ -36,6 +36,7 @@ func (f *Fleet) withLogin(r remote.Request, c *connected) remote.Request {
 	if f.mayGetLogin(c) {
 		r.Settings.Login = f.Settings.Login
 	}
+	r.Settings.Login = r.Settings.Login.WithUser(f.User, f.Password)
 	return r
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/etcdha/etcdha/cronjobs/status"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/restore/recovery"
@@ -88,7 +89,7 @@ func TestTheSuspicionOfAnotherHostCounts(t *testing.T) {
 	for isUnjudged, want := range map[bool]string{true: "old", false: "new"} { // with the old backups, somebody has accepted it
 		s := newSite(t)
 		empty, good := twoBackups()[0], twoBackups()[1]
-		empty.Lineage, empty.IsUnjudged, good.Suspects = "empty", isUnjudged, []string{"empty"}
+		empty.Lineage, empty.IsUnjudged, good.Suspicious = "empty", isUnjudged, []status.Backup{{Lineage: "empty"}}
 		s.nodes[0].backups, s.nodes[2].backups = []*recovery.Backup{empty}, []*recovery.Backup{good}
 		expect.NoError(t, s.connect("192.0.2.1"))
 		v := s.observe()

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/cronjobs/status/observed"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/salvage"
@@ -41,11 +44,11 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 		found.Copies = append(found.Copies, identify(other.Store))
 	}
 	for _, later := range choice.Later {
-		if lineage := later.Cluster.Lineage; !later.Trusted() && lineage != found.Lineage {
-			found.Suspects = append(found.Suspects, lineage)
+		if !later.Trusted() {
+			found.Suspicious = append(found.Suspicious, observed.Backup(later))
 		}
 	}
-	found.Suspects = slices.Compact(found.Suspects)
+	found.Suspicious = withoutMiddle(found.Suspicious)
 	for _, p := range stores.Failed {
 		found.Failed = append(found.Failed, slices.Index(urls, p.URL))
 	}
@@ -58,9 +61,20 @@ func Backup(ctx context.Context, stores *source.Stores, urls []string, q recover
 	return found, nil
 }
 
+// withoutMiddle keeps the first and the last backup of each run of one lineage, so that a report stays small.
+func withoutMiddle(all []status.Backup) (kept []status.Backup) {
+	for i, b := range all {
+		isInner := i > 0 && i < len(all)-1
+		if !isInner || all[i-1].Lineage != b.Lineage || all[i+1].Lineage != b.Lineage {
+			kept = append(kept, b)
+		}
+	}
+	return kept
+}
+
 // alternatives describes the backups that the operator may want in place of the newest state.
 func alternatives(ctx context.Context, choice *source.Choice) (all []string) {
-	if b := choice.Outlived(); b != nil {
+	if b := choice.Outlived(); b != nil && !b.HasLostKubernetes(choice.Backup) {
 		all = append(all, fmt.Sprintf("suspicious backups of more than a day: the newest is %[1]s, which %[2]s. "+
 			"To use it, first run: etcdha snapshot accept %[1]s", b.ID, b.Suspicious))
 	}
@@ -126,10 +140,14 @@ func describe(ctx context.Context, catalog *snapshot.Catalog, b *snapshot.Backup
 		ID: b.ID, Name: catalog.Cluster, Cluster: cluster, Started: b.Started, Revision: b.Revision, Size: b.DB.Size,
 		Last: salvage.Position{Term: b.RaftTerm, Index: b.RaftIndex}, Opens: true, Files: b.Files != nil,
 		Lineage: b.Cluster.Lineage, Misdated: catalog.IsFuture(b.Started), Hidden: hidden.Describe(hidden.In(catalog.Store)),
+		IsKubernetes: b.Values.HasKubernetes(), KubeSystem: b.KubeSystem,
 		Members: []string{b.Member.Name}, // the db can lack its name
 	}
 	for _, m := range b.Members {
 		found.Members = append(found.Members, m.Name)
+	}
+	if b.Origin != nil {
+		found.ClientURLs = slices.Concat(slices.Collect(maps.Values(b.Origin.ClientURLs))...)
 	}
 	if b.Encryption != nil {
 		found.Keys = b.Encryption.Recipients

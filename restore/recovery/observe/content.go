@@ -17,9 +17,8 @@ import (
 
 const (
 	registry = apiserver.DefaultEtcdPrefix + "/"
-	// systemNamespace is as old as Kubernetes in its cluster, and rootCA nearly so.
-	systemNamespace = registry + "namespaces/kube-system"
-	rootCA          = registry + "configmaps/kube-system/kube-root-ca.crt"
+	// rootCA is nearly as old as [dbfile.KubeSystem].
+	rootCA = registry + "configmaps/kube-system/kube-root-ca.crt"
 	// apiServerLeases has a key for each kube-apiserver, which renews it every 10 seconds and deletes it when it ends.
 	apiServerLeases = registry + "masterleases/"
 )
@@ -58,7 +57,11 @@ func readDB(ctx context.Context, db *dbfile.File) (c *recovery.Content, applied 
 	c.Storage = content.StorageVersion
 	last, err := db.LastRevision(ctx)
 	c.Members, c.Removed, c.Revision = content.Members, content.Removed, max(last, content.CompactRevision)
-	return c, content.RaftIndex, errors.Join(err, readOldest(ctx, db, c), readAPIServers(ctx, db, &c.State))
+	var usersErr error
+	if content.AuthEnabled {
+		c.Users, usersErr = usersOf(ctx, db)
+	}
+	return c, content.RaftIndex, errors.Join(err, usersErr, readOldest(ctx, db, c), readAPIServers(ctx, db, &c.State))
 }
 
 // errEnough ends an iteration.
@@ -67,11 +70,13 @@ var errEnough = errors.New("enough was read")
 // readOldest reads the objects that identify a cluster. They are among its first ones, unless they were edited.
 func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error {
 	left, isKubernetes, isEmpty := 100_000, false, c.Revision < recovery.RestoredRevision
+	hasSystem := false
 	err := db.ForEachRecord(ctx, 0, func(r dbfile.Record) error {
 		key := string(r.Key)
 		var ca corev1.ConfigMap
 		switch {
-		case key == systemNamespace:
+		case key == dbfile.KubeSystem:
+			hasSystem = true
 			setInstallation(&c.State, r.Value)
 		case key == kubeadmConfig:
 			setKubeadmServers(&c.State, r.Value)
@@ -84,7 +89,8 @@ func readOldest(ctx context.Context, db *dbfile.File, c *recovery.Content) error
 		}
 		return nil
 	})
-	if c.Empty = isEmpty && err == nil; errors.Is(err, errEnough) {
+	c.Empty, c.LacksSystem = isEmpty && err == nil, !hasSystem && err == nil
+	if errors.Is(err, errEnough) {
 		return nil
 	}
 	return err

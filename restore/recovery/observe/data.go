@@ -107,6 +107,7 @@ func judged(ctx context.Context, plan *salvage.Plan, files datadir.Files) *recov
 	}
 	if m.Err() != nil { // the log can be all that is left
 		d.Damage, d.Revision, d.Empty = m.Err().Error(), max(d.Revision, plan.Revision+d.Pending), false
+		d.LacksSystem = false
 	}
 	return d
 }

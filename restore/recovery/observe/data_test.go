@@ -23,7 +23,7 @@ import (
 func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
-	m.put(systemNamespace, kubeSystem)
+	m.put(dbfile.KubeSystem, kubeSystem)
 	last := m.put(registry+"secrets/shop/password", "1").Header
 	var d *recovery.Data
 	wait.Until(t, "the db has the last write", func(ctx context.Context) error {
@@ -74,7 +74,7 @@ func TestDataOfAMemberFromRunningToLost(t *testing.T) {
 func TestRestoredDataAreNotJudgedAgain(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
-	m.put(systemNamespace, kubeSystem)
+	m.put(dbfile.KubeSystem, kubeSystem)
 	equal(t, "data in use", readRestoredData(t.Context(), m.DataDir, ""), nil)
 	stream, err := m.client.SnapshotWithVersion(t.Context())
 	expect.NoError(t, err)
@@ -139,14 +139,14 @@ func TestOnlyAutomaticObjectsLeaveAClusterEmpty(t *testing.T) {
 	} {
 		db := dbtest.New(t)
 		db.Put(key, "{}")
-		db.Put(systemNamespace, kubeSystem)
+		db.Put(dbfile.KubeSystem, kubeSystem)
 		equal(t, "empty with "+key, contentOf(t, db).Empty, isEmpty)
 	}
 }
 
 func TestASnapshotIdentifiesItsControlPlane(t *testing.T) {
 	db, ca := dbtest.New(t), readIfAny(pkitest.New(t).File)
-	db.Put(systemNamespace, kubeSystem)
+	db.Put(dbfile.KubeSystem, kubeSystem)
 	db.Put(rootCA, fmt.Sprintf(`{"data": {"ca.crt": %q}}`, ca))
 	db.Put(apiServerLeases+"192.0.2.1", "{}")
 	db.Put(apiServerLeases+"192.0.2.2", "{}")

@@ -24,7 +24,7 @@ import (
 // etcdOf returns how this host runs etcd, which data it has, and whether it serves.
 func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *recovery.Data) recovery.Etcd {
 	e, program := settingsOf(setup), host.ProgramOf(setup)
-	e.Server = setup.Server()
+	e.Server, e.Logins = setup.Server(), client.logins()
 	if setup.IsManaged() {
 		e.Manager = setup.Installer.Name
 	}
@@ -47,11 +47,12 @@ func etcdOf(ctx context.Context, setup *etcdflags.Setup, client clients, known *
 	if e.WALDir != "" {
 		e.OldData, _ = filepath.Glob(filepath.Clean(e.WALDir) + ".[0-9a-f]*.*")
 	}
-	members, _ := filepath.Glob(filepath.Join(e.DataDir, "member.*"))
+	members, _ := filepath.Glob(filepath.Join(e.DataDir, `member[._\-]*`))
 	e.OldData = append(e.OldData, members...)
 	switch e.Data = findData(ctx, e.DataDir, e.WALDir, known); {
 	case e.Data == nil:
 	case e.Serving != nil:
+		e.Serving.DeletedSystem = e.Serving.LacksSystem && e.Data.UID != ""
 		if e.Data.Empty = e.Serving.Empty; !e.Data.Busy {
 			e.Serving.APIServers = e.Data.APIServers
 		}
@@ -72,6 +73,9 @@ func settingsOf(setup *etcdflags.Setup) (e recovery.Etcd) {
 	}
 	e.Name, e.Service = cmp.Or(setup.Value("name"), host.DefaultName), membership.RenderSystemd
 	e.PeerURLs, e.ClientURLs = values("initial-advertise-peer-urls", host.DefaultPeerURL), values("advertise-client-urls", "http://localhost:2379")
+	if etcdflags.IsOn(setup.Flags, "force-new-cluster") {
+		e.ForcedIn = setup.Path
+	}
 	if setup.Image != "" {
 		e.Service = membership.RenderStaticPod
 	}
@@ -133,10 +137,13 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 			e.Alarm = alarms.Alarms[0].Alarm.String()
 		}
 	})
+	hint := "no data loss was detected; check that this command works on that host: etcdha member status"
+	if isDenied(err) {
+		hint = "etcd asks for a login: add --user NAME for a user with the root role"
+	}
 	if err != nil {
 		e.ClientErr = remote.NewFailure(fail.WithHint(fmt.Errorf("etcd is running, but connecting to %s with %s failed: %w",
-			endpoint, cmp.Or(config.Cert, "no certificate"), err),
-			"no data loss was detected; check that this command works on that host: etcdha member status"))
+			endpoint, cmp.Or(config.Cert, "no certificate"), err), "%s", hint))
 	}
 }
 

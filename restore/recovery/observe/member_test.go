@@ -80,7 +80,7 @@ func unitWith(t *testing.T, flags ...string) *etcdflags.Setup {
 func TestAMemberServesUntilItLosesQuorum(t *testing.T) {
 	t.Parallel()
 	m := startMember(t)
-	m.put(systemNamespace, kubeSystem)
+	m.put(dbfile.KubeSystem, kubeSystem)
 	equal(t, "a new cluster is empty", m.serving().Empty, true)
 
 	last := m.put(registry+"secrets/shop/password", "1").Header

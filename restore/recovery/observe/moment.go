@@ -36,7 +36,7 @@ func timeOf(at string) (_ time.Time, ok bool) {
 
 // endAt lets a backup end at the moment of a rollback. Later backups and changes do not matter.
 func endAt(b *recovery.Backup, choice *source.Choice, at string) {
-	b.Log, b.Suspects = recovery.Log{Revision: choice.Revision}, nil
+	b.Log, b.Suspicious = recovery.Log{Revision: choice.Revision}, nil
 	switch when, isTime := timeOf(at); {
 	case !isTime:
 	case choice.Moment == nil:

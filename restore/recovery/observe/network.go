@@ -169,11 +169,15 @@ func readState(ctx context.Context, client *clientv3.Client) (*recovery.State, e
 	}
 	hasOwn := keys.More || slices.ContainsFunc(keys.Kvs, func(kv *mvccpb.KeyValue) bool { return !isAutomatic(string(kv.Key)) })
 	s.Revision, s.Keys, s.Empty = keys.Header.Revision, keys.Count, !hasOwn && keys.Header.Revision < recovery.RestoredRevision
-	found, err := client.Get(ctx, systemNamespace)
-	if err == nil && len(found.Kvs) > 0 {
+	found, err := client.Get(ctx, dbfile.KubeSystem)
+	if err != nil {
+		return s, err
+	}
+	s.LacksSystem = len(found.Kvs) == 0
+	if !s.LacksSystem {
 		setInstallation(s, found.Kvs[0].Value)
 	}
-	return s, err
+	return s, nil
 }
 
 // askServers returns what is served at some client URLs, or nil for each.

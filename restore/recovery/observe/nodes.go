@@ -19,7 +19,7 @@ import (
 // nodesPage limits the memory for the Nodes of a large cluster.
 const nodesPage = 200
 
-// Nodes returns the Nodes of the control plane, from the member of this host. login is as for [Host].
+// Nodes returns the Nodes, from the member of this host. login is as for [Host].
 func Nodes(ctx context.Context, login *etcdclient.Config) (nodes []recovery.Node, _ error) {
 	all, readErr := clientsOf(clientOf(etcdflags.OfHost("/"), host.FindAPIServer()), login), errors.New("etcd does not serve")
 	err := all.withQuorum(ctx, all[0].Endpoints[0], func(ctx context.Context, client *clientv3.Client, _ *recovery.State) {
@@ -43,6 +43,7 @@ func readNodes(ctx context.Context, client clientv3.KV) (all []recovery.Node, _ 
 				return nil, err
 			}
 			if _, isMarked := node.Labels[host.ControlPlaneRole]; !isMarked {
+				all = append(all, recovery.Node{Name: node.Name, IsWorker: true})
 				continue
 			}
 			n, err := describeNode(ctx, client, &node)

@@ -28,7 +28,7 @@ type Call struct {
 }
 
 // Takes lists the groups of typed flags that are added to a command in a hint.
-type Takes struct{ Config, Store, Connection bool }
+type Takes struct{ Config, Store, Connection, Login bool }
 
 // SetCommands sets [Call.Commands].
 func SetCommands(app *cli.App, commands map[string]Takes) { SetMetadata(app, commandsKey, commands) }

@@ -129,11 +129,7 @@ func (r *stepReporter) repointNext(o *membership.Observation) {
 // rolloutOptions returns the options that all work on other hosts has.
 func rolloutOptions(c *cmdline.Call, m *option.Cluster, settings option.Settings, wait time.Duration) (rollout.Options, error) {
 	self, err := os.Executable()
-	login := settings.Login()
-	if m.Config.User != "" {
-		login = cmp.Or(login, new(remote.Login))
-		login.User, login.Password = m.Config.User, m.Config.Password
-	}
+	login := settings.Login().WithUser(m.Config.User, m.Config.Password)
 	return rollout.Options{
 		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
 		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},

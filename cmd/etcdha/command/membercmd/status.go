@@ -73,8 +73,9 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	if err := option.CheckZones(seen, m.Zones, nil); err != nil {
 		return err
 	}
-	if findLost(seen, before) != nil {
-		before = o.withoutOthers(ctx, c, m.Config, before)
+	lost := findLost(ctx, m, seen, before)
+	if lost != nil {
+		lost = findLost(ctx, m, seen, o.withoutOthers(ctx, c, m.Config, before))
 	}
 	var differing []membership.Finding
 	var hashErr error
@@ -83,7 +84,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	}
 	registry := m.Client.Registry(m.Endpoints)
 	findings := slices.Concat(interrupted, membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
-		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, findLost(seen, before))
+		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
 	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)
 	for i, f := range findings {

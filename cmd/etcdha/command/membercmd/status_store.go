@@ -78,10 +78,13 @@ func (o *memberStatusOptions) withoutOthers(
 }
 
 // findLost returns a finding if the cluster lacks data that a backup has.
-func findLost(o *membership.Observation, before []clusterstatus.Store) []membership.Finding {
+func findLost(ctx context.Context, m *option.Cluster, o *membership.Observation, before []clusterstatus.Store) []membership.Finding {
 	seen := observed.Identity(o)
-	if seen.Revision == 0 {
+	if seen.Revision == 0 || len(before) == 0 {
 		return nil
+	}
+	if client, ok := m.Client.(observed.Connector); ok {
+		seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	}
 	if lost := clusterstatus.FindLost(&seen, before); lost != nil {
 		remedies := clusterstatus.Remedies{Recover: etcdflags.OfHost("/").ManagerOf(o.ClusterID).RecoverHint()}

@@ -21,7 +21,8 @@ import (
 func (o *Source) checkNewest(ctx context.Context, c *cmdline.Call, ref string, choice *source.Choice) error {
 	if newer := choice.Outlived(); newer != nil && o.restores(c, ref) && !o.isOfAnother(ctx, c, choice, newer) {
 		err := fail.Usagef("%q is ambiguous: the cluster has taken only suspicious backups for more than a day", ref)
-		return fail.WithHint(err, "run the line for the state that you want:\n%s\n%s\nto make %q select the newer backups from now on:\n  %s",
+		return fail.WithHint(err, "run the line for the state that you want:\n%s\n%s\n"+
+			"if the newer backups have the right data, make %q select them from now on:\n  %s",
 			candidate("the newest backup, which is suspicious", newer, Retype(c, newer.ID)),
 			candidate("the last trusted backup", choice.Backup, lineFor(c, choice)),
 			ref, "etcdha snapshot accept "+newer.ID+o.Store.Repeat(c))

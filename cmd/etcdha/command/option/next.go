@@ -20,7 +20,7 @@ var (
 	// commandName matches the words at the beginning of a command that can be its name.
 	commandName = regexp.MustCompile(`^([a-z-]+)(?: [a-z-]+)?`)
 	// fileArgument matches what follows that name if the first argument is a file, which needs no store.
-	fileArgument = regexp.MustCompile(`^(?: --\S+)* FILE\b`)
+	fileArgument = regexp.MustCompile(`^(?: --\S+)* (?:FILE|\S+\.db)\b`)
 )
 
 // AddTypedFlags adds the typed flags to every command in a text, unless the command has them already. The flags follow the name of the
@@ -43,6 +43,9 @@ func AddTypedFlags(c *cmdline.Call, text string) string {
 		flags := ""
 		if takes.Connection {
 			flags = repeatRows(c, func(f ConnectionFlag) bool { return !has(f.Name) })
+		}
+		if takes.Login {
+			flags = repeatRows(c, func(f ConnectionFlag) bool { return f.isLogin() && !has(f.Name) })
 		}
 		if takes.Store && !fileArgument.MatchString(rest) {
 			flags += repeatStore(c, has)
@@ -71,7 +74,7 @@ func (o options) takes() cmdline.Takes {
 		return cmdline.Takes{}
 	}
 	hasStore := o.store != nil && !o.store.IsArgument && !o.store.WritesIfTyped
-	return cmdline.Takes{Config: o != options{}, Store: hasStore, Connection: o.etcd != nil}
+	return cmdline.Takes{Config: o != options{}, Store: hasStore, Connection: o.etcd != nil, Login: o.login != nil}
 }
 
 // repeatStore returns the typed store flags that the next command lacks.

@@ -46,6 +46,7 @@ type options struct {
 	store *Store
 	seal  *Seal
 	etcd  *Connection
+	login *Login
 }
 
 // A marker among the flags of an option tells [AddSettings] that a command has this option. The parser ignores it.
@@ -85,7 +86,7 @@ func AddSettings(app *cli.App) {
 func optionsOf(command *cli.Command) (o options) {
 	for _, f := range command.Flags {
 		if m, ok := f.(*marker); ok {
-			o = options{cmp.Or(o.store, m.store), cmp.Or(o.seal, m.seal), cmp.Or(o.etcd, m.etcd)}
+			o = options{cmp.Or(o.store, m.store), cmp.Or(o.seal, m.seal), cmp.Or(o.etcd, m.etcd), cmp.Or(o.login, m.login)}
 		}
 	}
 	return o

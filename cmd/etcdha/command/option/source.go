@@ -71,19 +71,23 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	fi, err := os.Stat(arg)
 	switch {
 	case err == nil && fi.IsDir():
+		if err := NameSnapshots(c, arg); err != nil {
+			return nil, err
+		}
 		return nil, fail.WithHint(fail.Usagef("%s is a directory, not a snapshot", arg),
 			"if it is the data directory of a member, make a snapshot from it: etcdha restore salvage %s --out FILE", text.Quote(arg))
 	case err == nil && !fi.Mode().IsRegular():
 		return nil, fail.Usagef("%s is not a file", arg)
 	case err == nil:
-		return source.FromFile(arg, func() (*seal.Identities, error) {
+		src, err := source.FromFile(arg, func() (*seal.Identities, error) {
 			c.Log.Info("unpacking", "file", arg)
 			return o.Store.identitiesForFile(ctx, c)
 		}, cmdline.Now)
+		return src, WithPermission(err)
 	case errors.Is(err, fs.ErrPermission) && filepath.Base(arg) == arg && len(urls) > 0:
 		// The working directory is closed to this user, as /root is after runuser.
 	case !errors.Is(err, fs.ErrNotExist):
-		return nil, err
+		return nil, WithPermission(err)
 	case missingDir(arg) != "":
 		return nil, fail.WithHint(fail.Usagef("no file %s: directory %s does not exist", arg, missingDir(arg)), "check the path, and that its disk is mounted")
 	case len(urls) == 0:
@@ -91,6 +95,14 @@ func (o *Source) open(ctx context.Context, c *cmdline.Call, q source.Query) (*so
 	}
 	src, err := o.choose(ctx, c, q)
 	return src, withLineages(c, arg, err)
+}
+
+// WithPermission adds a hint to an error if this user may not read a snapshot file.
+func WithPermission(err error) error {
+	if !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	return fail.WithHint(err, "snapshots and keys are usually readable only by their owner: run the command with sudo, or as that user")
 }
 
 // withLineages adds the command for each lineage to an error that asks the user to choose one.

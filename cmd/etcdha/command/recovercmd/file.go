@@ -29,7 +29,11 @@ func (o *recoverOptions) checkFile(c *cmdline.Call) error {
 		}
 	}
 	if _, err := os.Stat(c.Args[0]); err != nil {
-		return fail.WithHint(fail.As(fail.ErrUsage, err), "name a snapshot file on this host; for a backup in a store, use --at ID")
+		return fail.WithHint(option.WithPermission(fail.As(fail.ErrUsage, err)),
+			"name a snapshot file on this host; for a backup in a store, use --at ID")
+	}
+	if err := option.NameSnapshots(c, c.Args[0]); err != nil {
+		return err
 	}
 	if o.hasStore() {
 		c.Log.Warn("the configured stores are not read, and may have newer data", "hint", "to see their plan: etcdha recover --dry-run")
@@ -69,6 +73,37 @@ func (o *recoverOptions) openFile(ctx context.Context, c *cmdline.Call) (*fleet.
 		until, _ = timeline.Time(math.MaxInt64)
 	}
 	b := recovery.FileBackup(src.Name, content, until)
-	b.LacksDigest = isBare
+	b.LacksDigest, b.IsKubernetes = isBare, in.Report.Values.HasKubernetes()
 	return &fleet.File{Backup: b, Plain: io.NewSectionReader(in.Plain, 0, in.Size)}, in, nil
+}
+
+// printUsesOfFile ends the output for a cluster that needs no repair: the user has brought the file for a reason.
+func printUsesOfFile(c *cmdline.Call, v *recovery.View) {
+	if v.UnusedFile() == "" {
+		return
+	}
+	extract := "etcdha snapshot extract " + text.Quote(c.Args[0]) + c.Repeat("identity")
+	if v.Backup.Content.UID != "" {
+		extract += " TYPE/NAME -n NAMESPACE | kubectl apply --server-side -f -"
+	} else {
+		extract += " --prefix KEY"
+	}
+	printTask(c, "To get single objects back, while the cluster keeps running (docs/objects.md)", extract)
+	printTask(c, "To restore the whole file, and lose all later writes", restoreLine(c, v))
+}
+
+// restoreLine returns the command that restores the file, whatever the hosts have. It asks again.
+func restoreLine(c *cmdline.Call, v *recovery.View) string {
+	kept := slices.DeleteFunc(slices.Clone(c.Flags), func(flag string) bool { return flag == "yes" || flag == "dry-run" })
+	return c.Name + c.Repeat(kept...) + v.ReplaceFlag()
+}
+
+// refuseAtFile names the line that the user has meant by --at FILE.
+func refuseAtFile(ctx context.Context, c *cmdline.Call, r *recovery.Recovery) error {
+	v, err := r.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	return fail.WithHint(fail.Usagef("--at takes a time or the id of a backup, not a file"),
+		"to restore the file, and lose all later writes:\n  %s", restoreLine(c, v))
 }

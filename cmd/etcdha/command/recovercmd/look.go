@@ -32,7 +32,7 @@ func lookCommand() *cli.Command {
 			&cli.BoolFlag{Name: "tried", Destination: &o.tried, Usage: "record in the store that the recovery check passed"},
 			&cli.BoolFlag{Name: "copy", Destination: &o.copies, Usage: "copy the newest backup to the stores that lack it"},
 			&cli.BoolFlag{Name: "witnesses", Destination: &o.witnesses, Usage: "print only whether the cluster serves elsewhere"},
-			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the control-plane Nodes"},
+			&cli.BoolFlag{Name: "nodes", Destination: &o.nodes, Usage: "print only the Nodes"},
 			&cli.BoolFlag{Name: "public-address", Destination: &o.public,
 				Usage: "print only which cluster answers at the controlPlaneEndpoint"},
 			&cli.StringFlag{Name: "query", Destination: &o.query, Value: "{}", Usage: "additional information to collect, as `JSON`"},

@@ -52,6 +52,9 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	if len(plan.Steps) == 0 {
 		return
 	}
+	if v.UnusedFile() != "" {
+		console.Printf(c.Stdout, "To restore it anyway and lose the later writes, add:%s\n", v.ReplaceFlag())
+	}
 	for _, step := range plan.Steps {
 		printCommands(c, step)
 	}
@@ -62,6 +65,9 @@ func printPlan(c *cmdline.Call, v *recovery.View, plan *recovery.Plan, preview s
 	printMissingKeys(c, v, plan)
 	for _, err := range plan.LeftOut {
 		console.Printf(c.Stdout, "Left out: %s\n", err.Error())
+	}
+	for _, line := range plan.Overwritten() {
+		console.Printf(c.Stdout, "%s\n", line)
 	}
 	for _, u := range plan.Abandoned {
 		console.Printf(c.Stdout,
@@ -98,53 +104,10 @@ func printCommands(c *cmdline.Call, step *recovery.Step) {
 	}
 }
 
-// printOutcome says what serves, what was lost, where the old data are, and what remains.
-func (o *recoverOptions) printOutcome(c *cmdline.Call, v *recovery.View, p *progress, endpoint recovery.Endpoint) {
-	if p.hadWork {
-		console.Printf(c.Stdout, "\n")
-		printHosts(c, v)
-		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
-	}
-	o.result.reportEndpoint(c, endpoint)
-	if p.hadWork {
-		printRemains(c, v)
-	} else if len(v.Tasks())+len(v.LeftOut()) == 0 && v.Services().AreComplete() && endpoint.IsFine() {
-		console.Printf(c.Stdout, "Nothing to do.\n")
-	}
-	for _, task := range append(v.EndpointTasks(endpoint), v.Tasks()...) {
-		if task.NeedsStore {
-			task.Command += o.store.Repeat(c)
-		}
-		o.result.reportTask(c, task.Why, option.AddTypedFlags(c, task.Command))
-	}
-}
-
-// reportTask prints a command that the user has to run, and adds it to the result.
-func (r *result) reportTask(c *cmdline.Call, why, command string) {
-	r.Tasks = append(r.Tasks, taskResult{Text: why, Command: command})
-	for line := range strings.SplitSeq(why+":", "\n") {
-		console.Printf(c.Stdout, "\n%s", line)
-	}
-	console.PrintNext(c.Stdout, "%s", command)
-}
-
 func (r *result) reportEndpoint(c *cmdline.Call, e recovery.Endpoint) {
 	if e.State != recovery.NoEndpoint {
 		r.Endpoint = &endpointResult{Address: e.Address, Serves: e.IsFine(), Detail: e.String()}
 		console.Printf(c.Stdout, "%s\n", e.String())
-	}
-}
-
-func printRemains(c *cmdline.Call, v *recovery.View) {
-	printLoss(c, v.Loss(), v.RolledBack() != nil)
-	if len(v.Moves) > 0 {
-		console.Printf(c.Stdout, "Other machines and ConfigMaps may still have the old addresses: docs/recover.md#new-addresses\n")
-	}
-	for i, dir := range v.OldData() {
-		if i == 0 {
-			console.Printf(c.Stdout, "\nThe old data contains every Secret. Remove it once you have a new backup:\n")
-		}
-		console.Printf(c.Stdout, "    %s\n", dir)
 	}
 }
 

@@ -2,7 +2,6 @@ package recovercmd
 
 import (
 	"cmp"
-	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,52 +11,30 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/restore/recovery"
-	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/storage/seal"
 )
 
-// printDeadNodes names the Nodes of the hosts that a recovery has left behind.
-func printDeadNodes(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
-	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil
-	if !p.hadWork || hasSameHosts {
-		return
-	}
-	nodes, err := hosts.Nodes(ctx)
-	if err != nil {
-		p.call.Log.Warn("cannot check whether Kubernetes still has Node objects for the lost hosts", "error", err,
-			"hint", "to check by hand: kubectl get nodes")
-	}
-	line := ""
-	for _, name := range v.DeadNodes(nodes, p.began) {
-		line += " " + text.Quote(name)
-	}
-	if line != "" {
-		p.result.reportTask(p.call, "Kubernetes still has Node objects for the lost hosts. If those hosts will not return, run",
-			"kubectl delete node"+line)
-	}
-}
-
 const startService = "systemctl enable --now etcdha"
 
-// printServices ends the report with the lines that bring back schedule, capture and alerts.
-func (o *recoverOptions) printServices(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
+// addServiceTasks adds the lines that bring back schedule, capture and alerts.
+func (o *recoverOptions) addServiceTasks(c *cmdline.Call, v *recovery.View, isHere func(host string) bool) {
 	s := v.Services()
 	if len(s.Stopped) > 0 {
-		o.result.reportTask(c, "The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run on each listed host", startService)
+		o.result.addTask("The etcdha service is stopped on "+namesOf(s.Stopped)+". To start it, run on each listed host", startService)
 	}
 	switch installed := slices.Concat(s.Running, s.Stopped); {
 	case len(s.Missing) == 0:
 	case len(installed) > 0:
 		_, where := chooseHost(installed, isHere)
-		o.result.reportTask(c, "The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where,
-			"etcdha init"+hostsFlag(s.Missing))
+		o.result.addTask("The etcdha service is missing on "+namesOf(s.Missing)+". Run "+where,
+			"etcdha init"+recovery.HostsFlag(s.Missing))
 	default:
 		i, where := chooseHost(s.Missing, isHere)
 		why := "The etcdha service is missing on these hosts. " +
-			"Backups, change capture and alerts have stopped, unless the service runs elsewhere.\n" +
-			"Run " + where + ", with the recovery key and the store's credentials"
-		start := cmp.Or(hostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
-		o.result.reportTask(c, why, o.initLine(c, v.Backup)+start)
+			"Unless it runs elsewhere, or cron takes the backups, nothing protects the cluster.\n" +
+			"To set it up, run " + where + ", with the store's credentials and any recovery key"
+		start := cmp.Or(recovery.HostsFlag(slices.Delete(s.Missing, i, i+1)), " && "+startService)
+		o.result.addTask(why, o.initLine(c, v.Backup)+start)
 	}
 }
 
@@ -107,17 +84,6 @@ func quotePlace(place string) string {
 		place = path
 	}
 	return text.Quote(place)
-}
-
-func hostsFlag(hosts []*recovery.Host) string {
-	if len(hosts) == 0 {
-		return ""
-	}
-	var all []string
-	for _, h := range hosts {
-		all = append(all, h.Destination)
-	}
-	return " --hosts " + text.Quote(strings.Join(all, ","))
 }
 
 func namesOf(hosts []*recovery.Host) string {

@@ -35,12 +35,14 @@ type recoverOptions struct {
 	revision             int64
 	skipHashCheck        bool
 	dryRun, yes          bool
+	login                option.Login
 	seal                 option.Seal
 	store                option.Store
 	format               option.Format
 
 	result   result
 	wanted   recovery.Rollback // by --at
+	isAtFile bool              // --at names a file, which then stands for the argument
 	unusable error             // why the hosts do not get the stores of the default file
 }
 
@@ -101,7 +103,7 @@ FILE is a snapshot file, for example from etcdctl. It takes the place of a store
 			&cli.BoolFlag{Name: "dry-run", Destination: &o.dryRun, Usage: "only inspect the hosts and show the plan"},
 			yes, option.SpoolFlag(&o.spoolDir),
 			o.format.ResultFlag(),
-		}, o.store.Flags(), o.seal.KeyFlags()),
+		}, o.store.Flags(), o.seal.KeyFlags(), o.login.Flags()),
 		Subcommands: append([]*cli.Command{lookCommand(), inspectCommand(), readCommand()}, steps...),
 		Action:      cmdline.UrgentAction(recoverWithResult, o),
 	}
@@ -118,6 +120,11 @@ func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 	if c.IsTyped("spool-dir") && !filepath.IsAbs(o.spoolDir) {
 		return fail.Usagef("--spool-dir must be an absolute path, because it applies to all hosts")
 	}
+	if len(c.Args) == 0 && isFileName(o.at) {
+		c.Args, o.at, o.isAtFile = []string{o.at}, "", true
+		delete(c.Typed, "at")
+		delete(c.Typed, "store")
+	}
 	if len(c.Args) > 0 {
 		return o.checkFile(c)
 	}
@@ -126,12 +133,21 @@ func (o *recoverOptions) check(c *cmdline.Call) (err error) {
 }
 
 func recoverAll(ctx context.Context, c *cmdline.Call, o *recoverOptions) error {
+	user, password, err := o.login.Read(ctx, c)
+	if err != nil {
+		return err
+	}
 	if err := o.check(c); err != nil {
 		return err
 	}
 	hosts, err := o.newFleet(ctx, c)
 	if err != nil {
 		return err
+	}
+	if login := hosts.Settings.Login; c.IsTyped("user") {
+		hosts.User, hosts.Password = user, password
+	} else if login == nil || login.User == "" { // a variable may be meant for etcdctl alone
+		hosts.Settings.Login = login.WithUser(user, password)
 	}
 	defer hosts.Close()
 	if len(c.Args) > 0 {
@@ -166,6 +182,9 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 			return plan, err
 		},
 	}
+	if o.isAtFile {
+		return refuseAtFile(ctx, c, r)
+	}
 	if o.at != "" {
 		if err := o.beginRollback(ctx, c, r, hosts); err != nil {
 			return err
@@ -182,16 +201,13 @@ func (o *recoverOptions) run(ctx context.Context, c *cmdline.Call, r *recovery.R
 	if err == nil {
 		endpoint := r.AwaitEndpoint(ctx, v)
 		o.result.setEnd(v, p.hadWork)
-		o.printOutcome(c, v, p, endpoint)
-		printDeadNodes(ctx, v, hosts, p)
-		o.printServices(c, v, hosts.IsHere)
-		o.printUndo(c, v.RolledBack())
+		o.printEnd(ctx, v, hosts, p, endpoint)
 		err = errors.Join(v.LeftOut()...)
 		if err == nil { // no step is left to go on with
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			return v.EndpointErr(endpoint)
+			return errors.Join(v.CheckNotLost(), v.EndpointErr(endpoint))
 		}
 	}
 	if err != nil && p.mayGiveUp {
@@ -295,8 +311,12 @@ func (o *recoverOptions) try(ctx context.Context, c *cmdline.Call, r *recovery.R
 	case len(plan.Steps) > 0 || len(plan.LeftOut) > 0:
 		return cmp.Or(plan.Unanswered(), errors.Join(plan.LeftOut...))
 	}
+	if err := v.CheckNotLost(); err != nil {
+		return err
+	}
 	o.result.reportEndpoint(c, hosts.Endpoint(ctx))
 	if hosts.File != nil {
+		printUsesOfFile(c, v)
 		return nil
 	}
 	if !o.hasStore() {

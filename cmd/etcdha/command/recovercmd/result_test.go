@@ -16,10 +16,11 @@ func TestResultHasTheWorkThatIsLeft(t *testing.T) {
 	c := new(cmdline.Call)
 	c.Stdout = &screen
 	r.reportEndpoint(c, recovery.Endpoint{State: recovery.EndpointDown, Address: "api:6443", Reason: "refused"})
-	r.reportTask(c, "No service.\nRun here", "etcdha init")
+	r.addTask("No service.\nRun here", "etcdha init")
+	printLeft(c, r.Tasks, []string{"cp1:/var/lib/etcd/member.1"})
 	printed, err := json.Marshal(r)
 	expect.NoError(t, err)
-	expect.Contains(t, screen.String(), "No service.\nRun here:\nnext  etcdha init\n")
+	expect.Contains(t, screen.String(), "Left to do:\n\n1. No service.\nRun here:\nnext  etcdha init\n\n2. The old data", "cp1:/var")
 	expect.Contains(t, string(printed), `"endpoint":{"address":"api:6443","serves":false,`, "refused",
 		`"tasks":[{"text":"No service.\nRun here","command":"etcdha init"}]`)
 }

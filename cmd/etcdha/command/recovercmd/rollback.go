@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,16 @@ import (
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 	"github.com/etcdha/etcdha/snapshot"
 )
+
+// isFileName reports whether a value of --at names a file, and is neither an id nor a time.
+func isFileName(at string) bool {
+	_, isID := (snapshot.Listing{ID: at}).Began()
+	if _, err := cmdline.ParseTime("at", at); isID || err == nil {
+		return false
+	}
+	info, err := os.Stat(at)
+	return err == nil && info.Mode().IsRegular()
+}
 
 // parseAt returns the rollback that --at asks for.
 func (o *recoverOptions) parseAt(c *cmdline.Call) (wanted recovery.Rollback, _ error) {

@@ -23,11 +23,19 @@ type restoreCheckOptions struct {
 	source   option.Source
 	format   option.Format
 
+	isStep bool // of recover, which lists the remaining steps itself
 	result checkResult
 }
 
-func restoreCheckCommand() *cli.Command {
-	o := new(restoreCheckOptions)
+// RecoverCompareCommand is restore check as a step of recover.
+func RecoverCompareCommand() *cli.Command {
+	command := restoreCheckCommand(&restoreCheckOptions{isStep: true})
+	command.Name, command.Hidden, command.UsageText = "compare", true, ""
+	command.Usage = "compare the restored cluster with the snapshot (used by etcdha recover)"
+	return command
+}
+
+func restoreCheckCommand(o *restoreCheckOptions) *cli.Command {
 	return &cli.Command{
 		Name:      "check",
 		Usage:     "compare the restored cluster with the snapshot, and show what remains to be done",
@@ -69,7 +77,7 @@ func checkRestored(ctx context.Context, c *cmdline.Call, o *restoreCheckOptions)
 	checks := was.Compare(is)
 	o.result.Snapshot, o.result.Checks = src.Name, checks
 	console.PrintChecks(c.Stdout, checks)
-	if was.Kubernetes {
+	if was.Kubernetes && !o.isStep {
 		printRemaining(ctx, c, src, is, o.source.Etcd)
 	}
 	return checks.Err()

@@ -18,8 +18,7 @@ func printRemaining(ctx context.Context, c *cmdline.Call, src *source.Source, is
 	fmt.Fprint(w, "\nRemaining steps, if not already done:\n")
 	fmt.Fprintf(w, "- %s\n", apiservercmd.AfterRestore(ctx, c, etcd)) // of several lines
 	fmt.Fprint(w, "- restart kube-controller-manager, kube-scheduler and the kubelets: "+
-		"their caches can be newer than the snapshot.\n  etcdha recover restarts them on kubeadm control-plane nodes. "+
-		"On each worker:\n    systemctl restart kubelet\n")
+		"their caches can be newer than the snapshot.\n  On each node:\n    systemctl restart kubelet\n")
 	if is.NodesErr != nil {
 		console.Printf(w, "- delete nodes that have not come back. Look for them with kubectl get nodes, "+
 			"because etcdha could not list the nodes: %v\n", is.NodesErr)

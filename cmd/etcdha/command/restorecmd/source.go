@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
@@ -84,12 +85,24 @@ func withHostSetAside(err error, dataDir string) error {
 	return fail.ReplaceHint(err, "%sto restore anyway, first stop etcd and move its data out of the way: etcdha host set-aside", hint)
 }
 
+// hasRealDB reports whether a directory has the db of a member. Kubespray runs etcdctl backup, whose db has no keys.
+func hasRealDB(dir string) bool {
+	const emptyDB = 32 << 10
+	info, err := os.Stat(datadir.In(dir).DB)
+	return err == nil && info.Size() > emptyDB
+}
+
 // checkDirs refuses data directories from which this restore cannot be made.
 func (o *restoreOptions) checkDirs(c *cmdline.Call) error {
 	for _, dir := range c.Args {
 		if !option.IsDir(dir) {
 			return fail.Usagef("%s is not a directory: %s accepts either a single snapshot, or the data directories of several members",
 				dir, c.Name)
+		}
+		if err := option.NameSnapshots(c, dir); err != nil && !hasRealDB(dir) {
+			return err
+		} else if err != nil {
+			c.Log.Warn("using the files of the member, although "+err.Error(), "hint", fail.Hint(err))
 		}
 		if o.setAside || !option.SameFile(dir, dataDirOf(o.member)) {
 			continue

@@ -120,7 +120,7 @@ func printIfSuspicious(w io.Writer, backups []*snapshot.Backup, flags string) {
 		switch {
 		case b.Kind != snapshot.KindOrdinary:
 		case !b.Trusted():
-			printSuspicious(w, b, flags)
+			printSuspicious(w, b, lastTrusted(backups), flags)
 			return
 		case !isFarFuture(b):
 			return
@@ -133,15 +133,35 @@ func isFarFuture(b *snapshot.Backup) bool {
 	return (&snapshot.Catalog{Now: cmdline.Now}).IsFarFuture(b.Started)
 }
 
-// printSuspicious warns of a backup, and prints how to accept it.
-func printSuspicious(w io.Writer, b *snapshot.Backup, flags string) {
-	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. If this change is expected, accept the backup:\n", console.Paint(w,
-		console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
-	console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
+// lastTrusted returns the newest trusted ordinary backup, or nil. backups is sorted by time.
+func lastTrusted(backups []*snapshot.Backup) *snapshot.Backup {
+	for _, b := range slices.Backward(backups) {
+		if b.Kind == snapshot.KindOrdinary && b.Trusted() && !isFarFuture(b) {
+			return b
+		}
+	}
+	return nil
+}
+
+// printSuspicious warns of a backup, and prints what to do. trusted is the backup that "latest" means, or nil.
+func printSuspicious(w io.Writer, b, trusted *snapshot.Backup, flags string) {
+	console.Printf(w, "\n%s %s %s.\n\"latest\" does not select it. ", console.Paint(w, console.Yellow, "SUSPICIOUS"), b.ID, b.Suspicious)
+	if !b.HasLostKubernetes(trusted) {
+		console.Printf(w, "If this change is expected, accept the backup:\n")
+		console.PrintNext(w, "etcdha snapshot accept %s%s", b.ID, flags)
+		return
+	}
+	console.Printf(w, "The cluster was bootstrapped again, or was reverted. Only if that was intended, run:\n")
+	console.Printf(w, "  etcdha snapshot accept %s%s\n", b.ID, flags)
+	console.PrintNext(w, "etcdha recover --dry-run%s", flags)
 }
 
 // warnOfSuspicious is printSuspicious for the log, which --quiet does not hide.
-func warnOfSuspicious(c *cmdline.Call, b *snapshot.Backup, flags string) {
-	c.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+b.Suspicious,
-		"hint", "if this is expected: etcdha snapshot accept "+b.ID+flags)
+func warnOfSuspicious(c *cmdline.Call, stored snapshot.Stored, flags string) {
+	b := stored.Backup
+	hint := "if this is expected: etcdha snapshot accept " + b.ID + flags
+	if b.HasLostKubernetes(stored.Trusted) {
+		hint = "to see what the cluster has lost: etcdha recover --dry-run" + flags + ". Only " + hint
+	}
+	c.Log.Warn("the backup is suspicious, so 'latest' skips it: it "+b.Suspicious, "hint", hint)
 }

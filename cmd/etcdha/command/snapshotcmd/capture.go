@@ -111,7 +111,7 @@ func saveBase(ctx context.Context, c *cmdline.Call, w *option.Writer, config etc
 	b := saved.Stores[0].Backup
 	c.Log.Info("backup taken", "id", b.ID)
 	if !b.Trusted() {
-		warnOfSuspicious(c, b, "")
+		warnOfSuspicious(c, saved.Stores[0], "")
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func (o *saveOptions) print(c *cmdline.Call, s snapshot.SaveOptions, saved *snap
 	for i, stored := range saved.Stores {
 		isShown := c.Bars && console.IsTerminal(c.Stdout) // cron lines discard the result
 		if stored.Err == nil && !stored.Backup.Trusted() && !isShown {
-			warnOfSuspicious(c, stored.Backup, o.store.RepeatFor(c, urls[i]))
+			warnOfSuspicious(c, stored, o.store.RepeatFor(c, urls[i]))
 		}
 	}
 	w := c.Stdout
@@ -241,7 +241,7 @@ func printAfterSave(w io.Writer, c *cmdline.Call, o *saveOptions, s snapshot.Sav
 	for i, stored := range saved.Stores {
 		if stored.Err == nil && !stored.Backup.Trusted() {
 			suspicious = true
-			printSuspicious(w, stored.Backup, o.store.RepeatFor(c, urls[i]))
+			printSuspicious(w, stored.Backup, stored.Trusted, o.store.RepeatFor(c, urls[i]))
 		}
 	}
 	if suspicious {

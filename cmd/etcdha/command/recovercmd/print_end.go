@@ -1,0 +1,117 @@
+package recovercmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/console"
+	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/restore/recovery"
+	"github.com/etcdha/etcdha/restore/recovery/fleet"
+)
+
+// printEnd says what serves and what was lost, and ends with one list of what is left to the user.
+func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress, endpoint recovery.Endpoint) {
+	c, oldData := p.call, []string(nil)
+	o.addTasks(c, v.EndpointTasks(endpoint))
+	if p.hadWork {
+		o.addKubernetesTasks(ctx, v, hosts, p)
+		console.Printf(c.Stdout, "\n")
+		printHosts(c, v)
+		console.Printf(c.Stdout, "%s It took %s.\n", v.Diagnosis(), cmdline.Now().Sub(p.began).Round(time.Second))
+		printLoss(c, v.Loss(), v.RolledBack() != nil)
+		oldData = v.OldData()
+	}
+	o.result.reportEndpoint(c, endpoint)
+	o.printUndo(c, v.RolledBack())
+	o.addTasks(c, v.Tasks())
+	o.addServiceTasks(c, v, hosts.IsHere)
+	printLeft(c, o.result.Tasks, oldData)
+	isWhole := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
+	switch {
+	case p.hadWork:
+	case v.UnusedFile() != "":
+		printUsesOfFile(c, v)
+	case isWhole:
+		console.Printf(c.Stdout, "Nothing to do.\n")
+	}
+}
+
+func (r *result) addTask(why, command string) {
+	r.Tasks = append(r.Tasks, taskResult{Text: why, Command: command})
+}
+
+func (o *recoverOptions) addTasks(c *cmdline.Call, tasks []recovery.Task) {
+	for _, task := range tasks {
+		if task.NeedsStore {
+			task.Command += o.store.Repeat(c)
+		}
+		o.result.addTask(task.Why, option.AddTypedFlags(c, task.Command))
+	}
+}
+
+// addKubernetesTasks adds the work on the machines that a recovery does not reach.
+func (o *recoverOptions) addKubernetesTasks(ctx context.Context, v *recovery.View, hosts *fleet.Fleet, p *progress) {
+	hasSameHosts := len(v.Unreachable)+len(v.Target) == 0 && v.RolledBack() == nil
+	if hasSameHosts && !v.HasStaleClients() {
+		return
+	}
+	nodes, err := hosts.Nodes(ctx)
+	if err != nil {
+		p.call.Log.Warn("cannot list the Nodes, so some may belong to lost hosts", "error", err, "hint", "to check: kubectl get nodes")
+	}
+	if v.HasStaleClients() {
+		o.addRestarts(v, len(nodes) == 0 || slices.ContainsFunc(nodes, func(n recovery.Node) bool { return n.IsWorker }))
+	}
+	line := ""
+	for _, name := range v.DeadNodes(nodes, p.began) {
+		line += " " + text.Quote(name)
+	}
+	if line != "" && !hasSameHosts {
+		o.result.addTask("Kubernetes still has Node objects for the lost hosts. If those hosts will not return, run",
+			"kubectl delete node"+line)
+	}
+	if len(v.Moves) > 0 {
+		o.result.addTask("Other machines and ConfigMaps may still have the old addresses (docs/recover.md#new-addresses). "+
+			"To see which nodes have not come back", "kubectl get nodes")
+	}
+}
+
+// addRestarts adds the clients whose caches can be newer than the restored data. The steps restart those on hosts with a kube-apiserver.
+func (o *recoverOptions) addRestarts(v *recovery.View, mayHaveWorkers bool) {
+	if !slices.ContainsFunc(v.Hosts, func(h *recovery.Host) bool { return h.APIServer.File != "" }) {
+		o.result.addTask("No host of this recovery runs kube-apiserver. Restart it, kube-controller-manager and kube-scheduler. "+
+			"With kubeadm, run on each control-plane node", "etcdha host restart apiserver")
+	}
+	if mayHaveWorkers {
+		o.result.addTask("The kubelets may still have objects that are newer than the restored data. Run on each worker",
+			"systemctl restart kubelet")
+	}
+}
+
+func printLeft(c *cmdline.Call, tasks []taskResult, oldData []string) {
+	if len(tasks)+len(oldData) > 0 {
+		console.Printf(c.Stdout, "\nLeft to do:\n")
+	}
+	for i, task := range tasks {
+		printTask(c, fmt.Sprintf("%d. %s", i+1, task.Text), task.Command)
+	}
+	if len(oldData) > 0 {
+		console.Printf(c.Stdout, "\n%d. The old data can contain every Secret. Remove it once you have a new backup:\n", len(tasks)+1)
+	}
+	for _, dir := range oldData {
+		console.Printf(c.Stdout, "      %s\n", dir)
+	}
+}
+
+func printTask(c *cmdline.Call, why, command string) {
+	for line := range strings.SplitSeq(why+":", "\n") {
+		console.Printf(c.Stdout, "\n%s", line)
+	}
+	console.PrintNext(c.Stdout, "%s", command)
+}

@@ -1,0 +1,38 @@
+package observed
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// Connector is a [membership.EtcdClient], which closes its connections itself.
+type Connector interface {
+	ConnWithin(ctx context.Context, endpoint string) (*grpc.ClientConn, error)
+}
+
+// askLeader reads keys from the leader. It returns nil without a quorum, and after any error.
+func askLeader(ctx context.Context, client Connector, o *membership.Observation, r *pb.RangeRequest) *pb.RangeResponse {
+	leader := o.Member(o.Leader)
+	if leader == nil || !o.HasQuorum {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	conn, err := client.ConnWithin(ctx, leader.Endpoint)
+	if err != nil {
+		return nil
+	}
+	found, _ := pb.NewKVClient(conn).Range(ctx, r) // the callers treat an error as unknown
+	return found
+}
+
+// LacksKubeSystem reports whether the cluster is known to lack that namespace.
+func LacksKubeSystem(ctx context.Context, client Connector, o *membership.Observation) bool {
+	found := askLeader(ctx, client, o, &pb.RangeRequest{Key: []byte(dbfile.KubeSystem), CountOnly: true})
+	return found != nil && found.Count == 0
+}

@@ -1,0 +1,35 @@
+package recovery
+
+import (
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/snapshot/dbfile"
+)
+
+// ignoreCopies handles a data directory that was copied to other hosts. One of them counts, because a member has one vote.
+func (v *View) ignoreCopies() {
+	for _, h := range v.where((*Host).mayHaveCopy) {
+		d := h.Etcd.Data
+		isBetter := func(other *Host) bool {
+			o := other.Etcd.Data
+			if other == h || o == nil || o.Member != d.Member {
+				return false
+			}
+			return o.Cluster == d.Cluster && o.isSound() && o.Revision+o.Pending >= d.Revision
+		}
+		if slices.ContainsFunc(v.Hosts, isBetter) {
+			h.Etcd.Data, h.hasCopy = nil, true
+		}
+	}
+}
+
+// mayHaveCopy reports whether a host that does not serve has the data of a member at another address.
+func (h *Host) mayHaveCopy() bool {
+	d := h.Etcd.Data
+	if d == nil || d.Busy || h.Etcd.Serving != nil {
+		return false
+	}
+	own := dbfile.Member{PeerURLs: d.ownPeerURLs()}
+	return len(own.PeerURLs) > 0 && !h.runs(own) && !slices.ContainsFunc(own.PeerURLs, etcdclient.OnLoopback)
+}

@@ -1,0 +1,96 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/etcdha/etcdha/cronjobs/status"
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// findLost returns what the verdict would report of a cluster, or nil. A file counts as the newest backup in a store.
+func (v *View) findLost(s *source) *status.Lost {
+	b := v.Backup
+	isRestored := v.hasDone(Restore) || v.RolledBack() != nil
+	if b == nil || isRestored || v.isOfOtherHosts(s.state) {
+		return nil
+	}
+	trusted := status.Backup{
+		ID: b.ID, Lineage: cmp.Or(b.Lineage, fmt.Sprintf("%x-", b.Cluster)), Revision: b.Revision, Members: slices.Clone(b.Members),
+		KubeSystem: b.KubeSystem || b.state().UID != "",
+	}
+	for _, m := range b.state().Members {
+		trusted.Members = append(trusted.Members, m.Name)
+	}
+	store := status.Store{Name: b.Store.Place, Read: b.Started, Backups: append([]status.Backup{trusted}, b.Suspicious...)}
+	for _, later := range b.Suspicious {
+		store.Read = later.Started
+	}
+	o := status.Observation{
+		ID: fmt.Sprintf("%x", s.state.Cluster), Revision: s.state.Revision, LacksKubeSystem: s.state.LacksSystem,
+		Restore: status.Restore{Store: store.Name, Backup: trusted, Revision: b.Log.Revision, HasBranched: b.HasBranched},
+	}
+	for _, h := range s.hosts {
+		o.Members = append(o.Members, status.Member{Name: h.Etcd.Name})
+		if h.Etcd.Serving == nil {
+			o.Revision = max(o.Revision, h.Etcd.Data.Revision+h.Etcd.Data.Pending)
+		}
+	}
+	return status.FindLost(&o, []status.Store{store})
+}
+
+// isOfOtherHosts reports whether the backup is of a copy of the cluster that was restored elsewhere, as for a drill.
+func (v *View) isOfOtherHosts(s *State) bool {
+	addresses := etcdclient.Hosts(v.Backup.ClientURLs...)
+	for _, m := range v.Backup.state().Members {
+		addresses = append(addresses, addressesOf(m)...)
+	}
+	mayBeHere := func(address string) bool { return etcdclient.IsLoopback(address) || v.hostAt(address) != nil }
+	return v.Backup.Cluster != s.Cluster && len(addresses) > 0 && !slices.ContainsFunc(addresses, mayBeHere)
+}
+
+// checkWorthRepairing refuses to spread data that are older than the backup. Members with the ids of the backup start anyway, and
+// a cluster that has reached its old revision again gets its members back: only the end of that repair reports the loss.
+func (v *View) checkWorthRepairing(s *source) error {
+	if v.Backup == nil || s.way < starts || len(v.done) > 0 {
+		return nil
+	}
+	hasCaughtUp := s.state.Revision >= v.Backup.Log.Revision && len(s.hosts) < len(s.state.voters())
+	if s.state.Cluster == v.Backup.Cluster && (s.way == starts || hasCaughtUp) {
+		return nil
+	}
+	return v.CheckNotLost()
+}
+
+// CheckNotLost returns an error if the verdict would report that the cluster has lost data. Only the user knows whether it was
+// restored to an earlier moment on purpose, so the hint has both ways on.
+func (v *View) CheckNotLost() error {
+	s, b := v.source(), v.Backup
+	lost := v.findLost(&s)
+	if lost == nil {
+		return nil
+	}
+	if !b.Opens && v.mayBeWiped(s.state) {
+		return fmt.Errorf("the cluster seems to have lost its data: %w", v.checkBackup())
+	}
+	err := fail.Unsafef("the cluster has lost writes: it has %s, and lacks some of %s", s.state.describe(), v.Stored())
+	keep := "etcdha snapshot save, and then etcdha snapshot accept ID"
+	if len(v.serving()) > len(s.hosts) && len(s.hosts) > 0 { // other hosts serve other clusters
+		keep = "on " + s.hosts[0].Name + ", " + keep
+	}
+	if s.way != serves {
+		keep = "run etcdha host start etcd on " + names(s.hosts) + ", then " + keep
+	}
+	switch {
+	case b.IsFile:
+		return fail.WithHint(err, "to restore the file and lose what was written since, add:%s\n"+
+			"to keep the present data, repeat the command without the file", v.ReplaceFlag())
+	case lost.LacksKubeSystem:
+		return fail.WithHint(fail.Unsafef("the cluster has lost its data: it lacks the namespace kube-system of backup %s", b.ID),
+			"to go back to that backup, add: --at %s\nfor a later moment before the loss, add --at TIME; see etcdha snapshot log", b.ID)
+	}
+	return fail.WithHint(err, "to get them back and undo what was written since, add: --at %s\nto keep the present data: %s",
+		cmp.Or(b.End, b.ID), keep)
+}

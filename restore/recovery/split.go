@@ -1,0 +1,119 @@
+package recovery
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
+)
+
+// A restore on each host by itself, or --force-new-cluster, leaves several clusters with one id and one past. Each takes its own writes.
+
+// isApartFrom reports whether two members that serve cannot be in one raft group.
+func (s *State) isApartFrom(other *State) bool {
+	areBothAlone := len(s.voters()) == 1 && len(other.voters()) == 1
+	isUnlisted := other.Member != 0 && other.Member != s.Member && !slices.Contains(s.ids(), other.Member)
+	return s != other && (areBothAlone || isUnlisted)
+}
+
+// haveEqualRevisions reports whether all hosts that serve the cluster have reported one revision. Otherwise they were asked between two
+// writes, or have different data, which only a second observation shows.
+func (v *View) haveEqualRevisions() bool {
+	s := v.source()
+	return s.way != serves || !slices.ContainsFunc(s.hosts, func(h *Host) bool { return h.Etcd.Serving.Revision != s.state.Revision })
+}
+
+// haveDiverged reports whether a host serves a lower revision than another one did in the observation before. Both reads are
+// linearizable, so one of them has other data: a member that was restored with its old id applies the leader's log a second time.
+func (v *View) haveDiverged(s *source) bool {
+	var reached int64
+	for _, earlier := range filter(v.earlier, s.state.sameHistory) {
+		reached = max(reached, earlier.Revision)
+	}
+	isBehind := func(h *Host) bool { return h.Etcd.Serving.Keys > 0 && h.Etcd.Serving.Revision < reached }
+	return s.state.Revision >= reached && slices.ContainsFunc(s.hosts, isBehind)
+}
+
+// checkOneGroup refuses to choose among such clusters, because each may have writes that the others lack.
+func (v *View) checkOneGroup(s *source) error {
+	isAhead := func(h *Host) bool {
+		return v.wasDropped(h, s) && h.Etcd.Data.isSound() && h.Etcd.Data.Revision > s.state.Revision
+	}
+	serving, what := filter(v.serving(), s.state.sameHistory), ""
+	switch {
+	case s.way != serves:
+		return nil
+	case slices.ContainsFunc(serving, func(one *State) bool { return slices.ContainsFunc(serving, one.isApartFrom) }):
+		what = "the hosts serve separate clusters with one id, as after a restore on each host by itself"
+	case v.haveDiverged(s):
+		what = "the members serve different data, as after a restore on only some of them"
+	case slices.ContainsFunc(v.Hosts, isAhead):
+		what = "the cluster lacks writes that remain on " + names(v.where(isAhead)) + ", as after --force-new-cluster"
+	default:
+		return nil
+	}
+	return v.splitError(what, first(v.where(isAhead)))
+}
+
+// splitError lists the data of each host, and has the lines that make one cluster again. stopped may be nil.
+func (v *View) splitError(what string, stopped *Host) error {
+	var clusters []string
+	for _, h := range v.Hosts {
+		if state := h.state(); state != nil {
+			what += "\n  " + h.Name + ": " + state.identity()
+			clusters = append(clusters, state.Fingerprint())
+		}
+	}
+	for _, u := range filter(v.Unreachable, func(u *Unreachable) bool { return u.serving != nil }) {
+		what += "\n  " + u.Label() + ", without a login: " + u.serving.identity()
+	}
+	slices.Sort(clusters)
+	flags := HostsFlag(v.Hosts) + " --replace " + strings.Join(slices.Compact(clusters), ",")
+	hint := "to keep the data of one host that serves, and lose what only the others have, run on that host:\n" +
+		"  ETCDHA_STORE= etcdha snapshot save kept.db && etcdha recover kept.db" + flags
+	if stopped != nil {
+		hint += fmt.Sprintf("\nto keep the data of %s, and lose what only the others have, run there:\n"+
+			"  etcdha host stop etcd && etcdha restore salvage %s --out kept.db && etcdha recover kept.db%s",
+			stopped.Name, text.Quote(stopped.Etcd.DataDir), flags)
+	}
+	return fail.WithHint(fail.Unsafef("%s", what), "%s\n%s", hint, v.fromBackup(flags))
+}
+
+// checkNotForced refuses to work with an etcd whose next start would split the cluster again.
+func (v *View) checkNotForced() error {
+	forced := v.where(func(h *Host) bool { return h.Etcd.ForcedIn != "" })
+	etcdHosts := len(v.where(func(h *Host) bool { return h.Etcd.Service != "" })) + len(v.Unreachable)
+	if len(forced) == 0 || etcdHosts < 2 {
+		return nil
+	}
+	hint := "remove that setting from these files, or from the files that they name, and repeat the command:"
+	for _, h := range forced {
+		hint += "\n  " + h.Name + ":" + h.Etcd.ForcedIn
+	}
+	return fail.WithHint(fail.Unsafef("etcd on %s has --force-new-cluster: its next start would remove all other members", names(forced)),
+		"%s", hint)
+}
+
+// wasDropped reports whether a host has the data of a voter that the cluster no longer lists. It was removed in order, or by
+// --force-new-cluster on another host.
+func (v *View) wasDropped(h *Host, s *source) bool {
+	d := h.Etcd.Data
+	_, isListed := h.in(s.state.Members)
+	hasItsData := s.way != restores && d != nil && d.sameHistory(s.state)
+	return hasItsData && !isListed && !h.votes(s.state)
+}
+
+// fromBackup returns the line that replaces all clusters by the backup, and what that loses.
+func (v *View) fromBackup(flags string) string {
+	const format = "to restore %s, and lose what was written on every host since:\n  %setcdha recover %s%s"
+	switch {
+	case v.hasFile():
+		return fmt.Sprintf(format, v.Stored(), "", text.Quote(v.Backup.ID), flags)
+	case v.Backup != nil:
+		get := etcdha("snapshot get", slices.Insert(v.BackupArgs(), 1, "backup.db")...)
+		return fmt.Sprintf(format, v.Stored(), get.String()+" && ", "backup.db", flags)
+	}
+	return fmt.Sprintf(format, "a snapshot file", "", "FILE", flags)
+}
