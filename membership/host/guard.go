@@ -48,13 +48,28 @@ func Guarded(s *etcdflags.Setup, m *membership.Member) (path, text string, err e
 }
 
 // Process returns the id of the process on this host that is a member, or 0 if none is, or if it cannot be seen.
+//
+// Root runs and copies the program of that process, and any user can start an etcd on a copy of the data. So it must have the db of the
+// host's setup open. If the setup is not that of the member, it must be the only process with its ids.
 func Process(cluster uint64, member quorum.ID) int {
-	for _, files := range datadir.Running() {
-		if owner, err := files.Owner(); err == nil && owner == (datadir.Owner{Member: uint64(member), Cluster: cluster}) {
-			return files.PID
-		}
+	return processOf(datadir.Owner{Member: uint64(member), Cluster: cluster}, func() *etcdflags.Setup { return etcdflags.OfHost("/") })
+}
+
+func processOf(member datadir.Owner, readSetup func() *etcdflags.Setup) int {
+	found := slices.DeleteFunc(datadir.Running(), func(files datadir.Files) bool {
+		owner, err := files.Owner()
+		return err != nil || owner != member
+	})
+	if len(found) == 0 {
+		return 0
 	}
-	return 0
+	if setup := readSetup(); setup.Owner() == member {
+		found = slices.DeleteFunc(found, func(files datadir.Files) bool { return !files.HasOpen(datadir.In(setup.DataDir()).DB) })
+	}
+	if len(found) != 1 {
+		return 0
+	}
+	return found[0].PID
 }
 
 // Here returns the member that runs on this host from a setup, or nil. If there are several, the setup has its name.

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -74,4 +75,15 @@ func filesAmong(open []string, root string) Files {
 		*own = found
 	}
 	return f
+}
+
+// HasOpen reports whether the process of these files has a file open. It compares descriptors, because a process can make its paths
+// lead anywhere.
+func (f Files) HasOpen(name string) bool {
+	wanted, err := os.Stat(name)
+	descriptors, _ := filepath.Glob(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(f.PID), "fd", "*")) // the pattern is valid
+	return err == nil && slices.ContainsFunc(descriptors, func(descriptor string) bool {
+		open, err := os.Stat(descriptor)
+		return err == nil && os.SameFile(open, wanted)
+	})
 }
