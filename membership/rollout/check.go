@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 		return err
 	}
 	for _, a := range r.journal.Arrivals {
-		if a.host, err = r.reachAt(ctx, a.address(), a.Name, a.Destination); err != nil {
+		if a.host, err = r.reachAt(ctx, a.address(), a.Name, cmp.Or(r.typed[a.Name], a.Destination)); err != nil {
 			return err
 		}
 		a.Destination = a.host.destination

@@ -40,7 +40,7 @@ type machine struct {
 // Run implements [provision.Runner]. Its error names the host.
 func (h *machine) Run(ctx context.Context, request remote.Request) (string, error) {
 	r := h.rollout
-	request.Settings.Login, request.Limit = r.Login, r.Wait+extraLimit
+	request.Limit = r.Wait + extraLimit
 	out, err := h.conn.Run(ctx, request, func(line string) {
 		if why, isWaiting := strings.CutPrefix(line, "waiting: "); isWaiting {
 			r.Progress.Waiting(why)
@@ -54,8 +54,13 @@ func (h *machine) Run(ctx context.Context, request remote.Request) (string, erro
 
 func (h *machine) String() string { return cmp.Or(h.Name, h.destination) }
 
+// command runs a program. Only a command that connects to etcd gets the login, so a host that leaves never does.
 func (h *machine) command(ctx context.Context, args ...string) (string, error) {
-	return h.Run(ctx, remote.Request{Commands: []remote.Command{{Args: args}}})
+	request := remote.Request{Commands: []remote.Command{{Args: args}}}
+	if args[0] == "etcdha" && args[1] != "host" {
+		request.Settings.Login = h.rollout.Login
+	}
+	return h.Run(ctx, request)
 }
 
 // insist repeats a command that depends on other apiservers.

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -87,8 +89,29 @@ func (r *Rollout) readJournal(ctx context.Context) error {
 		if r.journal.ClusterID != r.seen.ClusterID {
 			r.journal = journal{ClusterID: r.seen.ClusterID}
 		}
+		r.distrustJournal()
 		return err
 	})
+}
+
+// distrustJournal keeps only the arrivals that are members, at their own addresses. Any client of etcd can write the journal, and
+// the host of an arrival gets the secrets of the service.
+func (r *Rollout) distrustJournal() {
+	j := &r.journal
+	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
+	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
+		if a == nil {
+			return true
+		}
+		m := r.memberAt(a.PeerURLs)
+		return m == nil || !slices.Equal(slices.Sorted(slices.Values(a.PeerURLs)), slices.Sorted(slices.Values(m.PeerURLs)))
+	})
+	for _, a := range j.Arrivals {
+		a.Name = cmp.Or(r.memberAt(a.PeerURLs).Name, a.Name)
+		if d := remote.ParseDestination(a.Destination); d.Host != a.Name && d.Host != a.address() {
+			a.Destination = "" // the repeated line has it
+		}
+	}
 }
 
 // writeJournal deletes an empty journal. During an alarm, etcd takes no writes, and the change may be what ends the alarm.

@@ -82,7 +82,7 @@ func Begin(ctx context.Context, o Options, seen *membership.Observation) (*Rollo
 	}
 	for _, a := range r.journal.Arrivals {
 		if a.IsNode { // its kubeadm may still be changing the members, and the login waits for that
-			_, _ = r.reach(ctx, a.Name, a.Destination) // Check reports a failure
+			_, _ = r.reachAt(ctx, a.address(), a.Name, a.Destination) // Check reports a failure
 		}
 	}
 	return r, nil
