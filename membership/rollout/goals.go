@@ -101,6 +101,12 @@ func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
 			m, name = other, other.Label()
 		}
 	}
+	for _, a := range r.journal.Arrivals { // a member has no name until its etcd has started
+		if m == nil && a.Name == name {
+			m = r.memberAt(a.PeerURLs)
+			name = m.ID.String()
+		}
+	}
 	if m == nil {
 		return name, slices.ContainsFunc(r.journal.Departures, func(d *departure) bool { return slices.Contains(d.names(), name) })
 	}

@@ -30,3 +30,10 @@ func TestTheJournalLeadsOnlyToMembers(t *testing.T) {
 	expect.Contains(t, string(got), `"arrivals":[{"name":"h1","peerURLs":["https://192.0.2.1:2380"]},`+
 		`{"name":"h2","peerURLs":["https://192.0.2.2:2380"],"ssh":"admin@h2:2222"}],"departures":[]`)
 }
+
+func TestAFailedAdditionIsGivenUpByItsName(t *testing.T) {
+	r := withJournal(t, `{"arrivals": [{"name": "h2", "peerURLs": ["https://192.0.2.2:2380"]}]}`)
+	if name, isRemoved := r.leaver("admin@h2"); name != "2" || isRemoved {
+		t.Errorf("h2 is member %q, removed: %t", name, isRemoved)
+	}
+}
