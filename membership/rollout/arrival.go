@@ -37,7 +37,7 @@ func (r *Rollout) findModel(ctx context.Context) (err error) {
 	var candidates []*model
 	for _, m := range r.seen.Listed() {
 		for _, h := range r.hosts {
-			if isVoter := !m.Learner && m.Status != nil; isVoter && host.IsAt(ctx, m.PeerURLs[0], h.Addresses) {
+			if isVoter := !m.Learner && m.Status != nil; isVoter && h.has(ctx, (&place{PeerURLs: m.PeerURLs}).address()) {
 				candidates = append(candidates, &model{host: h, member: m})
 			}
 		}

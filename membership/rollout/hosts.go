@@ -33,6 +33,7 @@ type machine struct {
 	rollout     *Rollout
 	conn        *remote.Conn
 	destination string
+	isLocal     bool          // it was reached without ssh
 	ahead       time.Duration // the least by which its clock is ahead of ours; negative if it is behind
 	rewiredTo   []string      // the voters when its apiserver was last rewired
 }
@@ -86,6 +87,10 @@ func (h *machine) setting(name string) string {
 
 // has reports whether a name or an address leads to the host.
 func (h *machine) has(ctx context.Context, address string) bool {
+	// Debian's /etc/hosts maps the host's own name to 127.0.1.1.
+	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
+		return h.isLocal || h == h.rollout.here
+	}
 	return host.IsAt(ctx, "ssh://"+net.JoinHostPort(address, "22"), h.Addresses)
 }
 
@@ -120,7 +125,7 @@ func (r *Rollout) reach(ctx context.Context, name, destination string) (*machine
 	if slow.Stop(); err != nil {
 		return nil, fmt.Errorf("cannot log in to %s: %w", name, err)
 	}
-	h := &machine{rollout: r, conn: conn, destination: destination}
+	h := &machine{rollout: r, conn: conn, destination: destination, isLocal: d.Host == ""}
 	other, isLocked, err := conn.Lock(ctx, holder)
 	if isLocked {
 		if err = h.look(ctx); err == nil {
