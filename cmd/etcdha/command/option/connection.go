@@ -54,7 +54,7 @@ type ConnectionFlag struct {
 	Secret      func(value string) string // returns the part of the value that is never shown; nil if there is none
 	address     bool                      // selects the members to connect to
 	nonEmpty    bool                      // an empty value on the command line is an error: it would select other members
-	identity    bool                      // selects a user or a CA: kubeadm's certificates are not used
+	identity    bool                      // selects a certificate or a CA: kubeadm's certificates are not used
 	anyCluster  bool                      // its variables also apply to the etcd of an apiserver, which may be another cluster
 }
 
@@ -74,7 +74,7 @@ var ConnectionTable = []ConnectionFlag{
 	{Name: "insecure-transport", value: true, field: func(o *Connection) any { return &o.Client.InsecureTransport }, usage: "connect without TLS if no certificate is given"},
 
 	{Name: "password-file", field: func(o *Connection) any { return &o.passwordFile }, anyCluster: true, usage: "`FILE` whose first line is the password"},
-	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, identity: true, anyCluster: true,
+	{Name: "user", field: func(o *Connection) any { return &o.Client.User }, Secret: afterColon, anyCluster: true,
 		usage: "`NAME[:PASSWORD]`; prompts for the password if it is omitted"},
 	{Name: "password", field: func(o *Connection) any { return &o.passwordText }, Secret: func(value string) string { return value }, anyCluster: true, usage: "`PASSWORD`; --password-file is safer"},
 
@@ -186,14 +186,14 @@ func repeatRows(c *cmdline.Call, repeats func(ConnectionFlag) bool) string {
 	return s
 }
 
-// Config returns how to connect. Without [Settings] that select members, a user or a CA, it is the connection of
+// Config returns how to connect. Without [Settings] that select members or a CA, it is the connection of
 // this host; see [host.FindEtcd]. With https:// URLs alone, it uses the certificates of kubeadm, or else those of the etcd or apiserver of this host.
 func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Config, error) {
 	config := o.Client
 	if err := o.findEndpoints(ctx, c, &config); err != nil {
 		return config, err
 	}
-	identified := isIdentified(c) || o.hasFileIdentity
+	identified := o.hasFileIdentity || replacesHost(ctx, c, config)
 	switch {
 	case o.undecided != nil:
 		return config, o.undecided
@@ -227,8 +227,24 @@ func (o *Connection) Config(ctx context.Context, c *cmdline.Call) (etcdclient.Co
 }
 
 // isIdentified reports whether the user has selected a user or a CA.
-func isIdentified(c *cmdline.Call) bool {
+func isIdentified(c *cmdline.Call) bool { return c.IsSet("user") || hasOwnTLS(c) }
+
+func hasOwnTLS(c *cmdline.Call) bool {
 	return slices.ContainsFunc(ConnectionTable, func(f ConnectionFlag) bool { return f.identity && c.IsSet(f.Name) })
+}
+
+// replacesHost reports whether the user's flags take the place of this host's connection. A login adds to that connection, unless
+// etcd answers without it.
+func replacesHost(ctx context.Context, c *cmdline.Call, config etcdclient.Config) bool {
+	if hasOwnTLS(c) || !c.IsSet("user") {
+		return hasOwnTLS(c)
+	}
+	config.User = ""
+	if len(config.Endpoints) == 0 {
+		config.Endpoints = []string{host.DefaultEndpoint}
+	}
+	own, _ := host.OwnConnection()
+	return len(own.Endpoints) == 0 || slices.ContainsFunc(config.Endpoints, func(url string) bool { return config.Answers(ctx, url) == nil })
 }
 
 // Endpoints returns the endpoints that the user or the file has given, unless the file means those of this host.
