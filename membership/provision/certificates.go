@@ -2,6 +2,7 @@ package provision
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -42,6 +43,8 @@ type Certificate struct {
 
 	Like, CAs []byte // the chain of the model, and the CAs that it trusts, in PEM
 	CAFile    string // of the model
+	// OperatorCAFile is the CA of the user's own connection.
+	OperatorCAFile string
 	// A new certificate has the subject and the DNS names of Like. Own takes the place of those among Others.
 	Own, Others []string
 	KeepsName   bool // the members demand a certain common name
@@ -99,15 +102,25 @@ func (*Local) makeKey(_ context.Context, c Certificate) (_ []byte, err error) {
 	return x509.MarshalPKIXPublicKey(key.Public())
 }
 
-// keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it.
-func keysOfCA(caFile string) []string {
+// keysOfCA returns the files of this host that have the name of a CA's key, as kubeadm or cfssl write it. It looks beside these
+// certificates, those of the host's own connection, and the files that they link to.
+func keysOfCA(caFiles ...string) (keys []string) {
 	own, _ := host.OwnConnection()
-	return slices.Concat(host.KeysOfCA(caFile), host.KeysOfCA(filepath.Join(host.CertificatesDir(), "etcd/ca.crt")), host.KeysOfCA(own.CACert))
+	for _, name := range append(caFiles, filepath.Join(host.CertificatesDir(), "etcd/ca.crt"), own.CACert) {
+		if !filepath.IsAbs(name) {
+			continue
+		}
+		target, _ := filepath.EvalSymlinks(name) // a host may have only the key
+		for _, cert := range []string{name, cmp.Or(target, name)} {
+			keys = slices.Concat(keys, host.KeysOfCA(cert), host.KeysOfCA(filepath.Join(filepath.Dir(cert), "ca")))
+		}
+	}
+	return keys
 }
 
 // issuer returns the CA that has signed the model's certificate, if this host has its key.
 func (c Certificate) issuer() (*x509.Certificate, crypto.Signer) {
-	for _, name := range keysOfCA(c.CAFile) {
+	for _, name := range keysOfCA(c.CAFile, c.OperatorCAFile) {
 		data, _ := textfile.Read(name)
 		parsed, _ := keyutil.ParsePrivateKeyPEM(textfile.Decode(data))
 		key, isKey := parsed.(crypto.Signer)

@@ -175,7 +175,8 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 	for _, a := range r.journal.Arrivals {
 		a.signers = make(map[string]*machine)
 		var files, signers []string
-		for _, c := range a.member.Certificates {
+		for i := range a.member.Certificates {
+			c := &a.member.Certificates[i]
 			why, isNeeded := a.needs.Certificates[c.CertFile]
 			if !isNeeded {
 				continue
@@ -198,12 +199,15 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 		return nil
 	}
 	return fail.WithHint(fmt.Errorf("none of the hosts has the key of etcd's CA:\n  %s", strings.Join(missing, "\n  ")),
-		"install these certificates with the same CA and usages as on %s, or run the command on the host with the CA's key", r.model.host)
+		"install these certificates with the same CA and usages as on %s, or run the command as root on the host with the CA's key",
+		r.model.host)
 }
 
-func (r *Rollout) findSigner(ctx context.Context, c provision.Certificate) (*machine, error) {
+// findSigner returns a host with the key of a certificate's CA, or nil. It adds a place in which the hosts look for that key.
+func (r *Rollout) findSigner(ctx context.Context, c *provision.Certificate) (*machine, error) {
+	c.OperatorCAFile = absolute(r.Etcd.CACert)
 	for _, h := range r.hosts {
-		if can, err := provision.CanSign.On(ctx, h, c); can || err != nil {
+		if can, err := provision.CanSign.On(ctx, h, *c); can || err != nil {
 			return h, err
 		}
 	}

@@ -77,7 +77,7 @@ func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
 	}
 	for _, c := range t.change.Certificates {
 		r.cas = c.CAs
-		signer, err := r.findSigner(ctx, c.Certificate)
+		signer, err := r.findSigner(ctx, &c.Certificate)
 		if signer == nil {
 			return fail.WithHint(fmt.Errorf("%s: %s: none of the hosts has the key of its CA", t.host, c.CertFile),
 				"run the command as root with --ssh on the host with that key, or put the key beside %s\n"+
