@@ -43,6 +43,7 @@ type Restarts struct {
 	kubeadm   *machine // changes kubeadm's configuration; nil if that is right
 	cas       []byte   // that the members trust
 
+	isForSome    bool // the user has named members, and not all
 	lacksClients bool // etcd could not be asked for its apiservers yet
 }
 
@@ -160,6 +161,8 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 		}
 		named = append(named, m.ID)
 	}
+	isUnnamed := func(m *membership.Member) bool { return !slices.Contains(named, m.ID) }
+	r.isForSome = len(named) > 0 && slices.ContainsFunc(r.seen.Listed(), isUnnamed)
 	for _, m := range r.seen.Listed() {
 		h, err := r.hostOfMember(ctx, m)
 		isImplied := len(named) == 0 && (h != nil || !r.OnlyHere)

@@ -26,9 +26,9 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 		w.warn("only as root does the command also renew " + r.Etcd.Cert + " of this host")
 	}
 	r.lacksClients = !r.seen.HasQuorum && !r.OnlyHere
-	if r.lacksClients {
+	if r.lacksClients && !r.isForSome {
 		w.warn("as soon as etcd serves, the apiservers that it lists get new certificates too, and restart in turn")
-	} else if !r.OnlyHere {
+	} else if !r.OnlyHere && !r.lacksClients {
 		client := membership.Connect(r.Etcd, r.Now)
 		defer client.Close()
 		r.journal.Apiservers = apiserver.NewRegistry(client.Conn, r.endpoints, apiserver.DefaultEtcdPrefix).PodHosts(ctx)
@@ -42,6 +42,9 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 			return err
 		}
 	}
+	if err := r.listLeftOut(ctx, w); err != nil {
+		return err
+	}
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.change.Certificates) == 0 })
 	if len(r.turns) == 0 {
 		return fail.WithHint(fail.Usagef("the members have no certificate files"), "a move to TLS has to be made by hand")
@@ -49,19 +52,40 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host.IsNode }) {
 		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
 	}
-	if len(r.apiservers) == 1 {
+	if len(r.apiservers) == 1 && r.hasTurn(r.apiservers[0]) {
 		w.warn("the API is down while its only apiserver restarts")
 	}
 	return nil
 }
 
-// addClients adds the hosts without a member, unless the user has named members.
+func (r *Restarts) hasTurn(h *machine) bool {
+	return slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host == h })
+}
+
+// addClients adds the hosts without a member, unless the user has named only some members.
 func (r *Restarts) addClients() {
 	for _, h := range append(r.apiservers, r.here) {
-		if h != nil && len(r.Members) == 0 && !slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host == h }) {
+		if h != nil && !r.isForSome && !r.hasTurn(h) {
 			r.turns = append(r.turns, &turn{host: h})
 		}
 	}
+}
+
+// listLeftOut names the certificates that a renewal for some members does not renew. They would expire unnoticed.
+func (r *Restarts) listLeftOut(ctx context.Context, w *Work) error {
+	for _, h := range slices.DeleteFunc(slices.Clone(r.hosts), r.hasTurn) {
+		holders := provision.Holders{IsMember: h.Etcd.Owner.Cluster == r.seen.ClusterID, CAs: r.cas}
+		left, err := provision.FindRenewable.On(ctx, h, holders)
+		if err != nil {
+			return err
+		}
+		for _, c := range left {
+			line := fmt.Sprintf("%s on %s is not renewed, and expires on %s", c.CertFile, h, c.Expires.Format(time.DateOnly))
+			w.warn(line)
+			r.leaveToUser("%s", line)
+		}
+	}
+	return nil
 }
 
 func (r *Restarts) reissue(ctx context.Context, t *turn, w *Work) (err error) {
