@@ -17,6 +17,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/etcdha/etcdha/internal/node/cri"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
@@ -135,11 +136,19 @@ func (j Join) configuration() ([]byte, error) {
 	}
 	token := object{"apiServerEndpoint": j.Endpoint, "token": j.Token, "caCertHashes": []string{j.CAHash}}
 	endpoint := object{"advertiseAddress": j.Address, "bindPort": j.Port}
+	registration := object{"name": j.Name, "ignorePreflightErrors": ignored}
+	socket, err := cri.Choose(host.Root, nil)
+	if err != nil {
+		return nil, err
+	}
+	if socket != "" {
+		registration["criSocket"] = "unix://" + socket
+	}
 	config := object{
 		"apiVersion": j.API, "kind": "JoinConfiguration",
 		"discovery":        object{"bootstrapToken": token},
 		"controlPlane":     object{"certificateKey": j.CertificateKey, "localAPIEndpoint": endpoint},
-		"nodeRegistration": object{"name": j.Name, "ignorePreflightErrors": ignored},
+		"nodeRegistration": registration,
 	}
 	if exists(kubeadm.Patches) {
 		config["patches"] = object{"directory": kubeadm.Patches}
@@ -209,7 +218,11 @@ func (l *Local) awaitJoin(ctx context.Context) (hasFailed bool, _ error) {
 
 // resetNode runs kubeadm reset without the phase that would remove a member, and delete the data that were set aside.
 func (l *Local) resetNode(ctx context.Context, _ None) (None, error) {
-	if err := run(ctx, "kubeadm", "reset", "--force", "--skip-phases=remove-etcd-member"); err != nil {
+	args := []string{"reset", "--force", "--skip-phases=remove-etcd-member"}
+	if socket := cri.Socket(host.Root); socket != "" { // kubeadm refuses to choose among several
+		args = append(args, "--cri-socket=unix://"+socket)
+	}
+	if err := run(ctx, "kubeadm", args...); err != nil {
 		return None{}, err
 	}
 	_ = run(ctx, "systemctl", "reset-failed", JoinUnit) // it fails unless a join has failed

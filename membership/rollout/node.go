@@ -12,6 +12,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -56,6 +57,9 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case own == "", etcdversion.Older(own, wanted), etcdversion.Older(wanted, own):
 		return fail.WithHint(fmt.Errorf("%s does not have kubeadm %s", h, m.host.Kubeadm),
 			"install a container runtime, kubelet, kubeadm and kubectl there, in the versions of %s", m.host)
+	case kubeadmversion.LearnerPatch(own) != "":
+		return fail.WithHint(fail.Unsafef("kubeadm %s on %s cannot take over a member that was added for it", own, h),
+			"install kubeadm %s or a later patch there, or run kubeadm join --control-plane yourself", kubeadmversion.LearnerPatch(own))
 	case net.ParseIP(a.address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.address(), "2380")}):
 		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
 	}

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
 )
 
 const group = "kubeadm.k8s.io/"
@@ -26,6 +28,23 @@ func IsKnownAPI(api string) bool {
 // HasArgumentMaps reports whether extraArgs are maps in a configuration. Since v1beta4, they are lists of names and values.
 func HasArgumentMaps(api string) bool {
 	return slices.Contains([]string{"v1beta2", "v1beta3"}, strings.TrimPrefix(api, group))
+}
+
+// LearnerPatch returns the first patch release whose kubeadm join takes over a learner with its peer URL, if a version is older than that.
+// Otherwise it returns "". The fix is pull request 127491 of Kubernetes, which was in the patch releases of October 2024.
+func LearnerPatch(text string) string {
+	v, err := version.ParseGeneric(text)
+	if err != nil || v.Minor() > 31 {
+		return ""
+	}
+	first := map[uint]string{29: "1.29.10", 30: "1.30.6", 31: "1.31.2"}[v.Minor()]
+	if first == "" {
+		first = "1.28.15"
+	}
+	if v.AtLeast(version.MustParseGeneric(first)) {
+		return ""
+	}
+	return first
 }
 
 // AdminKubeconfigs are the kubeconfigs of administrators, by descending permissions. kubeadm init has written the first since 1.29.
