@@ -68,7 +68,7 @@ func (d *disaster) twice() {
 	if restored := regexp.MustCompile(`ok .*: restore the data`); len(restored.FindAllString(d.note(a).stdout+d.note(b).stdout, -1)) > 1 {
 		d.t.Error("both operators have restored")
 	}
-	if a.code != 0 && b.code != 0 && strings.Count(a.stderr+b.stderr, "another recovery") == 2 {
+	if a.code != 0 && b.code != 0 && strings.Count(a.stderr+b.stderr, "another etcdha is changing") == 2 {
 		d.t.Error("each operator has given way to the other")
 	}
 }

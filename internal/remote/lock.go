@@ -1,9 +1,11 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
@@ -22,6 +24,15 @@ type Holder struct {
 	Operator    string // user, host and process
 	Since       time.Time
 	Destination string // by which it has reached the host
+	Command     string // such as "etcdha recover"; "" in earlier versions
+}
+
+// String describes a holder for people. A holder is unknown for a moment after it has taken the lock, and before it releases it.
+func (h Holder) String() string {
+	if h.Since.IsZero() {
+		return "an etcdha that is just starting or ending"
+	}
+	return fmt.Sprintf("%s, which %s started at %s", cmp.Or(h.Command, "etcdha"), h.Operator, h.Since.UTC().Format(time.DateTime+" MST"))
 }
 
 // IsOf reports whether two connections belong to one process.

@@ -137,7 +137,7 @@ func (r *Rollout) reach(ctx context.Context, name, destination string) (*machine
 	if same := r.known(other.Destination); err != nil || other.IsOf(holder) && same != nil {
 		return same, err
 	}
-	return nil, fail.WithHint(fail.Unsafef("%s: %w: %s, since %s", name, errLocked, other.Operator, other.Since.UTC().Format(time.RFC3339)),
+	return nil, fail.WithHint(fail.Unsafef("%s: %w: %s", name, errLocked, other),
 		"repeat the command when the other one has finished")
 }
 

@@ -80,9 +80,8 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 		case l.connected != nil:
 			f.hosts = append(f.hosts, l.connected)
 		case !l.holder.IsOf(f.Holder):
-			locked = fail.WithHint(fail.Unsafef("another recovery has locked %s: started by %s at %s",
-				l.Destination, l.holder.Operator, l.holder.Since.UTC().Format(time.TimeOnly+" MST")),
-				"wait for that recovery to finish, and repeat the command; if that recovery loses its connection, "+
+			locked = fail.WithHint(fail.Unsafef("another etcdha is changing %s: %s", l.Destination, l.holder),
+				"wait for that command to finish, and repeat this one; if it loses its connection, "+
 					"the locks are released within 20 seconds")
 		}
 	}

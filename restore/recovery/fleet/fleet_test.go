@@ -47,11 +47,11 @@ func TestAHostWithTwoNamesCountsOnce(t *testing.T) {
 
 func TestAnotherRecoveryKeepsItsHost(t *testing.T) {
 	s := newSite(t)
-	s.nodes[1].holder = &remote.Holder{Operator: "bob", Since: noon.Add(-time.Minute)}
+	s.nodes[1].holder = &remote.Holder{Operator: "bob", Since: noon.Add(-time.Minute), Command: "etcdha member add"}
 	expect.NoError(t, s.connect("192.0.2.1"))
 	_, err := s.Observe(t.Context())
 	equal(t, "unsafe", errors.Is(err, fail.ErrUnsafe), true)
-	expect.Contains(t, err, "another recovery has locked 192.0.2.2: started by bob at 11:59:00 UTC")
+	expect.Contains(t, err, "another etcdha is changing 192.0.2.2: etcdha member add, which bob started at ", "11:59:00 UTC")
 	equal(t, "commands on cp2", s.ran(s.nodes[1], ""), nil)
 }
 

@@ -132,7 +132,7 @@ func rolloutOptions(c *cmdline.Call, m *option.Cluster, settings option.Settings
 	login := settings.Login().WithUser(m.Config.User, m.Config.Password)
 	return rollout.Options{
 		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
-		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
+		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now(), Command: c.Name},
 		Login:   login, Etcd: m.Config, Wait: wait, Progress: c.NewStages(), Now: cmdline.Now,
 	}, err
 }

@@ -23,7 +23,7 @@ func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.
 	}
 	f := &fleet.Fleet{
 		Program:  remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
-		Holder:   remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now()},
+		Holder:   remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now(), Command: c.Name},
 		Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
 		IsHere: func(name string) bool { return host.IsNamed(ctx, name) },
 		Options: recovery.Options{
