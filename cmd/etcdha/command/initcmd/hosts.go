@@ -38,6 +38,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if err != nil {
 		return err
 	}
+	cmdline.OutliveLogin()
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}

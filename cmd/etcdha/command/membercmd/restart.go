@@ -121,6 +121,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if err != nil {
 		return err
 	}
+	cmdline.OutliveLogin()
 	done, err := restarts.Run(ctx, backup)
 	switch {
 	case ctx.Err() != nil:

@@ -200,6 +200,7 @@ func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Obser
 	if err := console.Approve(ctx, ch.yes, question); err != nil {
 		return err
 	}
+	cmdline.OutliveLogin()
 	if len(plan) > 0 && ch.backup != nil {
 		if err := ch.backup(ctx, ch.rollout.Etcd); err != nil {
 			return fmt.Errorf("cannot take a backup before the first step: %w", err)

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -173,7 +171,7 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 			plan, err := o.approve(ctx, c, v, hosts, again)
 			if err == nil {
 				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
-				signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) // the API must come back even if the user's login ends
+				cmdline.OutliveLogin()
 				err = hosts.SendFile(ctx, plan)
 			}
 			if err == nil && len(plan.Steps) > 0 {
