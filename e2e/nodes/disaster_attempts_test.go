@@ -178,6 +178,8 @@ func (a *attempts) obey(line string, r result) string {
 		return line + found(`add:( --at \S+)`)
 	case found(` --replace \w+`) != "":
 		return line + found(` --replace \w+`)
+	case found("add --cluster NAME/LINEAGE") != "" && a.gaveUp: // the accepted one is listed last
+		return line + " --cluster=" + found(`.* (default/\S+) \(newest`)
 	case doesNotStart.MatchString(r.stdout): // as recover-rules.md says
 		a.node(doesNotStart.FindStringSubmatch(r.stdout)[1]).must("etcdha host set-aside")
 		return line
