@@ -14,7 +14,7 @@ import (
 )
 
 func TestEveryCommandIsWalked(t *testing.T) {
-	const script = "e2e/testdata/host/long/every_command.txtar"
+	const script = "e2e/testdata/host/nightly/every_command.txtar"
 	content, err := os.ReadFile("../../../" + script)
 	if err != nil {
 		t.Fatal(err)

@@ -29,7 +29,7 @@ var gateLong = []string{
 	"TestServers_long",      // MinIO and SeaweedFS
 	"TestReadme_long",
 	"TestScripts_long",
-	"TestHostScripts_long", // every command
+	"TestHostScripts_long",
 	"TestWhatWasCapturedBefore_long",
 	"TestProgramOfAnotherModule_long",
 	"TestRecoverByHand_long",
