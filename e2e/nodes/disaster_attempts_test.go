@@ -22,6 +22,7 @@ type attempts struct {
 	file     string         // a copy of the backup that all hosts can read
 	saved    []acknowledged // the writes that the backup has
 	usesFile bool           // the operator names the file, and no store
+	accepted *node          // whose data the operator has accepted, or nil
 	gaveUp   bool           // the operator has chosen a line that says that it loses the backup's writes
 }
 
@@ -171,6 +172,7 @@ func (a *attempts) obey(line string, r result) string {
 		if name := found(`present data: on (w\d)`); name != "" {
 			at = a.node(name)
 		}
+		a.accepted = at
 		at.must("etcdha snapshot save --store=" + store + "; etcdha snapshot accept --store=" + store +
 			" $(ls -d " + store + "/*/*/snapshots/* | xargs -n 1 basename | sort | tail -n 1)")
 		return line
@@ -178,8 +180,15 @@ func (a *attempts) obey(line string, r result) string {
 		return line + found(`add:( --at \S+)`)
 	case found(` --replace \w+`) != "":
 		return line + found(` --replace \w+`)
-	case found("add --cluster NAME/LINEAGE") != "" && a.gaveUp: // the accepted one is listed last
+	case found("add --cluster NAME/LINEAGE") != "" && a.accepted != nil: // the accepted one is listed last
 		return line + " --cluster=" + found(`.* (default/\S+) \(newest`)
+	case found("belong to two clusters") != "" && a.accepted != nil: // as recover-rules.md says
+		for _, n := range a.members {
+			if n != a.accepted {
+				n.must("etcdha host set-aside")
+			}
+		}
+		return line
 	case doesNotStart.MatchString(r.stdout): // as recover-rules.md says
 		a.node(doesNotStart.FindStringSubmatch(r.stdout)[1]).must("etcdha host set-aside")
 		return line
