@@ -105,7 +105,7 @@ func (v *View) wasDropped(h *Host, s *source) bool {
 	return hasItsData && !isListed && !h.votes(s.state)
 }
 
-// fromBackup returns the line that replaces all clusters by the backup, and what that loses.
+// fromBackup returns a hint with the command that restores the backup on all hosts. The hint says which writes are lost.
 func (v *View) fromBackup(flags string) string {
 	const format = "to restore %s, and lose what was written on every host since:\n  %setcdha recover %s%s"
 	switch {

@@ -92,7 +92,7 @@ func (s *State) otherInstallation(other *State) bool {
 }
 
 // lacksSystemOf reports whether a cluster was bootstrapped again since it had the other state, whatever its ids. A kube-apiserver
-// creates kube-system only when it starts, so one that kept running writes into an empty etcd without it.
+// creates kube-system only at startup. If it keeps running, it writes to the empty etcd and does not create the namespace again.
 func (s *State) lacksSystemOf(other *State) bool {
 	isNew := s.LacksSystem && !s.DeletedSystem && s.Revision < RestoredRevision
 	return isNew && other.UID != ""
