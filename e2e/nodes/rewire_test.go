@@ -65,7 +65,7 @@ func (r *rewiring) failsBeforeTheChange() {
 	w3.must("mv " + etcdUnitFile + "{.right,}; etcdha host restart etcd")
 	r.hasVoters(r.members...)
 
-	const copies = "/var/lib/etcdha/apiserver"
+	const copies = "/var/lib/etcdha-apiserver"
 	r.cp1.must("mount --mkdir -t tmpfs -o size=128k,mode=0700 tmpfs " + copies)
 	for _, dir := range []string{"/etc/kubernetes/manifests", copies} {
 		r.cp1.prints("head -c 1M /dev/zero >"+dir+"/.filler", 1, "No space left")

@@ -16,7 +16,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 const (
@@ -57,14 +56,13 @@ func (c copies) outside(manifests ...string) error {
 	return nil
 }
 
-// denied explains a directory that this process may not enter. The unit of an earlier release keeps the agent out of the default one.
+// denied explains a directory that this process may not enter.
 func (c copies) denied(err error) error {
 	err = fmt.Errorf("cannot use %s for copies of the apiserver's file: %w", c.dir, err)
-	if os.Geteuid() != 0 || c.dir != DefaultCopies {
-		return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
+	if c.dir == earlierCopies {
+		return fail.WithHint(err, "install the agent again, so that it uses %s: docs/apiserver.md#the-agent", DefaultCopies)
 	}
-	return fail.WithHint(err, "update the unit of the etcdha service: upgrade the package, or run etcdha init if this host has no package. "+
-		"See docs/apiserver.md#the-agent")
+	return fail.WithHint(err, "run as the owner of that directory, or choose another one with --copies")
 }
 
 // resolved follows the links of a path. Its last parts need not exist yet.
@@ -138,12 +136,13 @@ func write(path string, data []byte, commit func(*atomicfile.File) error) error 
 // list returns the names of the copies, newest first.
 func (c copies) list() ([]string, error) {
 	entries, err := os.ReadDir(c.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list copies: %w", err)
 	}
+	if c.dir == earlierCopies {
+		entries = nil
+	}
+	entries = append(entries, c.listEarlier()...)
 	var names []string
 	for _, e := range entries {
 		at, ok := strings.CutPrefix(e.Name(), c.prefix())
@@ -153,11 +152,11 @@ func (c copies) list() ([]string, error) {
 	}
 	slices.Sort(names)
 	slices.Reverse(names)
-	return names, nil
+	return slices.Compact(names), nil
 }
 
 func (c copies) read(name string) ([]byte, error) {
-	data, err := textfile.Read(filepath.Join(c.dir, name))
+	data, err := c.readFile(name)
 	if err != nil {
 		return nil, fmt.Errorf("read copy: %w", err)
 	}
@@ -172,7 +171,7 @@ func (c copies) prune() error {
 	}
 	var errs []error
 	for _, name := range names[keptCopies:] {
-		errs = append(errs, os.Remove(filepath.Join(c.dir, name)))
+		errs = append(errs, c.remove(name))
 	}
 	return errors.Join(errs...)
 }

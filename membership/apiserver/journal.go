@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/textfile"
 )
 
 // record describes an unfinished change, so that a later process can continue it. It is
@@ -58,7 +56,7 @@ func (c copies) write(r record) error {
 
 // record reads the record; ok is false if there is none.
 func (c copies) record() (r record, ok bool, err error) {
-	data, err := textfile.Read(c.journal())
+	data, err := c.readFile(filepath.Base(c.journal()))
 	if errors.Is(err, fs.ErrNotExist) {
 		return record{}, false, nil
 	}
@@ -82,12 +80,8 @@ func (c copies) record() (r record, ok bool, err error) {
 // forget durably removes the record. If it came back, a later change could be mistaken
 // for this one.
 func (c copies) forget() error {
-	err := os.Remove(c.journal())
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	if err := c.remove(filepath.Base(c.journal())); err != nil {
 		return fmt.Errorf("cannot delete the journal file for this change: %w", err)
 	}
-	return atomicfile.SyncDir(c.dir)
+	return nil
 }

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/filelock"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 )
 
@@ -15,8 +18,8 @@ const (
 	// until it is ready: kubelet needs up to 20 s to see a change, the old process
 	// up to 30 s to end, or more where it drains, and the new one a minute to start.
 	DefaultTimeout = 3 * time.Minute
-	// DefaultCopies is where copies of changed files are kept.
-	DefaultCopies = "/var/lib/etcdha/apiserver"
+	// DefaultCopies is where copies of changed files are kept. Root installs their text, so only root may own the directories above.
+	DefaultCopies = "/var/lib/etcdha-apiserver"
 )
 
 // Site is the host of one apiserver, with everything that a change of its list needs.
@@ -142,6 +145,33 @@ func (s *Site) Interrupted(f *etcdservers.File) (before []string, left bool, err
 	}
 	r, left, err := c.copies.record()
 	return r.From, left, err
+}
+
+// A Rewiring is a change of the list that has not finished.
+type Rewiring struct {
+	Since     time.Time
+	From, To  []string
+	IsRunning bool // its process has not ended
+}
+
+// Unfinished returns the change that [Site.Interrupted] reports, or nil. It also returns nil if the record cannot be read.
+func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
+	c, err := s.prepare(f)
+	if err != nil {
+		return nil
+	}
+	if _, left, _ := c.copies.record(); !left {
+		return nil
+	}
+	lock, err := filelock.Share(c.copies.owner())
+	if err == nil {
+		defer lock.Close()
+	}
+	r, left, _ := c.copies.record() // it may have finished meanwhile
+	if !left {
+		return nil
+	}
+	return &Rewiring{Since: r.Since, From: r.From, To: r.To, IsRunning: errors.Is(err, unix.EWOULDBLOCK)}
 }
 
 // Write writes another list to the file, without a lock and without a restart. It

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,7 +71,7 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	if f.Form == etcdservers.StaticPod {
 		err = c.copies.outside(filepath.Dir(f.Path), filepath.Dir(path))
 	}
-	return c, err
+	return c, cmp.Or(err, c.copies.checkEarlier())
 }
 
 // unchanged returns an error if the file has changed since it was approved.

@@ -130,7 +130,7 @@ func TestInstallFitsTheHost(t *testing.T) {
 	}
 	unit, _, err := agentCommand(t.Context(), "install", "--render", "systemd", "--restart-command", "true", "--kubeconfig", "/etc/kubernetes/admin.conf")
 	for _, line := range []string{
-		"apiserver follow --file=/etc/kubernetes/manifests/kube-apiserver.yaml --copies=/var/lib/etcdha/apiserver --listen=127.0.0.1:8383 " +
+		"apiserver follow --file=/etc/kubernetes/manifests/kube-apiserver.yaml --copies=/var/lib/etcdha-apiserver --listen=127.0.0.1:8383 " +
 			"--kubeconfig=/etc/kubernetes/admin.conf --restart-command=true\n",
 		"ReadWritePaths=/etc/kubernetes/manifests\n",
 	} {

@@ -1,0 +1,109 @@
+package apiserver
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/etcdha/etcdha/internal/atomicfile"
+	"github.com/etcdha/etcdha/internal/textfile"
+)
+
+// earlierCopies is the [DefaultCopies] of earlier releases, which the agents that they have installed still use. The user of the
+// service owns its parent, and can replace it. So a file there counts only if root owns it and the directory.
+var earlierCopies = "/var/lib/etcdha/apiserver"
+
+// Tests change these, and earlierCopies.
+var (
+	presentCopies = DefaultCopies
+	ownerOf       = func(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
+)
+
+var errForeign = errors.New("it does not belong to root")
+
+// isOfRoot also accepts the user of this process, who gains nothing by deceiving it.
+func isOfRoot(info fs.FileInfo) bool {
+	owner := ownerOf(info)
+	return owner == 0 || owner == os.Geteuid()
+}
+
+// checkEarlier refuses to write to [earlierCopies] after it was replaced.
+func (c copies) checkEarlier() error {
+	if info, err := os.Lstat(c.dir); c.dir == earlierCopies && err == nil && !isOfRoot(info) {
+		return c.denied(errForeign)
+	}
+	return nil
+}
+
+// inEarlier calls use with [earlierCopies], if these copies include it and root owns it. Otherwise, it returns [fs.ErrNotExist].
+// The open directory stays the same one, whatever happens to its name.
+func (c copies) inEarlier(use func(*os.Root) error) error {
+	if c.dir != earlierCopies && c.dir != presentCopies {
+		return fs.ErrNotExist
+	}
+	dir, err := os.OpenRoot(earlierCopies)
+	if err != nil && c.dir == earlierCopies {
+		return err
+	} else if err != nil {
+		return fs.ErrNotExist
+	}
+	defer dir.Close()
+	if info, err := dir.Stat("."); err != nil || !isOfRoot(info) {
+		return fs.ErrNotExist
+	}
+	return use(dir)
+}
+
+func isFileOfRoot(dir *os.Root, name string) bool {
+	info, err := dir.Lstat(name)
+	return err == nil && info.Mode().IsRegular() && isOfRoot(info)
+}
+
+func (c copies) listEarlier() (entries []fs.DirEntry) {
+	_ = c.inEarlier(func(dir *os.Root) (err error) { // most hosts lack it
+		entries, err = fs.ReadDir(dir.FS(), ".")
+		entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !isFileOfRoot(dir, e.Name()) })
+		return err
+	})
+	return entries
+}
+
+// readFile reads a copy or a record, also one of an earlier release.
+func (c copies) readFile(name string) (data []byte, err error) {
+	if c.dir != earlierCopies {
+		if data, err = textfile.Read(filepath.Join(c.dir, name)); !errors.Is(err, fs.ErrNotExist) {
+			return data, err
+		}
+	}
+	err = c.inEarlier(func(dir *os.Root) error {
+		if !isFileOfRoot(dir, name) {
+			return &fs.PathError{Op: "open", Path: filepath.Join(c.dir, name), Err: fs.ErrNotExist}
+		}
+		data, err = textfile.ReadFS(dir.FS(), name)
+		return err
+	})
+	return data, err
+}
+
+// remove durably removes a copy or a record, if it exists.
+func (c copies) remove(name string) error {
+	err := os.Remove(filepath.Join(c.dir, name))
+	if err == nil {
+		err = atomicfile.SyncDir(c.dir)
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		err = c.inEarlier(func(dir *os.Root) error {
+			if !isFileOfRoot(dir, name) {
+				return nil
+			}
+			return errors.Join(dir.Remove(name), atomicfile.SyncDir(earlierCopies))
+		})
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
