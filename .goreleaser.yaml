@@ -46,14 +46,14 @@ nfpms:
     contents:
       - src: deploy/systemd/etcdha.service
         dst: /usr/lib/systemd/system/etcdha.service
-      # Belong to the service, and to nobody else: there may be secrets.
+      # The service may read them, and nobody else: there may be secrets. Root acts on them, so the service must not own them.
       - dst: /etc/etcdha
         type: dir
-        file_info: {mode: 0700, owner: etcdha, group: etcdha}
+        file_info: {mode: 0750, owner: root, group: etcdha}
       - src: deploy/systemd/config.yaml
         dst: /etc/etcdha/config.yaml
         type: config|noreplace
-        file_info: {mode: 0600, owner: etcdha, group: etcdha}
+        file_info: {mode: 0640, owner: root, group: etcdha}
       - src: deploy/config.example.yaml
         dst: /usr/share/etcdha/config.example.yaml
       - src: deploy/prometheus/etcdha.rules.yaml

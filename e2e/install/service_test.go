@@ -55,7 +55,7 @@ func (f form) test(t *testing.T) {
 	h.copyBuilt(f.name)
 	h.must(f.install)
 	h.must("systemctl show etcdha", "^ActiveState=inactive$")
-	h.must("stat -c '%U %a' /etc/etcdha /etc/etcdha/config.yaml", `\Aetcdha 700\netcdha 600\n`)
+	h.must("stat -c '%U:%G %a' /etc/etcdha /etc/etcdha/config.yaml", `\Aroot:etcdha 750\nroot:etcdha 640\n`)
 	verify := h.startService()
 	h.runs(older)
 

@@ -29,12 +29,12 @@ func writeMember(t *testing.T, dir string, owner datadir.Owner) {
 }
 
 // holdOpen starts a process that has the files of a member open, and returns its id.
-func holdOpen(t *testing.T, dir string) int {
+func holdOpen(t *testing.T, dir string, mode int) int {
 	files := datadir.In(dir)
 	logs, _ := filepath.Glob(filepath.Join(files.WAL, "*.wal"))
 	cmd := exec.Command("cat") // until its input ends
 	for _, name := range append(logs, files.DB) {
-		f, err := os.Open(name)
+		f, err := os.OpenFile(name, mode, 0)
 		expect.NoError(t, err)
 		defer f.Close()
 		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
@@ -59,14 +59,15 @@ func TestAProcessOnACopyIsNotTheMember(t *testing.T) {
 	withSetup := func() *etcdflags.Setup { return etcdflags.OfHost(root) }
 	without := func() *etcdflags.Setup { return etcdflags.OfHost(t.TempDir()) }
 
-	first := holdOpen(t, copied)
+	first := holdOpen(t, copied, os.O_RDWR)
 	if got := processOf(member, withSetup); got != 0 {
 		t.Errorf("the member is stopped, and is taken for process %d", got)
 	}
 	if got := processOf(member, without); got != first {
 		t.Errorf("without a setup, the only process is %d, not %d", first, got)
 	}
-	if want, got := holdOpen(t, own), processOf(member, withSetup); got != want {
+	holdOpen(t, own, os.O_RDONLY) // as the service can
+	if want, got := holdOpen(t, own, os.O_RDWR), processOf(member, withSetup); got != want {
 		t.Errorf("the member is process %d, not %d", want, got)
 	}
 	if got := processOf(member, without); got != 0 {

@@ -66,7 +66,7 @@ func (f Files) logs() (names []string, err error) {
 		return nil, err
 	}
 	for _, entry := range entries {
-		if strings.HasSuffix(entry.Name(), ".wal") {
+		if strings.HasSuffix(entry.Name(), ".wal") && entry.Type().IsRegular() { // opening a pipe would block
 			names = append(names, filepath.Join(f.WAL, entry.Name()))
 		}
 	}

@@ -77,13 +77,14 @@ func filesAmong(open []string, root string) Files {
 	return f
 }
 
-// HasOpen reports whether the process of these files has a file open. It compares descriptors, because a process can make its paths
-// lead anywhere.
+// HasOpen reports whether the process of these files has a file open for writing. It compares descriptors, because a process can make
+// its paths lead anywhere.
 func (f Files) HasOpen(name string) bool {
 	wanted, err := os.Stat(name)
 	descriptors, _ := filepath.Glob(filepath.Join(procfs.DefaultMountPoint, strconv.Itoa(f.PID), "fd", "*")) // the pattern is valid
 	return err == nil && slices.ContainsFunc(descriptors, func(descriptor string) bool {
-		open, err := os.Stat(descriptor)
-		return err == nil && os.SameFile(open, wanted)
+		open, _ := os.Stat(descriptor) // SameFile takes nil
+		link, err := os.Lstat(descriptor)
+		return err == nil && link.Mode()&0o200 != 0 && os.SameFile(open, wanted)
 	})
 }

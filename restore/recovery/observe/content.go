@@ -3,6 +3,7 @@ package observe
 import (
 	"context"
 	"errors"
+	"net"
 	"path"
 	"slices"
 	"strings"
@@ -100,7 +101,7 @@ func readAPIServers(ctx context.Context, db *dbfile.File, s *recovery.State) err
 	const newest = 50_000
 	s.APIServers = make(map[string]bool)
 	return db.ForEachRecord(ctx, max(0, s.Revision-newest), func(r dbfile.Record) error {
-		if address, ok := strings.CutPrefix(string(r.Key), apiServerLeases); ok {
+		if address, ok := strings.CutPrefix(string(r.Key), apiServerLeases); ok && net.ParseIP(address) != nil {
 			s.APIServers[address] = !r.Tombstone
 		}
 		return nil

@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"syscall"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/snapshot"
 	"github.com/etcdha/etcdha/snapshot/keys"
 	"github.com/etcdha/etcdha/storage"
@@ -105,4 +109,18 @@ func encryptedBackups(ctx context.Context, catalog *snapshot.Catalog, m *snapsho
 	}
 	isUnwanted := func(b *snapshot.Backup) bool { return b.Encryption == nil || own.IsOther(b.Cluster.Lineage) }
 	return slices.DeleteFunc(slices.Clone(all), isUnwanted), nil
+}
+
+// checkKeyOwner refuses a key that another user has put into the working directory, such as /tmp. That user could read every backup.
+func (s *setup) checkKeyOwner() error {
+	info, err := os.Lstat(s.recoveryKey)
+	if err != nil || s.IsTyped("recovery-key") {
+		return nil
+	}
+	owner := int(info.Sys().(*syscall.Stat_t).Uid)
+	if owner == 0 || owner == os.Geteuid() || strconv.Itoa(owner) == os.Getenv("SUDO_UID") {
+		return nil
+	}
+	return fail.WithHint(fail.Unsafef("%s belongs to another user", s.recoveryKey),
+		"if it is your key, add --recovery-key %s; otherwise, run the command in another directory", text.Quote(s.recoveryKey))
 }
