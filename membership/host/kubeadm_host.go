@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -129,11 +128,11 @@ func readKubeconfig(name string) (config kubeconfig) {
 // KubeadmWithoutCluster returns as much of the cluster's configuration as kubeadm needs to write a kubeconfig on this host. It has the version of the
 // installed kubeadm, which would otherwise ask the Internet.
 func KubeadmWithoutCluster(ctx context.Context) (*KubeadmCluster, error) {
-	printed, err := exec.CommandContext(ctx, "kubeadm", "version", "-o", "short").Output()
+	printed, err := kubeadm.Version(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("kubeadm version: %w", err)
+		return nil, err
 	}
-	installed, err := version.ParseSemantic(strings.TrimSpace(string(printed)))
+	installed, err := version.ParseSemantic(printed)
 	if err != nil {
 		return nil, fmt.Errorf("kubeadm version: %w", err)
 	}

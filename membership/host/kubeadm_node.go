@@ -14,6 +14,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 )
 
 // KubeadmNode has the settings of a control-plane node, which kubeadm does not store in the cluster.
@@ -105,12 +106,9 @@ func (c *KubeadmCluster) Settings() (KubeadmSettings, error) {
 
 func (c *KubeadmCluster) initConfiguration(n KubeadmNode, apiVersion string) map[string]any {
 	settings, _ := c.Settings() // it was read before
-	registration := map[string]any{"name": n.Name, "ignorePreflightErrors": []string{"DirAvailable-" + strings.ReplaceAll(settings.DataDir, "/", "-")}}
+	registration := kubeadm.Registration(n.Name, n.Socket, settings.DataDir)
 	if c.Untainted { // or its workloads could have no node
 		registration["taints"] = []string{}
-	}
-	if n.Socket != "" {
-		registration["criSocket"] = "unix://" + n.Socket
 	}
 	endpoint := make(map[string]any)
 	if n.Address.IsValid() {

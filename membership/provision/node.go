@@ -108,11 +108,11 @@ func (*Local) invite(ctx context.Context, _ None) (i Invitation, _ error) {
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return i, err
 	}
-	uploaded, err := output(ctx, "kubeadm", "init", "phase", "upload-certs", "--upload-certs", "--config="+config)
+	uploaded, err := outputOf(ctx, kubeadm.InitPhase(config, "upload-certs", "--upload-certs"))
 	if err != nil {
 		return i, err
 	}
-	line, err := output(ctx, "kubeadm", "token", "create", "--kubeconfig="+AdminConfig, "--ttl=1h", "--print-join-command")
+	line, err := outputOf(ctx, kubeadm.CreateToken(AdminConfig))
 	i.CertificateKey = uploaded[strings.LastIndexByte(uploaded, '\n')+1:]
 	i.Token, _ = etcdflags.Value(strings.Fields(line), "token")
 	i.CAHash, _ = etcdflags.Value(strings.Fields(line), "discovery-token-ca-cert-hash")
@@ -130,25 +130,21 @@ type Join struct {
 
 func (j Join) configuration() ([]byte, error) {
 	type object = map[string]any
-	ignored := []string{"DirAvailable-" + strings.ReplaceAll(j.DataDir, "/", "-")} // data that were set aside may be there
+	var ignored []string
 	if j.HasSameKernel {
 		ignored = append(ignored, "SystemVerification")
 	}
 	token := object{"apiServerEndpoint": j.Endpoint, "token": j.Token, "caCertHashes": []string{j.CAHash}}
 	endpoint := object{"advertiseAddress": j.Address, "bindPort": j.Port}
-	registration := object{"name": j.Name, "ignorePreflightErrors": ignored}
 	socket, err := cri.Choose(host.Root, nil)
 	if err != nil {
 		return nil, err
-	}
-	if socket != "" {
-		registration["criSocket"] = "unix://" + socket
 	}
 	config := object{
 		"apiVersion": j.API, "kind": "JoinConfiguration",
 		"discovery":        object{"bootstrapToken": token},
 		"controlPlane":     object{"certificateKey": j.CertificateKey, "localAPIEndpoint": endpoint},
-		"nodeRegistration": registration,
+		"nodeRegistration": kubeadm.Registration(j.Name, socket, j.DataDir, ignored...),
 	}
 	if exists(kubeadm.Patches) {
 		config["patches"] = object{"directory": kubeadm.Patches}
@@ -178,7 +174,8 @@ func (l *Local) prepareNode(ctx context.Context, j Join) (None, error) {
 	if err := os.WriteFile(name, config, 0o600); err != nil {
 		return None{}, err
 	}
-	return None{}, run(ctx, "kubeadm", "join", "phase", "preflight", "--config="+name)
+	_, err = outputOf(ctx, kubeadm.Join(name, "preflight"))
+	return None{}, err
 }
 
 // joinNode runs kubeadm join, which takes over the learner with the peer URL of this host, and promotes it.
@@ -190,9 +187,8 @@ func (l *Local) joinNode(ctx context.Context, j Join) (None, error) {
 	if err := writeFile(joinConfig, config, 0o600); err != nil {
 		return None{}, err
 	}
-	err = run(ctx, "systemd-run", "--unit="+JoinUnit, "--setenv=PATH="+os.Getenv("PATH"), "--property=ExecStopPost=/bin/rm -f "+joinConfig,
-		"kubeadm", "join", "--config="+joinConfig)
-	if err != nil {
+	asUnit := []string{"--unit=" + JoinUnit, "--setenv=PATH=" + os.Getenv("PATH"), "--property=ExecStopPost=/bin/rm -f " + joinConfig}
+	if err := run(ctx, "systemd-run", append(asUnit, kubeadm.Join(joinConfig, "")...)...); err != nil {
 		return None{}, errors.Join(err, os.Remove(joinConfig))
 	}
 	hasFailed, err := l.awaitJoin(ctx)
@@ -216,13 +212,8 @@ func (l *Local) awaitJoin(ctx context.Context) (hasFailed bool, _ error) {
 	}
 }
 
-// resetNode runs kubeadm reset without the phase that would remove a member, and delete the data that were set aside.
 func (l *Local) resetNode(ctx context.Context, _ None) (None, error) {
-	args := []string{"reset", "--force", "--skip-phases=remove-etcd-member"}
-	if socket := cri.Socket(host.Root); socket != "" { // kubeadm refuses to choose among several
-		args = append(args, "--cri-socket=unix://"+socket)
-	}
-	if err := run(ctx, "kubeadm", args...); err != nil {
+	if _, err := outputOf(ctx, kubeadm.Reset(host.Root)); err != nil {
 		return None{}, err
 	}
 	_ = run(ctx, "systemctl", "reset-failed", JoinUnit) // it fails unless a join has failed

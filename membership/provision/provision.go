@@ -150,6 +150,10 @@ func output(ctx context.Context, program string, args ...string) (string, error)
 	return strings.TrimSpace(string(out)), err
 }
 
+func outputOf(ctx context.Context, line []string) (string, error) {
+	return output(ctx, line[0], line[1:]...)
+}
+
 func run(ctx context.Context, program string, args ...string) error {
 	_, err := output(ctx, program, args...)
 	return err

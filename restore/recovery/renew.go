@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/host"
 )
@@ -25,11 +26,7 @@ func (h *Host) certificateErr() error {
 
 // renew renews the certificates of kubeadm. Not all programs read them again while they run.
 func renew(h *Host) []remote.Command {
-	all := command("kubeadm", "certs", "renew", "all")
-	if dir := h.Kubeadm.CertificatesDir; dir != "" { // without the API, kubeadm does not know it
-		all.Args = append(all.Args, "--cert-dir="+dir)
-	}
-	commands := []remote.Command{all}
+	commands := []remote.Command{command(kubeadm.RenewAll(h.Kubeadm.CertificatesDir)...)}
 	if h.kubeletHasExpired() {
 		commands = append(commands, kubeadmConfig("--node-only"))
 		if h.Kubeadm.Kubelet { // kubeadm keeps a file that exists

@@ -8,6 +8,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/kubeadmversion"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/remote"
@@ -193,5 +194,5 @@ func kubeadmConfig(args ...string) remote.Command {
 
 // phase returns the command that runs a phase of kubeadm init.
 func phase(name ...string) remote.Command {
-	return command(slices.Concat([]string{"kubeadm", "init", "phase"}, name, []string{"--config=kubeadm.yaml"})...)
+	return command(kubeadm.InitPhase("kubeadm.yaml", name...)...)
 }

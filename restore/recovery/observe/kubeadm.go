@@ -5,13 +5,13 @@ import (
 	"context"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/etcdha/etcdha/internal/kubeobject"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
@@ -21,7 +21,6 @@ import (
 const kubeadmConfig = registry + "configmaps/kube-system/kubeadm-config"
 
 func kubeadmOf() (k recovery.Kubeadm) {
-	_, err := exec.LookPath("kubeadm")
 	exists := func(names ...string) bool {
 		return !slices.ContainsFunc(names, func(name string) bool { _, err := os.Stat(name); return err != nil })
 	}
@@ -29,7 +28,7 @@ func kubeadmOf() (k recovery.Kubeadm) {
 	if dir != host.KubeadmPKI {
 		k.CertificatesDir = dir
 	}
-	k.Program, k.CA = err == nil, exists(dir+"/ca.key")
+	k.Program, k.CA = kubeadm.IsInstalled(), exists(dir+"/ca.key")
 	k.Authorities = k.CA && exists(dir+"/etcd/ca.key")
 	k.LacksShared = !exists(dir+"/sa.key", dir+"/front-proxy-ca.crt")
 	hasEtcdClient := exists(dir+"/apiserver-etcd-client.crt") || !exists(dir+"/etcd/server.crt") // kubeadm writes both, or neither
