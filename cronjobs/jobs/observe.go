@@ -15,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -120,7 +121,7 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	o, err := w.observe(ctx)
 	seen.Remedies = w.remedies()
-	isRecovering, unfinished := w.seeRecovery()
+	isRecovering, left := w.seeHost()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)
@@ -128,8 +129,8 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 		case !seen.IsDown:
 		case isRecovering:
 			seen.Hint = awaitRecovery
-		case len(unfinished) > 0:
-			seen.Hint = unfinished[0].Text + "\n" + unfinished[0].Remedy
+		case len(left) > 0 && left[0].Code != unfinished.CodeRewiring:
+			seen.Hint = left[0].Text + "\n" + left[0].Remedy
 		default:
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 		}
@@ -153,14 +154,15 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	}
 	stale, _ := w.staleFindings(ctx, o)
 	seen.Remedies.CutOff = w.findCutOff(ctx, o)
-	for _, f := range slices.Concat(findings(o, seen.Remedies), unfinished, stale, w.findUnused(ctx, o)) {
+	client := membership.Connect(w.etcd, w.Now)
+	defer client.Close()
+	left = append(left, unfinished.Findings(unfinished.Observed(ctx, client, o)...)...)
+	for _, f := range slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)) {
 		if f.ByChoice {
 			f.Severity = membership.Notice
 		}
 		seen.Findings = append(seen.Findings, status.Finding{Severity: string(f.Severity), Code: f.Code, Member: f.Member, Text: f.Text, Remedy: f.Remedy})
 	}
-	client := membership.Connect(w.etcd, w.Now)
-	defer client.Close()
 	seen.Certificates, seen.Daemons = w.certificates(o), observed.Daemons(ctx, client, o, w.cluster.Name)
 	seen.LacksKubeSystem = observed.LacksKubeSystem(ctx, client, o)
 	return seen

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/restore/recovery/observe"
 	"github.com/etcdha/etcdha/restore/source"
 	"github.com/etcdha/etcdha/storage"
@@ -86,24 +87,23 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 // awaitRecovery takes the place of [installer.Recover].
 const awaitRecovery = "wait for the recovery that is running"
 
-// seeRecovery reports whether etcdha recover is changing this host. If one has stopped before its end, it returns a finding.
-func (w *Worker) seeRecovery() (isRunning bool, unfinished []membership.Finding) {
-	roster := observe.Roster(w.Now())
-	switch {
-	case roster == nil, !w.isOnHost():
+// seeHost reports whether etcdha recover is changing this host, and returns the findings of the work that has not finished there.
+func (w *Worker) seeHost() (isRecovering bool, found []membership.Finding) {
+	if !w.isOnHost() {
 		return false, nil
-	case remote.IsLocked(w.Now()):
-		return true, nil
 	}
-	f := membership.Finding{Severity: membership.Warning, Code: "recovery-unfinished",
-		Text: "a recovery has not finished", Remedy: "to continue, " + installer.Recover}
-	if r := roster.Rollback; r != nil {
-		f.Text, f.Remedy = "the rollback to "+r.At+" has not finished", f.Remedy+" --at "+r.At
+	for _, work := range unfinished.OnHost(w.Now(), remote.IsLocked(w.Now())) {
+		f, isRecovery := work.Finding(), work.Code == unfinished.CodeRecovery
+		if work.IsRunning {
+			isRecovering = isRecovering || isRecovery
+			continue
+		}
+		if a := host.FindAPIServer(); isRecovery && a != nil && a.Path == host.StoppedAPIServer {
+			f.Severity, f.Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
+		}
+		found = append(found, f)
 	}
-	if a := host.FindAPIServer(); a != nil && a.Path == host.StoppedAPIServer {
-		f.Severity, f.Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
-	}
-	return false, []membership.Finding{f}
+	return isRecovering, found
 }
 
 // findings returns the findings of the members, with the remedies that apply to this cluster now.

@@ -24,6 +24,7 @@ func (r *rewiring) byAgents() {
 	cp1, w4 := r.cp1, r.bootEtcdHost("w4", r.cp1)
 	cp1.loadImage()
 	cp1.killAt("waiting: process", rewireTo(r.members...)) // the agent completes this change
+	find(r.t, "^etcdha apiserver rewire --etcd-servers .*"+r.members[2].address, cp1.advised(toContinue))
 	cp1.startAgent(image, strings.NewReplacer())
 	cp1.serves(r.members...)
 	cp1.eventually("! ls -A /etc/kubernetes/manifests | grep '^[.]'")
@@ -60,20 +61,22 @@ func (r *rewiring) byAgents() {
 	))
 }
 
-// addService sets up the service as the tutorial does. On cp1, the agent came first, so systemd gives its files to the service.
-// cp2 has the unit of an earlier release, which keeps a new agent out. Both agents have to work afterwards, without a restart.
+// addService sets up the service as the tutorial does. The agent on cp2 has the directory of earlier releases, and their unit
+// of the service keeps it out. Later, systemd gives its files to the service. Both agents have to work afterwards, without a restart.
 func (r *rewiring) addService() {
 	const readiness = "curl -sS --fail-with-body --insecure https://127.0.0.1:8383/readyz"
 	unit, err := os.ReadFile("../testdata/released/etcdha.service")
 	check(r.t, err)
 	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
 	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
-	r.cp2.must(installAgent + "systemd >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
-	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied' | grep 'etcdha init'")
+	r.cp2.must(installAgent + "systemd --copies /var/lib/etcdha/apiserver >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
+	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied' | grep 'install the agent again'")
 
 	r.cp1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'",
 		siteWriter, siteWriterSecret, startSiteStore(r.members[1])))
 	r.cp1.must("rm " + recoveryKey + "; etcdha init --hosts cp2")
+	r.cp2.must(`touch /var/lib/etcdha/apiserver/planted; chmod 600 /var/lib/etcdha/apiserver/planted; chown 0:0 /var/lib/etcdha
+systemctl restart etcdha; stat -c %U /var/lib/etcdha/apiserver{,/planted} | xargs | grep -x 'root etcdha'`)
 	for _, n := range []*node{r.cp1, r.cp2} {
 		n.eventually("systemctl is-active etcdha && " + readiness)
 		n.must(`test -z "$(find /var/lib/etcdha -type f -perm /066)"`)

@@ -84,6 +84,14 @@ func TestRestartsOfAnExternalEtcd(t *testing.T) {
 			cmp /usr/bin/etcd /proc/$(pgrep -x etcd)/exe; test ! -e /var/lib/etcdha-restart.json; test ! -e /usr/bin/.etcdha-upgrade`, members...)
 	}
 
+	cp1.losesLoginAt("-> restart", restartAll+" --set snapshot-count=6000")
+	cp1.must(fmt.Sprintf(`exec 3< <(exec %s --set snapshot-count=7000 2>&1); grep -m2 -e '-> restart' <&3; kill -9 $!`, restartAll))
+	plan := cp1.run("etcdha recover --dry-run").stdout
+	find(t, toContinue+"run on cp1: "+restartAll+" --set snapshot-count=7000", plan)
+	find(t, toGiveUp+"run on cp1: "+restartAll+" --set snapshot-count=6000", plan)
+	cp1.prints(restartAll+" --set snapshot-count=6000", 0, "a restart of members has not finished")
+	atOnce("grep -zx ETCD_SNAPSHOT_COUNT=6000 /proc/$(pgrep -x etcd)/environ; test ! -e /var/lib/etcdha-restart.json", members...)
+
 	o.change(restartAll+" --set snapshot-count=5000", 4, w)
 	atOnce("grep -zx ETCD_SNAPSHOT_COUNT=5000 /proc/$(pgrep -x etcd)/environ", members...)
 

@@ -44,6 +44,28 @@ func (n *node) hasRetired() {
 	n.must(`test -z "$(pgrep -x etcd)"; test ! -e ` + etcdUnitFile + "; test ! -e /var/lib/etcd/member; ls -d /var/lib/etcd/member.*")
 }
 
+// The beginnings of the two lines for unfinished work.
+const (
+	toContinue = "to continue, "
+	toGiveUp   = "to give it up, "
+)
+
+// advised waits until etcdha member status reports unfinished work, and returns one of its lines.
+func (n *node) advised(purpose string) string {
+	n.t.Helper()
+	const line = `{ etcdha member status 2>&1 || true; } | grep -oP '%srun.*?: \K.*'`
+	n.eventually(fmt.Sprintf(line, purpose))
+	return strings.TrimSpace(n.must(fmt.Sprintf(line, purpose)))
+}
+
+// losesLoginAt sends a command the signal of a lost terminal when it prints these words, and closes its output. It has to succeed.
+func (n *node) losesLoginAt(words, line string) {
+	n.t.Helper()
+	n.must(fmt.Sprintf(`exec 3< <(exec env --default-signal %s 2>&1)
+while read -r -u 3 said && [[ $said != *'%s'* ]]; do echo "$said"; done
+kill -HUP $!; exec 3<&-; wait $!`, line, words))
+}
+
 // An etcd without Kubernetes, whose members run the service, changes its hosts. Each fault of a host is found before anything changes.
 func TestMembersOverSSH(t *testing.T) {
 	t.Parallel()
@@ -69,15 +91,23 @@ func TestMembersOverSSH(t *testing.T) {
 	w2.must("test ! -e /etc/kubernetes; test ! -e /usr/local/bin/etcd")
 	w1.lists(memberNames, "w1")
 
+	w1.killAt("-> wait until w2", add)
+	giveUp := w1.advised(toGiveUp)
+	for _, line := range []string{"etcdha status", "etcdha recover --dry-run", "etcdha member restart --dry-run", add + " --dry-run"} {
+		w1.must("{ " + line + " 2>&1 || true; } | grep -F '" + giveUp + "'")
+	}
+	w1.prints(giveUp, 0, "take back what was prepared for w3", "1 voter, 1 healthy")
+	atOnce("test ! -e "+etcdUnitFile, w2, w3)
+
 	w1.killAt("-> wait until w3", add)
-	w1.prints(add, 0, "backup 2", "3 voters, 3 healthy")
+	w1.prints(w1.advised(toContinue), 0, "backup 2", "3 voters, 3 healthy")
 	for _, n := range []*node{w2, w3} {
 		n.hasOwnEtcd()
 		n.must("systemctl is-active etcdha")
 	}
 	w1.prints(add, 0, "Nothing to do")
-	if status := w1.must("etcdha member status"); strings.Contains(status, "is running with") {
-		t.Errorf("the settings differ:\n%s", status)
+	if status := w1.must("etcdha member status"); strings.Contains(status, "is running") || strings.Contains(status, "not finished") {
+		t.Errorf("the settings differ, or work is left:\n%s", status)
 	}
 
 	// Without the key of the CA, the certificates on a host are used.

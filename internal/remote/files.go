@@ -9,6 +9,13 @@ import (
 	"path/filepath"
 )
 
+// Files transfers the files of a host.
+type Files interface {
+	TempDir(ctx context.Context, name string) error
+	Read(ctx context.Context, at Chunk) (Chunk, error)
+	Write(ctx context.Context, c Chunk) error
+}
+
 // TempDir makes an empty directory that is removed when the connection ends. It removes what an earlier connection has left there.
 func (c *Conn) TempDir(ctx context.Context, name string) error {
 	return c.call(ctx, "TempDir", name, new(bool))
@@ -32,67 +39,76 @@ type Chunk struct {
 // chunkSize passes a slow link well within [silence].
 const chunkSize = 1 << 20
 
-// WriteFile writes a small file that only root can read.
-func (c *Conn) WriteFile(ctx context.Context, name string, data []byte) error {
-	return c.call(ctx, "Write", Chunk{File: name, End: int64(len(data)), Data: data}, new(bool))
+// Read returns the chunk at an offset.
+func (c *Conn) Read(ctx context.Context, at Chunk) (chunk Chunk, _ error) {
+	err := c.call(ctx, "Read", at, &chunk)
+	return chunk, err
 }
 
-// Copy copies a file to a new one, whose directory it makes. Between two hosts, the data pass through this process: they need no login to each other.
-func Copy(ctx context.Context, to *Conn, target string, from *Conn, source string) error {
-	if to == from {
-		return to.call(ctx, "Copy", [2]string{target, source}, new(bool))
+// Write makes a chunk the end of its file, which only root can read.
+func (c *Conn) Write(ctx context.Context, chunk Chunk) error {
+	return c.call(ctx, "Write", chunk, new(bool))
+}
+
+// Copy copies a file to a new one, whose directory it makes. Between two hosts, the data pass through this process: they need no login
+// to each other.
+func Copy(ctx context.Context, to Files, target string, from Files, source string) error {
+	if c, isConn := to.(*Conn); isConn && to == from {
+		return c.call(ctx, "Copy", [2]string{target, source}, new(bool))
 	}
-	read := func(at Chunk, c *Chunk) error { return from.call(ctx, "Read", at, c) }
-	write := func(c Chunk, _ *bool) error { return to.call(ctx, "Write", c, new(bool)) }
-	return copyChunks(write, target, read, source)
+	read := func(at Chunk) (Chunk, error) { return from.Read(ctx, at) }
+	return copyChunks(func(c Chunk) error { return to.Write(ctx, c) }, target, read, source)
 }
 
 // Send writes data of this process to a new file.
-func (c *Conn) Send(ctx context.Context, target string, data io.ReaderAt) error {
-	read := func(at Chunk, chunk *Chunk) error { return readChunk(data, at, chunk) }
-	write := func(chunk Chunk, _ *bool) error { return c.call(ctx, "Write", chunk, new(bool)) }
-	return copyChunks(write, target, read, "")
+func Send(ctx context.Context, to Files, target string, data io.ReaderAt) error {
+	read := func(at Chunk) (Chunk, error) { return readChunk(data, at) }
+	return copyChunks(func(c Chunk) error { return to.Write(ctx, c) }, target, read, "")
 }
 
 // Copy implements [Copy] within the host.
 func (s *server) Copy(names [2]string, _ *bool) error {
-	return copyChunks(s.Write, names[0], s.Read, names[1])
+	return copyChunks(func(c Chunk) error { return s.Write(c, nil) }, names[0], readFile, names[1])
 }
 
-func copyChunks(write func(Chunk, *bool) error, target string, read func(Chunk, *Chunk) error, source string) error {
+func copyChunks(write func(Chunk) error, target string, read func(Chunk) (Chunk, error), source string) error {
 	for offset := int64(0); ; offset += chunkSize {
-		var c Chunk
-		if err := read(Chunk{File: source, Offset: offset}, &c); err != nil {
+		c, err := read(Chunk{File: source, Offset: offset})
+		if err != nil {
 			return err
 		}
 		c.File = target
-		if err := write(c, nil); err != nil || c.End < offset+chunkSize {
+		if err := write(c); err != nil || c.End < offset+chunkSize {
 			return err
 		}
 	}
 }
 
-// Read returns the chunk at an offset.
-func (s *server) Read(at Chunk, c *Chunk) error {
-	f, err := os.Open(at.File)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	return readChunk(f, at, c)
+// Read implements [Conn.Read].
+func (*server) Read(at Chunk, c *Chunk) (err error) {
+	*c, err = readFile(at)
+	return err
 }
 
-func readChunk(f io.ReaderAt, at Chunk, c *Chunk) error {
+func readFile(at Chunk) (Chunk, error) {
+	f, err := os.Open(at.File)
+	if err != nil {
+		return Chunk{}, err
+	}
+	defer f.Close()
+	return readChunk(f, at)
+}
+
+func readChunk(f io.ReaderAt, at Chunk) (Chunk, error) {
 	data := make([]byte, chunkSize)
 	n, err := f.ReadAt(data, at.Offset)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return err
+		return Chunk{}, err
 	}
-	*c = Chunk{Offset: at.Offset, End: at.Offset + int64(n), Data: bytes.TrimRight(data[:n], "\x00")}
-	return nil
+	return Chunk{Offset: at.Offset, End: at.Offset + int64(n), Data: bytes.TrimRight(data[:n], "\x00")}, nil
 }
 
-// Write makes a chunk the end of its file.
+// Write implements [Conn.Write].
 func (s *server) Write(c Chunk, _ *bool) error {
 	s.running.Lock()
 	defer s.running.Unlock()

@@ -21,10 +21,10 @@ const lockFile = "/run/etcdha-recover.lock"
 
 // A Holder is a connection that has the lock of a host, or wants it.
 type Holder struct {
-	Operator    string // user, host and process
-	Since       time.Time
-	Destination string // by which it has reached the host
-	Command     string // such as "etcdha recover"; "" in earlier versions
+	Operator string // user, host and process
+	Since    time.Time
+	Command  string // such as "etcdha recover"; "" in earlier versions
+	Login    int    // the number of the connection in its [Session]
 }
 
 // String describes a holder for people. A holder is unknown for a moment after it has taken the lock, and before it releases it.
@@ -38,6 +38,22 @@ func (h Holder) String() string {
 // IsOf reports whether two connections belong to one process.
 func (h Holder) IsOf(other Holder) bool {
 	return h.Operator == other.Operator && h.Since.Equal(other.Since)
+}
+
+// A LockedError means that another command has the lock of a host. So that host is certainly not gone.
+type LockedError struct {
+	Host   string
+	Holder Holder
+}
+
+func (e *LockedError) Error() string {
+	return fmt.Sprintf("another etcdha is changing %s: %s", e.Host, e.Holder)
+}
+
+// IsLockedOut reports whether an error has a [*LockedError].
+func IsLockedOut(err error) bool {
+	_, is := errors.AsType[*LockedError](err)
+	return is
 }
 
 // Two operators can each lock some hosts. The later one gives up first, so that the earlier one gets all (wait-die).

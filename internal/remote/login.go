@@ -21,26 +21,6 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 )
 
-// A Destination is where ssh logs in. The zero value is this host, without ssh.
-type Destination struct {
-	User, Host, Port string
-
-	caller *caller // who runs ssh; nil: the user of this process
-}
-
-// ParseDestination parses [USER@]HOST[:PORT], with or without ssh://.
-func ParseDestination(s string) (d Destination) {
-	d.Host = strings.TrimPrefix(s, "ssh://")
-	if at := strings.LastIndexByte(d.Host, '@'); at >= 0 {
-		d.User, d.Host = d.Host[:at], d.Host[at+1:]
-	}
-	if host, port, err := net.SplitHostPort(d.Host); err == nil {
-		d.Host, d.Port = host, port
-	}
-	d.Host = strings.Trim(d.Host, "[]")
-	return d
-}
-
 // arguments returns those of ssh.
 func (d Destination) arguments() (args []string) {
 	if d.User != "" {

@@ -1,7 +1,7 @@
 // Package remote runs commands as root on other hosts, over the ssh of this system, with the settings of its user.
 //
-// One connection to each host stays open, and this program serves its other end. Commands run without a shell. Commands, the lock of the host and
-// temporary files end with the connection.
+// A command reaches its hosts through one [Session]. One connection to each host stays open, and this program serves its other end.
+// Commands run without a shell. Commands, the lock of the host and temporary files end with the connection.
 package remote
 
 import (

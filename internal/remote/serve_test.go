@@ -81,9 +81,9 @@ func TestCommandsHaveTheirEnvironmentAndATypedError(t *testing.T) {
 func TestServe(t *testing.T) {
 	need.Programs(t, "flock")
 	conns, temporary, held := connect(t), filepath.Join(t.TempDir(), "copies"), filepath.Join(t.TempDir(), "held")
-	_, _, err := conns[0].Lock(t.Context(), Holder{Operator: "a", Destination: "cp1"})
+	_, _, err := conns[0].Lock(t.Context(), Holder{Operator: "a", Login: 1})
 	check(t, errors.Join(err, conns[0].TempDir(t.Context(), temporary)))
-	if other, isLocked, err := conns[1].Lock(t.Context(), Holder{Operator: "a", Destination: "10.0.0.1"}); isLocked || other.Destination != "cp1" {
+	if other, isLocked, err := conns[1].Lock(t.Context(), Holder{Operator: "a", Login: 2}); isLocked || other.Login != 1 {
 		t.Errorf("the host was not recognized under its other name: %+v, %v", other, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -119,7 +119,7 @@ func TestParseDestination(t *testing.T) {
 		"cp1": {Host: "cp1"}, "a@b@cp1:2222": {User: "a@b", Host: "cp1", Port: "2222"}, "fd00::1": {Host: "fd00::1"},
 		"ssh://a@[fd00::1]:22": {User: "a", Host: "fd00::1", Port: "22"},
 	} {
-		if got := ParseDestination(text); got != want {
+		if got := ParseDestination(text); got != want || ParseDestination(got.String()) != want {
 			t.Errorf("%s: %+v", text, got)
 		}
 	}

@@ -14,11 +14,14 @@ import (
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
-// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
-const RolloutKey = "etcdha/rollout"
+const (
+	// RolloutKey exists from the approval of a change of members with --ssh until its hosts are done.
+	RolloutKey = "etcdha/rollout"
+	// RunningKey is a lock that exists while the command of that change runs.
+	RunningKey = RolloutKey + "-running"
+)
 
-// IsChanging reports whether such a change is running. Backups and defragmentations also take its lock.
-// It is false if that cannot be read.
+// IsChanging reports whether such a change is running. It is false if that cannot be read.
 func IsChanging(ctx context.Context, client *membership.EtcdClient, o *membership.Observation) bool {
 	leader := o.Member(o.Leader)
 	if leader == nil || leader.Status == nil {
@@ -30,11 +33,8 @@ func IsChanging(ctx context.Context, client *membership.EtcdClient, o *membershi
 	}
 	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
 	defer cancel()
-	exists := func(key string) bool {
-		found, _ := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key), CountOnly: true})
-		return found.GetCount() > 0
-	}
-	return exists(RolloutKey) && exists(membership.LockKey)
+	found, _ := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(RunningKey), CountOnly: true})
+	return found.GetCount() > 0
 }
 
 // usedMembers returns the members that the running apiservers list. It returns nil unless all their lists are known: from their reports

@@ -37,6 +37,8 @@ type Change struct {
 	Endpoint string // a client URL, to prove certificates
 	IsFull   bool   // etcd takes no writes, so that no apiserver becomes ready
 	Wait     time.Duration
+	// Line and Flags repeat the command, in the form of [unfinished.Work]. Flags are those that say what changes.
+	Line, Flags string
 }
 
 // ChangePlan is the state of a change on one host.
@@ -151,13 +153,15 @@ func (l *Local) applyChange(ctx context.Context, c Change) (None, error) {
 		return None{}, err
 	}
 	if !n.IsOpen {
-		n = note{Member: c.Member, IsOpen: true, Old: make(map[string][]byte), New: make(map[string][]byte)}
+		n = note{Old: make(map[string][]byte), New: make(map[string][]byte)}
+		n.Member, n.IsOpen, n.GiveUp = c.Member, true, c.takingBack()
 		n.Version, _ = askVersion(ctx, programOf(c.process()))
 	}
 	f := host.FindAPIServer()
 	usesOnlyThis := f != nil && c.isMember() && host.IsStacked(f)
 	servesFromIt := usesOnlyThis && host.APIServerReady(ctx, f) == nil
 	n.NeedsReady = n.NeedsReady || c.renewsApiserver() || servesFromIt
+	n.Continue = c.Line + c.Flags
 	n.At, n.Change, n.Etcd, n.Apiserver = l.Control.Now(), c.id(), c.process(), apiserverProcess()
 	return None{}, l.restartWith(ctx, c, func() error { return c.install(n, edits, next.Program()) })
 }

@@ -3,24 +3,24 @@ package provision
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"os"
+	"slices"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// noteFile outlasts a reboot, because it has the only copy of the old files. Tests change it.
-var noteFile = "/var/lib/etcdha-restart.json"
+var noteFile = unfinished.RestartFile // tests change it
 
 // A note records a change from before its first edit until the whole command has ended.
 type note struct {
-	Member     datadir.Owner
-	Change     string // see [Change.id]
-	At         time.Time
-	IsOpen     bool
+	unfinished.Restart
+	Change     string            // see [Change.id]
 	Old, New   map[string][]byte // the edited files; nil in Old: it did not exist
 	Program    string            // the binary that was replaced, or ""
 	Version    string            // of etcd before the change
@@ -61,16 +61,20 @@ func (n note) write() error {
 	return writeFile(noteFile, data, 0o600)
 }
 
-// FindInterrupted returns a finding if a restart on this host was neither confirmed nor undone, and its command has ended.
-func FindInterrupted(now time.Time) []membership.Finding {
-	var n note
-	data, _ := textfile.Read(noteFile)
-	if json.Unmarshal(data, &n) != nil || !n.IsOpen || remote.IsLocked(now) {
-		return nil
+// takingBack returns the line that takes a change back on all hosts, or "" if it need not be. It is called before the first edit.
+func (c Change) takingBack() string {
+	setup := etcdflags.OfHost("/")
+	switch hostname, _ := os.Hostname(); {
+	case c.Image != "":
+		return c.Line + " --etcd " + text.Quote(setup.Image)
+	case c.Upgrades:
+		return "run on " + hostname + ": " + installer.Restart + " --etcd " + text.Quote(oldProgram(setup.Program()))
+	case len(c.Settings) == 0:
+		return ""
 	}
-	if n.Member != etcdflags.OfHost("/").Owner() { // the member was replaced or restored since
-		return nil
+	line := c.Line
+	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
+		line += " --set " + text.Quote(name+"="+setup.Value(name))
 	}
-	return []membership.Finding{{Severity: membership.Warning, Code: "restart-unfinished",
-		Text: "a member restart on this host has not finished", Remedy: "repeat its line first: that completes the change, or undoes it"}}
+	return line
 }

@@ -178,7 +178,9 @@ func TestPreviousProgramStaysIfACertificateCannotBeRead(t *testing.T) {
 
 func TestNoteStaysIfTheNextCannotBeEncoded(t *testing.T) {
 	inNewHost(t, map[string]string{"note.json": "the only copy of the old files"})
-	failsWithoutChange(t, "year outside of range", note{At: time.Date(10000, time.March, 1, 0, 0, 0, 0, time.UTC)}.write)
+	var n note
+	n.At = time.Date(10000, time.March, 1, 0, 0, 0, 0, time.UTC)
+	failsWithoutChange(t, "year outside of range", n.write)
 }
 
 func TestRenewalEndsAtTheFirstFailure(t *testing.T) {

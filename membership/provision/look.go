@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -13,11 +14,13 @@ import (
 
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/kubeadm"
 	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // Report is the state of a host.
@@ -44,6 +47,13 @@ type Report struct {
 	Secrets    []string // the SHA-256 of its other files
 	HasService bool     // it is enabled
 	StoreDirs  []string // as in [Service]
+
+	Unfinished []unfinished.Work
+}
+
+// Has reports whether a name or an address leads to the host.
+func (r Report) Has(ctx context.Context, address string) bool {
+	return host.IsAt(ctx, "ssh://"+net.JoinHostPort(address, "22"), r.Addresses)
 }
 
 // Etcd is the main etcd of a host.
@@ -68,7 +78,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	}
 	r.Arch, r.Etcd = runtime.GOARCH, lookAtEtcd()
 	r.Kernel, _ = output(ctx, "uname", "-r")
-	r.Kubeadm, _ = output(ctx, "kubeadm", "version", "--output=short")
+	r.Kubeadm, _ = kubeadm.Version(ctx)
 	r.PeerURLs, _ = host.PeerURLLike(near)
 	r.Name, _ = os.Hostname()
 	r.NodeName, _ = host.NodeName()
@@ -81,6 +91,7 @@ func (l *Local) look(ctx context.Context, near string) (r Report, err error) {
 	r.HasService = r.Clusters > 0 && host.IsEnabled(ctx, serviceUnit)
 	ca, _ := etcdflags.Value(r.Etcd.Flags, "trusted-ca-file")
 	r.CAKeys, r.StoreDirs = keysOfCA(ca), l.Service.StoreDirs
+	r.Unfinished = unfinished.OnHost(l.Control.Now(), false) // the caller has the lock
 	r.Addresses, err = host.Addresses()
 	r.Time = l.Control.Now()
 	return r, err

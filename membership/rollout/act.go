@@ -17,6 +17,11 @@ import (
 
 // Prepare gives the new hosts all that they need, and starts nothing. It follows the approval of what [Rollout.Check] has returned.
 func (r *Rollout) Prepare(ctx context.Context) error {
+	if len(r.kept) > 0 && r.Apiservers != nil && len(r.seen.Alarms) == 0 {
+		if err := r.Apiservers.Registry.Readmit(ctx, r.kept...); err != nil {
+			return err
+		}
+	}
 	if err := r.writeJournal(ctx); err != nil {
 		return err
 	}
@@ -39,7 +44,7 @@ func (r *Rollout) Prepare(ctx context.Context) error {
 
 func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
 	if a.needs.Program {
-		if err := remote.Copy(ctx, a.host.conn, provision.PendingProgram, r.model.host.conn, r.model.Program); err != nil {
+		if err := remote.Copy(ctx, a.host, provision.PendingProgram, r.model.host, r.model.Program); err != nil {
 			return fmt.Errorf("copy etcd from %s to %s: %w", r.model.host, a.host, err)
 		}
 	}
@@ -188,7 +193,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	if err := r.deleteSecrets(ctx); err != nil {
 		return nil, err
 	}
-	isGone := func(d *departure) bool { return r.memberAt(d.PeerURLs) == nil }
+	isGone := func(d *departure) bool { return d.ID != 0 && r.memberAt(d.PeerURLs) == nil }
 	if slices.ContainsFunc(r.journal.Departures, isGone) {
 		r.leaveToUser("point other clients of etcd, such as cron jobs, at %s", strings.Join(r.voters(), ","))
 	}
@@ -198,8 +203,12 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 
 // settle guards a new member, unless its start has done so.
 func (r *Rollout) settle(ctx context.Context, a *arrival) error {
-	if a.IsNode {
-		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.address())
+	if a.IsNode && a.IsKept {
+		if err := r.reviveNode(ctx, a); err != nil {
+			return err
+		}
+	} else if a.IsNode {
+		r.leaveToUser("add %s (%s) to the load balancer", a.host, a.Address())
 	}
 	if err := a.host.look(ctx); err != nil || !a.host.Etcd.NeedsGuard {
 		return err
@@ -230,7 +239,9 @@ func (r *Rollout) retire(ctx context.Context, d *departure) error {
 		if err := r.uninstall(ctx, d); err != nil {
 			return err
 		}
-		r.leaveToUser("the data that were set aside on %s hold every Secret: delete them when you no longer need them", h)
+		if h.Etcd.Owner.Cluster != 0 {
+			r.leaveToUser("the data that were set aside on %s hold every Secret: delete them when you no longer need them", h)
+		}
 	}
 	if d.IsNode {
 		return r.deleteNode(ctx, d)

@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/apiserver"
 )
 
@@ -21,7 +20,7 @@ const balancerPause = 10 * time.Second
 
 func (r *Rollout) awaitBalancer(ctx context.Context) error {
 	r.Progress.Waiting("the load balancer has to notice that the last apiserver is back")
-	return timer.Sleep(ctx, balancerPause)
+	return r.Sleep(ctx, balancerPause)
 }
 
 // reachApiservers logs in to the hosts of the apiservers that stay.
@@ -69,8 +68,8 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 	if e.Report != nil {
 		address, name = cmp.Or(address, append(e.Report.Addresses, e.Report.Host)[0]), e.Report.Host
 	}
-	h, err := r.reachAt(ctx, address, name, "")
-	if err != nil && !errors.Is(err, errLocked) && slices.ContainsFunc(r.Gone, e.Called) {
+	h, err := r.reach(ctx, remote.Target{Address: address, Name: name})
+	if err != nil && !remote.IsLockedOut(err) && slices.ContainsFunc(r.Gone, e.Called) {
 		w.add(name, "give up its apiserver (%v)", err)
 		r.Apiservers.Excused = append(r.Apiservers.Excused, name)
 		return nil
@@ -90,7 +89,7 @@ func (r *Rollout) reachApiserver(ctx context.Context, e apiserver.Endpoint, w *W
 func (r *Rollout) leavingHosts() (hosts []string) {
 	for _, d := range r.journal.Departures {
 		if d.IsNode || d.host == nil {
-			hosts = append(hosts, d.Name, d.address())
+			hosts = append(hosts, d.Name, d.Address())
 		}
 	}
 	return hosts

@@ -36,10 +36,9 @@ type model struct {
 func (r *Rollout) findModel(ctx context.Context) (err error) {
 	var candidates []*model
 	for _, m := range r.seen.Listed() {
-		for _, h := range r.hosts {
-			if isVoter := !m.Learner && m.Status != nil; isVoter && h.has(ctx, (&place{PeerURLs: m.PeerURLs}).address()) {
-				candidates = append(candidates, &model{host: h, member: m})
-			}
+		isVoter := !m.Learner && m.Status != nil
+		if i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h.has(ctx, addressOf(m.PeerURLs)) }); isVoter && i >= 0 {
+			candidates = append(candidates, &model{host: r.hosts[i], member: m})
 		}
 	}
 	if len(candidates) == 0 {
@@ -72,6 +71,9 @@ func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 		if a.host.JoinFailed {
 			return failedJoin(a, fmt.Errorf("kubeadm join has failed on %s", a.host))
 		}
+		if a.IsKept {
+			w.add(a.host, "keep %s, and take back what was done for its removal", a.Name)
+		}
 		if !a.isPending {
 			continue
 		}
@@ -87,6 +89,7 @@ func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 
 func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err error) {
 	h := a.host
+	a.IsSetUp = a.IsSetUp || h.Etcd.File == ""
 	switch {
 	case slices.Contains(r.staying, h), r.arrivalAt(h) != a:
 		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
@@ -166,7 +169,7 @@ func (r *Rollout) memberWith(a *arrival, flags []string) provision.Member {
 	for _, m := range r.seen.Listed() {
 		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...))
 	}
-	return r.model.MemberWith(flags, []string{a.Name, a.host.Name, a.address()}, others)
+	return r.model.MemberWith(flags, []string{a.Name, a.host.Name, a.Address()}, others)
 }
 
 // checkCertificates finds a host with the CA's key for each certificate that a new host lacks.
@@ -188,7 +191,7 @@ func (r *Rollout) checkCertificates(ctx context.Context, w *Work) error {
 				a.signers[c.CertFile] = signer
 				files, signers = append(files, path.Base(c.CertFile)), append(signers, signer.String())
 			case !c.IsOptional:
-				missing = append(missing, fmt.Sprintf("%s needs %s and %s for %s (%s)", a.host, c.CertFile, c.KeyFile, a.address(), why))
+				missing = append(missing, fmt.Sprintf("%s needs %s and %s for %s (%s)", a.host, c.CertFile, c.KeyFile, a.Address(), why))
 			}
 		}
 		if len(files) > 0 {

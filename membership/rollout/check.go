@@ -1,18 +1,18 @@
 package rollout
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"runtime"
 	"slices"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // Work is what a change does on the hosts.
@@ -45,7 +45,7 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	r.merge(plan)
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
-		r.reachMembers, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.planRewiring, r.checkCertificates,
+		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.planRewiring, r.checkCertificates,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err
@@ -59,9 +59,18 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	return w, nil
 }
 
+// Unfinished returns the work of earlier commands in etcd, and on the hosts that were reached.
+func (r *Rollout) Unfinished() []membership.Finding {
+	all := slices.Clone(r.earlier)
+	for _, h := range r.hosts {
+		all = append(all, h.Unfinished...)
+	}
+	return unfinished.Findings(all...)
+}
+
 func (r *Rollout) reachHere(ctx context.Context) (err error) {
-	if os.Geteuid() == 0 && runtime.GOOS == "linux" {
-		r.here, err = r.reach(ctx, "this host", "localhost")
+	if r.IsRoot {
+		r.here, err = r.reach(ctx, remote.Target{Typed: remote.Destination{Host: "localhost"}})
 	}
 	return err
 }
@@ -71,18 +80,8 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 		return err
 	}
 	for _, a := range r.journal.Arrivals {
-		if a.host, err = r.reachAt(ctx, a.address(), a.Name, cmp.Or(r.typed[a.Name], a.Destination)); err != nil {
+		if a.host, err = r.reach(ctx, r.target(&a.place)); err != nil {
 			return err
-		}
-		a.Destination = a.host.destination
-	}
-	for _, d := range r.journal.Departures {
-		if r.isGivenUp(d) && r.hostAt(ctx, d.address()) == nil {
-			d.err = errors.New("you have declared it gone")
-			continue
-		}
-		if d.host, d.err = r.reachAt(ctx, d.address(), d.Name, d.Destination); errors.Is(d.err, errLocked) {
-			return d.err
 		}
 	}
 	r.staying = nil
@@ -90,11 +89,14 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 		if m.Learner || m.Status == nil || r.leaves(m.ID) {
 			continue
 		}
-		h, err := r.reachAt(ctx, (&place{PeerURLs: m.PeerURLs}).address(), m.Name, r.typed[m.Name])
+		h, err := r.reach(ctx, remote.Target{Typed: r.typed[m.Name], Address: addressOf(m.PeerURLs), Name: m.Name})
 		if err != nil {
 			return err
 		}
 		r.staying = append(r.staying, h)
+	}
+	if err := r.reachDepartures(ctx); err != nil {
+		return err
 	}
 	for _, h := range r.hosts {
 		isConcerned := h.Etcd.Owner.Cluster == r.seen.ClusterID || r.arrivalAt(h) != nil || slices.Contains(r.staying, h)
@@ -105,6 +107,35 @@ func (r *Rollout) reachMembers(ctx context.Context, w *Work) (err error) {
 		}
 	}
 	return ctx.Err()
+}
+
+// reachDepartures takes the hosts without a member last. A host is believed about its addresses, and the first one with an address counts.
+func (r *Rollout) reachDepartures(ctx context.Context) error {
+	for _, isMember := range []bool{true, false} {
+		for _, d := range r.journal.Departures {
+			switch {
+			case isMember != (r.seen.Member(d.ID) != nil):
+			case r.isGivenUp(d) && r.hostAt(ctx, d.Address()) == nil:
+				d.err = errors.New("you have declared it gone")
+			default:
+				if d.host, d.err = r.reach(ctx, r.target(&d.place)); remote.IsLockedOut(d.err) {
+					return d.err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// checkPrepared forgets the hosts that an earlier change has not prepared after all. One that is down holds up nothing.
+func (r *Rollout) checkPrepared(_ context.Context, _ *Work) error {
+	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool {
+		if d.ID == 0 && d.host == nil {
+			r.leaveToUser("if %s returns, remove the unit or manifest of etcd that was written for it (%v)", d.Name, d.err)
+		}
+		return d.ID == 0 && (d.host == nil || !r.isStillOf(d))
+	})
+	return nil
 }
 
 func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
@@ -118,10 +149,14 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 				w.Unreachable = append(w.Unreachable, d.Name)
 			}
 			d.IsGone = true
-			w.add(d.Name, "give up the host (%v)", d.err)
+			if w.add(d.Name, "give up the host (%v)", d.err); d.IsNode {
+				w.add(d.Name, "delete the Node")
+			}
 		case r.arrivalAt(h) != nil:
 		case !r.isStillOf(d):
 			w.add(h, "leave it as it is: it has no unit or manifest of this member")
+		case d.ID == 0:
+			w.add(h, "take back what was prepared for %s", d.Name)
 		case d.IsNode:
 			w.add(h, "drain the node, stop its apiserver and etcd, set the data aside, run kubeadm reset, and delete the Node")
 		case h.keepsOwnMember():
@@ -156,13 +191,19 @@ func (r *Rollout) isGivenUp(d *departure) bool {
 	if m := r.seen.Member(d.ID); m != nil && m.Status != nil {
 		return false
 	}
-	return d.IsGone || slices.ContainsFunc(d.names(), func(name string) bool { return slices.Contains(r.Gone, name) })
+	return d.IsGone || slices.ContainsFunc(r.Gone, d.isCalled)
 }
 
 // isStillOf reports whether the etcd of a host is that of the member which leaves it. The host may have been set up anew.
 func (r *Rollout) isStillOf(d *departure) bool {
 	e := d.host.Etcd
-	if e.Owner != (datadir.Owner{}) {
+	hasData := e.Owner != (datadir.Owner{})
+	if d.ID == 0 { // it may have had a learner, which was removed when it did not start in time
+		isOfLearner := e.Owner.Cluster == r.seen.ClusterID && r.seen.Member(quorum.ID(e.Owner.Member)) == nil
+		if !d.IsSetUp || hasData && !isOfLearner {
+			return false
+		}
+	} else if hasData {
 		return e.Owner == r.owner(d.ID)
 	}
 	return d.host.JoinFailed || e.File != "" && slices.Equal(etcdflags.Values(e.Flags, "initial-advertise-peer-urls"), d.PeerURLs)

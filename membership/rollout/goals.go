@@ -18,7 +18,13 @@ import (
 func (r *Rollout) Add(ctx context.Context, arguments, peerURLs []string) (membership.Goal, error) {
 	var goals []membership.Goal
 	for _, argument := range arguments {
-		name, urls, err := r.newcomer(ctx, argument, peerURLs)
+		d := r.Session.Parse(argument)
+		isKept := func(other *departure) bool { return other.isCalled(d.Host) && r.seen.Member(other.ID) != nil }
+		if i := slices.IndexFunc(r.journal.Departures, isKept); i >= 0 { // its host may be down
+			r.typed[r.journal.Departures[i].Name] = d
+			continue
+		}
+		name, urls, err := r.newcomer(ctx, d, peerURLs)
 		if err != nil {
 			return nil, err
 		}
@@ -46,33 +52,25 @@ func (r *Rollout) Remove(arguments []string) membership.Goal {
 // Replace returns the goal that the member on a new host takes the place of an old one.
 func (r *Rollout) Replace(ctx context.Context, old, new string, peerURLs []string) (membership.Goal, error) {
 	old, _ = r.leaver(old)
-	name, urls, err := r.newcomer(ctx, new, peerURLs)
+	name, urls, err := r.newcomer(ctx, r.Session.Parse(new), peerURLs)
 	return membership.Replace(old, name, urls), err
 }
 
 // Reach returns the goal that the cluster has the members of a target.
 func (r *Rollout) Reach(t membership.Target) membership.Goal {
 	for _, m := range t.Members {
-		r.setDestination(m.Name, m.SSH)
+		r.typed[m.Name] = r.Session.Parse(m.SSH)
 	}
+	r.journal.IsTarget = true
 	return membership.Reach(t)
 }
 
-// setDestination says how ssh reaches the host of a member.
-func (r *Rollout) setDestination(name, destination string) {
-	r.typed[name] = destination
-	r.user = cmp.Or(r.user, remote.ParseDestination(destination).User)
-}
-
-// newcomer returns the name and the peer URLs of the member for [USER@]HOST[:PORT]. With peerURLs, the argument is the name
-// of the member, and they have its host.
-func (r *Rollout) newcomer(ctx context.Context, argument string, peerURLs []string) (name string, _ []string, _ error) {
-	d := remote.ParseDestination(argument)
-	r.user = cmp.Or(r.user, d.User)
+// newcomer returns the name and the peer URLs of the member on a host. With peerURLs, d has the name of the member, and they have its host.
+func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs []string) (name string, _ []string, _ error) {
 	if len(peerURLs) > 0 {
 		return d.Host, peerURLs, nil
 	}
-	h, err := r.reach(ctx, d.Host, argument)
+	h, err := r.reach(ctx, remote.Target{Typed: d})
 	if err != nil {
 		return "", nil, err
 	}
@@ -86,32 +84,35 @@ func (r *Rollout) newcomer(ctx context.Context, argument string, peerURLs []stri
 	if len(peerURLs) == 0 {
 		return "", nil, fail.WithHint(fmt.Errorf("%s has no route to the members", d.Host), "check its network, or give --peer-urls")
 	}
-	r.setDestination(name, argument)
+	r.typed[name] = d
 	return name, peerURLs, nil
 }
 
 // leaver returns the member for [USER@]NAME[:PORT], where NAME can also be an id, or the host of a peer URL. isRemoved means
-// that an interrupted change has removed it.
+// that only its host is left from an interrupted change.
 func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
-	name = remote.ParseDestination(argument).Host
-	r.user = cmp.Or(r.user, remote.ParseDestination(argument).User)
+	d := r.Session.Parse(argument)
+	name = d.Host
 	m, err := r.seen.Named(name)
 	for _, other := range r.seen.Listed() {
-		if err != nil && slices.Contains(etcdclient.Hosts(other.PeerURLs...), name) {
+		if err != nil && slices.Contains(etcdclient.Hosts(other.PeerURLs...), d.Host) {
 			m, name = other, other.Label()
 		}
 	}
 	for _, a := range r.journal.Arrivals { // a member has no name until its etcd has started
-		if m == nil && a.Name == name {
+		if m == nil && a.isCalled(d.Host) {
 			m = r.memberAt(a.PeerURLs)
 			name = m.ID.String()
 		}
 	}
-	if m == nil {
-		return name, slices.ContainsFunc(r.journal.Departures, func(d *departure) bool { return slices.Contains(d.names(), name) })
+	for _, other := range r.journal.Departures {
+		if m == nil && other.isCalled(d.Host) {
+			r.typed[other.Name], name = d, other.ID.String()
+			return name, r.seen.Member(other.ID) == nil
+		}
 	}
-	if argument != m.ID.String() {
-		r.setDestination(m.Label(), argument)
+	if m != nil && argument != m.ID.String() {
+		r.typed[m.Label()] = d
 	}
 	return name, false
 }

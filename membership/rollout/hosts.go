@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -30,19 +27,17 @@ const (
 // A machine is a host that this process has locked.
 type machine struct {
 	provision.Report
-	rollout     *Rollout
-	conn        *remote.Conn
-	destination string
-	isLocal     bool          // it was reached without ssh
-	ahead       time.Duration // the least by which its clock is ahead of ours; negative if it is behind
-	rewiredTo   []string      // the voters when its apiserver was last rewired
+	*remote.Machine
+	rollout   *Rollout
+	ahead     time.Duration // the least by which its clock is ahead of ours; negative if it is behind
+	rewiredTo []string      // the voters when its apiserver was last rewired
 }
 
 // Run implements [provision.Runner]. Its error names the host.
 func (h *machine) Run(ctx context.Context, request remote.Request) (string, error) {
 	r := h.rollout
 	request.Limit = r.Wait + extraLimit
-	out, err := h.conn.Run(ctx, request, func(line string) {
+	out, err := h.Host.Run(ctx, request, func(line string) {
 		if why, isWaiting := strings.CutPrefix(line, "waiting: "); isWaiting {
 			r.Progress.Waiting(why)
 		}
@@ -53,7 +48,7 @@ func (h *machine) Run(ctx context.Context, request remote.Request) (string, erro
 	return out, err
 }
 
-func (h *machine) String() string { return cmp.Or(h.Name, h.destination) }
+func (h *machine) String() string { return cmp.Or(h.Name, h.Destination.Host) }
 
 // command runs a program. Only a command that connects to etcd gets the login, so a host that leaves never does.
 func (h *machine) command(ctx context.Context, args ...string) (string, error) {
@@ -74,7 +69,7 @@ func (h *machine) insist(ctx context.Context, args ...string) (string, error) {
 			return out, err
 		}
 		h.rollout.Progress.Waiting(err.Error())
-		if timer.Sleep(ctx, retryPause) != nil {
+		if h.rollout.Sleep(ctx, retryPause) != nil {
 			return out, err
 		}
 	}
@@ -89,9 +84,9 @@ func (h *machine) setting(name string) string {
 func (h *machine) has(ctx context.Context, address string) bool {
 	// Debian's /etc/hosts maps the host's own name to 127.0.1.1.
 	if resolved, _ := host.LookupHost(ctx, address); !etcdclient.IsLoopback(address) && slices.ContainsFunc(resolved, etcdclient.IsLoopback) {
-		return h.isLocal || h == h.rollout.here
+		return h.IsHere || h == h.rollout.here
 	}
-	return host.IsAt(ctx, "ssh://"+net.JoinHostPort(address, "22"), h.Addresses)
+	return h.Has(ctx, address)
 }
 
 func (h *machine) look(ctx context.Context) error {
@@ -107,80 +102,42 @@ func (h *machine) look(ctx context.Context) error {
 	return err
 }
 
-// errLocked means that a host was reached, so that it is certainly not gone.
-var errLocked = errors.New("another etcdha is changing this host")
-
-// reach logs in to a host, unless this process is there already.
-func (r *Rollout) reach(ctx context.Context, name, destination string) (*machine, error) {
-	if h := r.known(destination); h != nil {
-		return h, nil
-	}
-	d, holder := remote.ParseDestination(destination), r.Holder
-	d.User, holder.Destination = cmp.Or(d.User, r.user), destination
-	if d.Port == "" && host.IsNamed(ctx, d.Host) {
-		d = remote.Destination{}
-	}
-	slow := time.AfterFunc(3*time.Second, func() { r.Progress.Waiting("log in to " + destination) })
-	conn, err := remote.Dial(ctx, d, r.Program)
-	if slow.Stop(); err != nil {
-		return nil, fmt.Errorf("cannot log in to %s: %w", name, err)
-	}
-	h := &machine{rollout: r, conn: conn, destination: destination, isLocal: d.Host == ""}
-	other, isLocked, err := conn.Lock(ctx, holder)
-	if isLocked {
-		if err = h.look(ctx); err == nil {
-			r.hosts = append(r.hosts, h)
-			return h, nil
-		}
-	}
-	conn.Close()
-	if same := r.known(other.Destination); err != nil || other.IsOf(holder) && same != nil {
-		return same, err
-	}
-	return nil, fail.WithHint(fail.Unsafef("%s: %w: %s", name, errLocked, other),
-		"repeat the command when the other one has finished")
-}
-
-func (r *Rollout) known(destination string) *machine {
-	for _, h := range r.hosts {
-		if h.destination == destination {
-			return h
-		}
-	}
-	return nil
-}
-
 // hostAt returns the host with an address, if this process has logged in to it.
 func (r *Rollout) hostAt(ctx context.Context, address string) *machine {
 	for _, h := range r.hosts {
-		if h.has(ctx, address) && !etcdclient.IsLoopback(address) {
+		if address != "" && !etcdclient.IsLoopback(address) && h.has(ctx, address) {
 			return h
 		}
 	}
 	return nil
 }
 
-// reachAt logs in to the host that has an address, by the first destination that leads there. ssh may know it only by its name.
-func (r *Rollout) reachAt(ctx context.Context, address, name, destination string) (_ *machine, first error) {
-	if h := r.hostAt(ctx, address); h != nil {
+// reach logs in to a host, unless this process is there already. The host must have the address of the target.
+func (r *Rollout) reach(ctx context.Context, t remote.Target) (h *machine, _ error) {
+	if h := r.hostAt(ctx, t.Address); h != nil {
 		return h, nil
 	}
-	tried := []string{""}
-	for _, way := range []string{destination, address, name} {
-		if slices.Contains(tried, way) {
-			continue
+	t.Check = func(m *remote.Machine, way remote.Destination) (err error) {
+		if i := slices.IndexFunc(r.hosts, func(h *machine) bool { return h.Machine == m }); i >= 0 {
+			h = r.hosts[i]
+		} else {
+			h = &machine{Machine: m, rollout: r}
+			err = h.look(ctx)
 		}
-		tried = append(tried, way)
-		h, err := r.reach(ctx, name, way)
-		switch {
-		case err == nil && h.has(ctx, address):
-			return h, nil
-		case err == nil:
-			err = fmt.Errorf("ssh %s leads to %s, which does not have the address %s", way, h, address)
-		case errors.Is(err, errLocked), ctx.Err() != nil:
-			return nil, err
+		if err == nil && t.Address != "" && !h.has(ctx, t.Address) {
+			return fmt.Errorf("ssh %s leads to %s, which does not have the address %s", way, h, t.Address)
 		}
-		first = cmp.Or(first, err)
+		return err
 	}
-	return nil, first
+	name := cmp.Or(t.Name, t.Typed.Host, t.Address)
+	defer time.AfterFunc(3*time.Second, func() { r.Progress.Waiting("log in to " + name) }).Stop()
+	switch _, err := r.Session.Reach(ctx, t); {
+	case remote.IsLockedOut(err):
+		return nil, err
+	case err != nil:
+		return nil, fmt.Errorf("cannot log in to %s: %w", name, err)
+	case !slices.Contains(r.hosts, h):
+		r.hosts = append(r.hosts, h)
+	}
+	return h, nil
 }

@@ -8,149 +8,178 @@ import (
 	"fmt"
 	"slices"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
-// A journal has what the cluster forgets: the host of a removed member, and an apiserver that is restarting.
-type journal struct {
-	ClusterID  uint64       `json:"clusterID,string"` // a restore brings the journal of another cluster
-	Arrivals   []*arrival   `json:"arrivals"`
-	Departures []*departure `json:"departures"`
-	Apiservers []string     `json:"apiservers"` // their addresses
-}
+// A journal has what the cluster forgets, such as the host of a removed member.
+type journal = unfinished.Change[*arrival, *departure]
 
-// A place is a member and its host.
 type place struct {
-	Name        string   `json:"name"`
-	PeerURLs    []string `json:"peerURLs"`
-	Destination string   `json:"ssh,omitempty"`
-	IsNode      bool     `json:"controlPlane,omitempty"`
+	unfinished.Place
+	IsSetUp bool `json:"setUp,omitempty"` // etcdha writes its unit or manifest: the host had none
 
 	host *machine // nil: it cannot be reached
 	err  error    // why not
 }
 
-func (p *place) address() string { return append(etcdclient.Hosts(p.PeerURLs...), "")[0] }
+func (p *place) isCalled(name string) bool {
+	return slices.Contains([]string{p.Name, p.ID.String(), p.Address(), p.Destination.Host}, name)
+}
+
+// target takes only the address from the journal. Its destination could name a user who imitates etcdha on the host of a member.
+func (r *Rollout) target(p *place) remote.Target {
+	t := remote.Target{Typed: r.typed[p.Name], Address: p.Address()}
+	if m := r.memberAt(p.PeerURLs); m != nil {
+		t.Name = m.Name
+	}
+	return t
+}
 
 // An arrival is a new member.
 type arrival struct {
 	place
+	IsKept    bool `json:"kept,omitempty"` // it is an old member, whose removal was given up
 	isPending bool // its etcd does not run yet
 	member    provision.Member
 	needs     provision.Needs
 	signers   map[string]*machine // by the file of the certificate
 }
 
-// A departure is a member that is removed.
+// A departure is a member that is removed, or a host that was prepared for a member which has not come.
 type departure struct {
 	place
-	ID         quorum.ID `json:"id"`
-	ClientURLs []string  `json:"clientURLs"`
-	IsGone     bool      `json:"gone,omitempty"` // the user has given up its host
+	ClientURLs []string `json:"clientURLs"`
 }
 
-func (d *departure) names() []string { return []string{d.Name, d.ID.String(), d.address()} }
+var errNoLeader = errors.New("etcd has no leader")
 
-// withEtcd makes a request to the leader.
-func (r *Rollout) withEtcd(ctx context.Context, request func(context.Context, clientv3.KV) error) error {
+// readJournal also notes its work for the plan. Under a CORRUPT alarm, etcd refuses reads.
+func (r *Rollout) readJournal(ctx context.Context) (data []byte, err error) {
 	leader := r.seen.Member(r.seen.Leader)
-	if leader == nil {
-		return errors.New("etcd has no leader")
+	switch {
+	case r.seen.Alarmed(membership.Corrupt):
+		return nil, nil
+	case leader == nil:
+		return nil, errNoLeader
 	}
-	client, err := r.Etcd.Dial(leader.Endpoint)
-	if err != nil {
-		return err
+	if data, err = r.Store.Read(ctx, leader.Endpoint); err != nil {
+		return nil, err
 	}
-	defer client.Close()
-	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
-	defer cancel()
-	if err := request(ctx, client); err != nil {
-		return fmt.Errorf("key %s: %w", controlplane.RolloutKey, etcdclient.Explain(leader.Endpoint, err))
+	var members []membership.Listed
+	for _, m := range r.seen.Listed() {
+		members = append(members, m.Listed)
 	}
-	return nil
+	r.earlier = unfinished.OfChange(data, r.seen.ClusterID, members)
+	return data, nil
 }
 
-func (r *Rollout) readJournal(ctx context.Context) error {
-	if r.seen.Alarmed(membership.Corrupt) { // etcd refuses reads, too
-		return nil
-	}
-	return r.withEtcd(ctx, func(ctx context.Context, kv clientv3.KV) error {
-		found, err := kv.Get(ctx, controlplane.RolloutKey)
-		if err == nil && len(found.Kvs) > 0 {
-			err = json.Unmarshal(found.Kvs[0].Value, &r.journal)
-		}
-		if r.journal.ClusterID != r.seen.ClusterID {
-			r.journal = journal{ClusterID: r.seen.ClusterID}
-		}
-		r.distrustJournal()
-		return err
-	})
-}
-
-// distrustJournal keeps only the arrivals that are members, at their own addresses. Any client of etcd can write the journal, and
-// the host of an arrival gets the secrets of the service.
-func (r *Rollout) distrustJournal() {
+// resume takes over the journal of an interrupted change. Any client of etcd can write it, and the host of an arrival gets the
+// secrets of the service. So only members arrive, at their own addresses. The other hosts are cleaned up, unless the plan adds them.
+func (r *Rollout) resume(data []byte) error {
 	j := &r.journal
-	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
+	if err := json.Unmarshal(data, j); err != nil && data != nil {
+		return fail.WithHint(fmt.Errorf("key %s: %w", controlplane.RolloutKey, err), "delete it: %s", unfinished.DeleteChange)
+	}
+	if j.ClusterID != r.seen.ClusterID {
+		*j = journal{ClusterID: r.seen.ClusterID}
+	}
+	j.IsTarget, j.Departures = false, slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		if a == nil {
 			return true
 		}
 		m := r.memberAt(a.PeerURLs)
-		return m == nil || !slices.Equal(slices.Sorted(slices.Values(a.PeerURLs)), slices.Sorted(slices.Values(m.PeerURLs)))
-	})
-	for _, a := range j.Arrivals {
-		a.Name = cmp.Or(r.memberAt(a.PeerURLs).Name, a.Name)
-		if d := remote.ParseDestination(a.Destination); d.Host != a.Name && d.Host != a.address() {
-			a.Destination = "" // the repeated line has it
+		if a.ID = 0; m == nil {
+			j.Departures = append(j.Departures, &departure{place: a.place})
+			return true
 		}
-	}
+		a.Name = cmp.Or(m.Name, a.Name)
+		return !slices.Equal(slices.Sorted(slices.Values(a.PeerURLs)), slices.Sorted(slices.Values(m.PeerURLs)))
+	})
+	return nil
 }
 
 // writeJournal deletes an empty journal. During an alarm, etcd takes no writes, and the change may be what ends the alarm.
-func (r *Rollout) writeJournal(ctx context.Context) error {
+func (r *Rollout) writeJournal(ctx context.Context) (err error) {
+	leader := r.seen.Member(r.seen.Leader)
+	switch {
+	case len(r.seen.Alarms) > 0:
+		return nil
+	case leader == nil:
+		return errNoLeader
+	case !r.IsUnfinished():
+		return r.Store.Write(ctx, leader.Endpoint, nil)
+	case r.unmark == nil:
+		if r.unmark, err = r.Store.Mark(ctx, append([]string{leader.Endpoint}, r.voters()...), r.Session.Holder.Operator); err != nil {
+			return err
+		}
+	}
+	r.journal.Since = r.Session.Holder.Since
 	data, err := json.Marshal(r.journal)
-	if err != nil || len(r.seen.Alarms) > 0 {
+	if err != nil {
 		return err
 	}
-	return r.withEtcd(ctx, func(ctx context.Context, kv clientv3.KV) (err error) {
-		if r.IsUnfinished() {
-			_, err = kv.Put(ctx, controlplane.RolloutKey, string(data))
-		} else {
-			_, err = kv.Delete(ctx, controlplane.RolloutKey)
-		}
-		return err
-	})
+	return r.Store.Write(ctx, leader.Endpoint, data)
 }
 
 // merge keeps the entries whose steps were taken, and adds the members of a plan.
 func (r *Rollout) merge(plan []membership.Planned) {
 	j := &r.journal
-	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool { return r.seen.Member(d.ID) != nil })
+	isSetUp := make(map[string]bool) // by address
+	r.keepMembers(plan)
+	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool {
+		isSetUp[d.Address()] = d.IsSetUp
+		comes := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
+		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, comes)
+	})
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
+		isSetUp[a.Address()] = a.IsSetUp
 		m := r.memberAt(a.PeerURLs)
 		return m == nil || m.Learner && m.Status == nil
 	})
 	for _, p := range plan {
 		s := p.Step
-		at := place{Name: s.Name, PeerURLs: s.PeerURLs, Destination: r.typed[s.Name], IsNode: r.WholeNodes}
+		at := place{Place: unfinished.Place{Name: s.Name, PeerURLs: s.PeerURLs, Destination: r.typed[s.Name], IsNode: r.WholeNodes}}
 		isThere := func(a *arrival) bool { return slices.Equal(a.PeerURLs, s.PeerURLs) }
+		isArrival := slices.Contains([]quorum.Kind{quorum.AddLearner, quorum.Heal, quorum.Promote}, s.Kind)
 		switch m := r.seen.Member(s.ID); {
 		case s.Kind == quorum.Remove && m != nil:
-			j.Departures = append(j.Departures, &departure{place: at, ID: s.ID, ClientURLs: m.ClientURLs})
+			at.ID = s.ID
+			j.Departures = append(j.Departures, &departure{place: at, ClientURLs: m.ClientURLs})
 			j.Arrivals = slices.DeleteFunc(j.Arrivals, isThere)
-		case slices.Contains([]quorum.Kind{quorum.AddLearner, quorum.Heal, quorum.Promote}, s.Kind) && !slices.ContainsFunc(j.Arrivals, isThere):
+		case isArrival && !slices.ContainsFunc(j.Arrivals, isThere):
+			at.IsSetUp = isSetUp[at.Address()]
 			j.Arrivals = append(j.Arrivals, &arrival{place: at, isPending: m == nil || m.Status == nil})
 		}
 	}
 }
+
+// keepMembers gives up the removals that a plan does not continue. Such a member arrives, so that it gets its service and its
+// apiservers back.
+func (r *Rollout) keepMembers(plan []membership.Planned) {
+	j := &r.journal
+	for _, d := range j.Departures {
+		m := r.seen.Member(d.ID)
+		isRemoved := func(p membership.Planned) bool { return p.Step.Kind == quorum.Remove && p.Step.ID == d.ID }
+		if m == nil || slices.ContainsFunc(plan, isRemoved) {
+			continue
+		}
+		r.kept = append(r.kept, uint64(d.ID))
+		j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool { return r.memberAt(a.PeerURLs) == m })
+		if m.Status != nil {
+			at := unfinished.Place{Name: m.Name, PeerURLs: m.PeerURLs, Destination: d.Destination, IsNode: d.IsNode}
+			j.Arrivals = append(j.Arrivals, &arrival{place: place{Place: at}, IsKept: true})
+		}
+	}
+}
+
+func addressOf(peerURLs []string) string { return unfinished.Place{PeerURLs: peerURLs}.Address() }
 
 func (r *Rollout) memberAt(peerURLs []string) *membership.Member {
 	for _, m := range r.seen.Listed() {

@@ -60,7 +60,7 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case kubeadmversion.LearnerPatch(own) != "":
 		return fail.WithHint(fail.Unsafef("kubeadm %s on %s cannot take over a member that was added for it", own, h),
 			"install kubeadm %s or a later patch there, or run kubeadm join --control-plane yourself", kubeadmversion.LearnerPatch(own))
-	case net.ParseIP(a.address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.address(), "2380")}):
+	case net.ParseIP(a.Address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.Address(), "2380")}):
 		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
 	}
 	a.member = provision.Member{Flags: m.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()}
@@ -73,7 +73,7 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 
 func (r *Rollout) joinOf(a *arrival) provision.Join {
 	return provision.Join{
-		Node: *r.model.node, Invitation: r.invitation, Name: a.Name, Address: a.address(),
+		Node: *r.model.node, Invitation: r.invitation, Name: a.Name, Address: a.Address(),
 		DataDir: r.model.host.setting("data-dir"), HasSameKernel: a.host.Kernel == r.model.host.Kernel,
 	}
 }
@@ -98,7 +98,7 @@ func (r *Rollout) revokeInvitation(ctx context.Context) {
 func failedJoin(a *arrival, err error) error {
 	return fail.WithHint(err, "to see the cause, run on %s: journalctl -u %s\n"+
 		"to take the node out, so that it can be added again: etcdha member remove %s --ssh --control-plane",
-		a.host, provision.JoinUnit, a.address())
+		a.host, provision.JoinUnit, a.Address())
 }
 
 // checkLeavingNode refuses to remove the node through which all others reach the API.
@@ -108,7 +108,7 @@ func (r *Rollout) checkLeavingNode(ctx context.Context, d *departure) error {
 		return err
 	}
 	addresses, _ := host.LookupHost(ctx, append(etcdclient.Hosts("https://"+node.Endpoint), "")[0])
-	if slices.Equal(addresses, []string{d.address()}) {
+	if slices.Equal(addresses, []string{d.Address()}) {
 		return fail.WithHint(fail.Unsafef("the controlPlaneEndpoint %s leads only to %s", node.Endpoint, d.Name),
 			"first put a load balancer in front of the nodes: docs/loadbalancer.md")
 	}
@@ -149,13 +149,22 @@ func (r *Rollout) drainNodes(ctx context.Context) error {
 	return nil
 }
 
+// reviveNode takes back [Rollout.drainNodes].
+func (r *Rollout) reviveNode(ctx context.Context, a *arrival) error {
+	r.Progress.Doing("start the apiserver on " + a.Name + ", and uncordon it")
+	if _, err := a.host.command(ctx, "etcdha", "host", "start", "apiserver"); err != nil {
+		return err
+	}
+	return r.kubectl(ctx, "uncordon", a.Name)
+}
+
 // deleteNode also deletes the report of its apiserver, for which each later removal would wait.
 func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 	isNewNode := d.host != nil && d.host.IsNode && !r.isStillOf(d)
 	if r.memberAt(d.PeerURLs) != nil || isNewNode {
 		return nil // it has joined again
 	}
-	r.leaveToUser("remove %s (%s) from the load balancer", d.Name, d.address())
+	r.leaveToUser("remove %s (%s) from the load balancer", d.Name, d.Address())
 	if d.host != nil {
 		r.leaveToUser("to clear the network rules of %s, delete /etc/cni/net.d there and reboot", d.host)
 	}
@@ -163,12 +172,12 @@ func (r *Rollout) deleteNode(ctx context.Context, d *departure) error {
 		return nil // a new host has its name
 	}
 	r.Progress.Doing("delete the Node " + d.Name)
-	if err := r.kubectl(ctx, "delete", "node", d.Name, "--ignore-not-found"); err != nil || r.Apiservers == nil {
+	if err := r.kubectl(ctx, "delete", "node", "--ignore-not-found", "--", d.Name); err != nil || r.Apiservers == nil {
 		return err
 	}
 	endpoints, err := r.Apiservers.Registry.Endpoints(ctx)
 	for _, e := range endpoints {
-		if err == nil && e.Report != nil && e.Called(d.address()) {
+		if err == nil && e.Report != nil && e.Called(d.Address()) {
 			err = r.Apiservers.Registry.Forget(ctx, *e.Report)
 		}
 	}

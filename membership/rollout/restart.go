@@ -30,6 +30,9 @@ type Request struct {
 	Renews   bool              // the certificates
 	Binary   *os.File          // a new etcd for units
 	Image    string            // a new etcd for static pods
+
+	// Line and Flags repeat the command, in the form of [unfinished.Work]. Flags are those that say what changes.
+	Line, Flags string
 }
 
 // Restarts restarts members one at a time. A caller uses [Restarts.Check], then [Restarts.Run] after the approval, and [Rollout.Close].
@@ -59,10 +62,7 @@ func (t *turn) isDue() bool { return t.IsOpen || !t.IsApplied }
 
 // NewRestarts does not log in yet.
 func NewRestarts(o Options, request Request) *Restarts {
-	return &Restarts{
-		Rollout: &Rollout{Options: o, seen: new(membership.Observation), typed: make(map[string]string)},
-		Request: request, endpoints: o.Etcd.Endpoints,
-	}
+	return &Restarts{Rollout: newRollout(o, new(membership.Observation)), Request: request, endpoints: o.Etcd.Endpoints}
 }
 
 // Check logs in to the hosts, and returns the work in its order. It changes nothing that etcd uses.
@@ -82,9 +82,9 @@ func (r *Restarts) Check(ctx context.Context) (*Work, error) {
 	return w, nil
 }
 
-// observe keeps the last observation if the cluster does not answer. Its client is new, because the settings of members are cached.
+// observe keeps the last observation if the cluster does not answer.
 func (r *Restarts) observe(ctx context.Context) error {
-	client := membership.Connect(r.Etcd, r.Now)
+	client := r.Connect()
 	defer client.Close()
 	seen, err := membership.Observe(ctx, client, r.observeOptions())
 	r.unseen = err
@@ -102,7 +102,7 @@ func (r *Restarts) learn(seen *membership.Observation) {
 }
 
 func (r *Restarts) observeOptions() membership.ObserveOptions {
-	return membership.ObserveOptions{Endpoints: r.endpoints, ClusterID: r.seen.ClusterID, Now: r.Now, TryPeers: true}
+	return membership.ObserveOptions{Endpoints: r.endpoints, ClusterID: r.seen.ClusterID, Now: r.Now, Sleep: r.Sleep, TryPeers: true}
 }
 
 // findMembers reads the db at an endpoint if the cluster does not answer, as with expired certificates or in an interrupted restart.
@@ -111,7 +111,10 @@ func (r *Restarts) findMembers(ctx context.Context, _ *Work) (err error) {
 		return err
 	}
 	for _, argument := range r.Members {
-		r.user = cmp.Or(r.user, remote.ParseDestination(argument).User)
+		r.Session.Parse(argument) // for its user and port
+	}
+	if r.unseen == nil {
+		_, _ = r.readJournal(ctx) // only for the plan
 	}
 	if err := r.reachHere(ctx); err != nil || r.unseen == nil {
 		return err
@@ -144,7 +147,7 @@ func (r *Restarts) hostOf(ctx context.Context, address, name string) (*machine, 
 	case r.OnlyHere, isLoopback:
 		return nil, errElsewhere
 	}
-	return r.reachAt(ctx, address, name, r.typed[name])
+	return r.reach(ctx, remote.Target{Typed: r.typed[name], Address: address, Name: name})
 }
 
 var errElsewhere = fail.WithHint(fail.Usagef("the member does not run on this host, or this is not root"),
@@ -167,7 +170,7 @@ func (r *Restarts) chooseMembers(ctx context.Context, _ *Work) error {
 		h, err := r.hostOfMember(ctx, m)
 		isImplied := len(named) == 0 && (h != nil || !r.OnlyHere)
 		switch {
-		case errors.Is(err, errLocked):
+		case remote.IsLockedOut(err):
 			return err
 		case !isImplied && !slices.Contains(named, m.ID):
 			continue
@@ -197,7 +200,7 @@ func (r *Restarts) hostOfMember(ctx context.Context, m *membership.Member) (h *m
 	}
 	addresses := slices.Compact(etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
 	for _, address := range slices.DeleteFunc(addresses, etcdclient.IsLoopback) {
-		if h, err = r.hostOf(ctx, address, m.Name); err == nil || errors.Is(err, errLocked) {
+		if h, err = r.hostOf(ctx, address, m.Name); err == nil || remote.IsLockedOut(err) {
 			return h, err
 		}
 	}

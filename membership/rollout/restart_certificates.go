@@ -12,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
-	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -29,7 +28,7 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	if r.lacksClients && !r.isForSome {
 		w.warn("as soon as etcd serves, the apiservers that it lists get new certificates too, and restart in turn")
 	} else if !r.OnlyHere && !r.lacksClients {
-		client := membership.Connect(r.Etcd, r.Now)
+		client := r.Connect()
 		defer client.Close()
 		r.journal.Apiservers = apiserver.NewRegistry(client.Conn, r.endpoints, apiserver.DefaultEtcdPrefix).PodHosts(ctx)
 		if err := r.reachApiservers(ctx, w); err != nil {

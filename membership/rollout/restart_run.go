@@ -9,7 +9,6 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -64,11 +63,12 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 // take makes the change on one host, or undoes it.
 func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
+	t.change.Line, t.change.Flags = r.Line, r.Flags
 	hasApiserver := false
-	client := membership.Connect(r.Etcd, r.Now)
+	client := r.Connect()
 	defer client.Close()
 	o := membership.RestartOptions{
-		Client: client, Observe: r.observeOptions(), Who: r.Holder.Operator, Member: t.member.ID, Wait: r.Wait,
+		Client: client, Observe: r.observeOptions(), Who: r.Session.Holder.Operator, Member: t.member.ID, Wait: r.Wait,
 		InTurn: true, Resumes: t.resumes(), Settings: t.Flags, Waiting: r.Progress.Waiting,
 		Change: func() error {
 			_, err := provision.ApplyChange.On(ctx, t.host, t.change)
@@ -135,7 +135,7 @@ func (r *Restarts) await(ctx context.Context, check func() error) error {
 			return err
 		}
 		r.Progress.Waiting(err.Error())
-		if err := timer.Sleep(ctx, time.Second); err != nil {
+		if err := r.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}

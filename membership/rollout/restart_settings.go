@@ -132,7 +132,7 @@ func (r *Restarts) disarm(ctx context.Context) error {
 		}
 	}
 	r.Progress.Doing("disarm the NOSPACE alarm")
-	client := membership.Connect(r.Etcd, r.Now)
+	client := r.Connect()
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, r.Wait)
 	defer cancel()

@@ -11,6 +11,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/provision"
 )
@@ -28,8 +29,8 @@ func (r *Restarts) stageEtcd(ctx context.Context, w *Work) (err error) {
 			return err
 		}
 		r.Progress.Waiting(h.String() + " gets a copy of the new etcd")
-		if err = h.conn.TempDir(ctx, path.Dir(staged)); err == nil && r.Binary != nil {
-			err = h.conn.Send(ctx, staged, r.Binary)
+		if err = h.TempDir(ctx, path.Dir(staged)); err == nil && r.Binary != nil {
+			err = remote.Send(ctx, h, staged, r.Binary)
 		}
 		if err != nil {
 			return fmt.Errorf("copy etcd to %s: %w", h, err)
@@ -127,10 +128,10 @@ const scratchStore = "/var/lib/etcdha-upgrade"
 // rehearse takes a temporary backup for the audit, and restores it with the new etcd.
 func (r *Restarts) rehearse(ctx context.Context, t *turn, w *Work) error {
 	r.Progress.Doing(fmt.Sprintf("rehearse a snapshot with etcd %s on %s", r.version, t.host))
-	if err := t.host.conn.TempDir(ctx, scratchStore); err != nil {
+	if err := t.host.TempDir(ctx, scratchStore); err != nil {
 		return err
 	}
-	defer func() { _ = t.host.conn.TempDir(ctx, scratchStore) }() // which frees the disk
+	defer func() { _ = t.host.TempDir(ctx, scratchStore) }() // which frees the disk
 	store, spool := "--store="+scratchStore+"/store", "--spool-dir="+scratchStore
 	_, err := t.host.command(ctx, "etcdha", "snapshot", "save", store, spool, "--endpoints="+r.endpointFor(t))
 	// The audit judges each member for the version after its own, so it fits only until the first one is upgraded.

@@ -15,22 +15,26 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/etcdha/etcdha/internal/etcdclient"
-	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // Options are the options of [Begin].
 type Options struct {
-	Program remote.Program
-	Holder  remote.Holder
+	Session *remote.Session
+	IsRoot  bool          // this process can change its own host
 	Login   *remote.Login // to etcd, for the commands on the hosts; may be nil
 
 	Etcd    etcdclient.Config
+	Store   Store
+	Connect func() Client // returns a new client each time, because a client caches the settings of members
 	Observe func(ctx context.Context, endpoints []string) (*membership.Observation, error)
 	// Apiservers is nil if they are to be left alone.
 	Apiservers *controlplane.Apiservers
@@ -44,6 +48,14 @@ type Options struct {
 
 	Progress Progress
 	Now      func() time.Time
+	Sleep    func(context.Context, time.Duration) error
+}
+
+// A Client is a [membership.EtcdClient], or a simulation in tests.
+type Client interface {
+	membership.Client
+	Conn(endpoint string) (*grpc.ClientConn, error)
+	Close()
 }
 
 // Progress gets lines for people.
@@ -58,8 +70,9 @@ type Rollout struct {
 	Options
 	seen    *membership.Observation
 	journal journal
-	typed   map[string]string // the destinations that the user has given, by the name of the member
-	user    string            // the first one in them
+	earlier []unfinished.Work             // in the journal, before this command
+	unmark  func()                        // see [Store.Mark]; nil before the approval
+	typed   map[string]remote.Destination // by the name of the member
 
 	hosts []*machine
 
@@ -71,30 +84,38 @@ type Rollout struct {
 
 	lost      []quorum.ID // see [Rollout.Lost]
 	withdrawn []quorum.ID // the hosts no longer use them
+	kept      []uint64    // their removal was given up
 	left      []string    // for the user to do
+}
+
+func newRollout(o Options, seen *membership.Observation) *Rollout {
+	return &Rollout{Options: o, seen: seen, typed: make(map[string]remote.Destination)}
 }
 
 // Begin reads what an interrupted change has left. The caller must call [Rollout.Close].
 func Begin(ctx context.Context, o Options, seen *membership.Observation) (*Rollout, error) {
-	r := &Rollout{Options: o, seen: seen, typed: make(map[string]string)}
-	if err := r.readJournal(ctx); err != nil {
+	r := newRollout(o, seen)
+	data, err := r.readJournal(ctx)
+	if err == nil {
+		err = r.resume(data)
+	}
+	if err != nil {
 		return nil, err
 	}
 	for _, a := range r.journal.Arrivals {
 		if a.IsNode { // its kubeadm may still be changing the members, and the login waits for that
-			_, _ = r.reachAt(ctx, a.address(), a.Name, a.Destination) // Check reports a failure
+			_, _ = r.reach(ctx, r.target(&a.place)) // Check reports a failure
 		}
 	}
 	return r, nil
 }
 
-// Close ends all connections, which releases the locks of the hosts.
+// Close ends the session, and shows others that the command has ended.
 func (r *Rollout) Close() {
-	var closing fail.Group
-	for _, h := range r.hosts {
-		closing.Go(h.conn.Close)
+	if r.unmark != nil {
+		r.unmark()
 	}
-	closing.Wait()
+	r.Session.Close()
 }
 
 // IsUnfinished reports whether the hosts still need work from an earlier change.

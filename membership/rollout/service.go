@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/provision"
 )
 
@@ -28,7 +27,7 @@ func (r *Rollout) serviceArrivals() (all []*arrival) {
 		case r.hasMemberService(r.here, a.IsNode):
 			all = append(all, a)
 		default: // only that host can pack its installation
-			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.address())
+			r.leaveToUser("on %s: etcdha init --hosts %s", r.hosts[i], a.Address())
 		}
 	}
 	return all
@@ -47,7 +46,7 @@ func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 	hasHeir = hasHeir || len(r.heirs()) > 0
 	for _, d := range r.journal.Departures {
 		switch h := d.host; {
-		case h == nil, h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
+		case h == nil, d.ID == 0, h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
 		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // it was set up anew
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)
@@ -137,7 +136,7 @@ func (r *Rollout) installService(ctx context.Context) error {
 	for _, a := range r.serviceArrivals() {
 		if m := r.memberAt(a.PeerURLs); m != nil && !m.Learner {
 			a.host.HasService = true
-			destinations = append(destinations, r.withUser(a.Destination))
+			destinations = append(destinations, a.host.Destination.String())
 		}
 	}
 	if len(destinations) == 0 {
@@ -145,11 +144,4 @@ func (r *Rollout) installService(ctx context.Context) error {
 	}
 	r.Progress.Doing("set up the etcdha service on " + strings.Join(destinations, ", "))
 	return r.InstallService(ctx, destinations)
-}
-
-func (r *Rollout) withUser(destination string) string {
-	if r.user == "" || remote.ParseDestination(destination).User != "" {
-		return destination
-	}
-	return r.user + "@" + destination
 }

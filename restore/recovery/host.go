@@ -7,6 +7,7 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 	"github.com/etcdha/etcdha/snapshot/kubernetes"
 )
@@ -50,7 +51,8 @@ type Host struct {
 
 	MissingFiles []string `json:"missingFiles,omitempty"` // among the kept files of the query
 
-	RolledBack *Rollback `json:"rolledBack,omitempty"` // from [RollbackFile]
+	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // with a record on the host
+	RolledBack *Rollback         `json:"rolledBack,omitempty"` // from [RollbackFile]
 }
 
 // A Query says what a host is to observe besides itself.
@@ -86,12 +88,14 @@ type Etcd struct {
 	Server etcdversion.Server `json:"server,omitzero"`
 	Logins []string           `json:"logins,omitempty"` // the users as which etcdha can connect there
 
-	Enabled  bool   `json:"enabled"`            // it runs, or would be started again
-	Runs     bool   `json:"runs"`               // it has a process now
-	Aside    bool   `json:"aside,omitempty"`    // it runs without its manifest, until kubelet notices that
-	Serving  *State `json:"serves,omitempty"`   // as a voter with a quorum
-	Alarm    string `json:"alarm,omitempty"`    // of the cluster, such as NOSPACE
-	Unmarked bool   `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
+	Enabled    bool              `json:"enabled"`              // it runs, or would be started again
+	Runs       bool              `json:"runs"`                 // it has a process now
+	Aside      bool              `json:"aside,omitempty"`      // it runs without its manifest, until kubelet notices that
+	Serving    *State            `json:"serves,omitempty"`     // as a voter with a quorum
+	Alarm      string            `json:"alarm,omitempty"`      // of the cluster, such as NOSPACE
+	Unfinished []unfinished.Work `json:"unfinished,omitempty"` // with a record in the cluster
+
+	Unmarked bool `json:"unmarked,omitempty"` // it serves Kubernetes, which has no Node of this host with the label of the control plane
 
 	Data    *Data    `json:"data,omitempty"`
 	OldData []string `json:"oldData,omitempty"` // directories that were set aside

@@ -14,6 +14,8 @@ import (
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // Table returns a row for each host: its name, its etcd, and its kube-apiserver.
@@ -175,6 +177,16 @@ func (v *View) describeServing(s *source) string {
 }
 
 func clock(at time.Time) string { return at.UTC().Format("2006-01-02 15:04:05 MST") }
+
+// EarlierWork returns what other commands have not finished. [View.Unfinished] describes a rollback.
+func (v *View) EarlierWork() []membership.Finding {
+	var all []unfinished.Work
+	for _, h := range v.Hosts {
+		all = slices.Concat(all, h.Unfinished, h.Etcd.Unfinished)
+	}
+	isRollback := func(w unfinished.Work) bool { return w.Code == unfinished.CodeRecovery && v.CurrentRollback() != nil }
+	return unfinished.Findings(slices.DeleteFunc(all, isRollback)...)
+}
 
 // Unfinished names an earlier rollback that the plan continues or abandons, or returns "".
 func (v *View) Unfinished() string {

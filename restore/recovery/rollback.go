@@ -9,6 +9,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // A Rollback replaces a cluster with its own past. It differs from other recoveries only until the data are restored: they then have the
@@ -167,7 +168,7 @@ func (v *View) checkCanSave() error {
 // checkNotRepeated refuses the command line that has made the present cluster. A duration counts as the same line for a day.
 func (v *View) checkNotRepeated(s *source, wanted Rollback, now time.Time) error {
 	for _, last := range filter(v.recordedRollbacks(), func(r *Rollback) bool { return r.Result == s.state.Cluster }) {
-		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < RosterLife
+		isRepeated := last.At == wanted.At || last.isSame(wanted) && now.Sub(last.Ended) < unfinished.RosterLife
 		if isRepeated && !v.replaces(s.state) {
 			return fail.WithHint(fail.Unsafef("the cluster was already rolled back to %s (that rollback finished at %s)", last.At,
 				clock(last.Ended)),

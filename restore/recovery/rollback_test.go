@@ -14,6 +14,7 @@ import (
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/internal/testing/rounds"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // goBack runs one call of recover --at.
@@ -133,7 +134,7 @@ func TestADurationMeansTheSameRollbackForADay(t *testing.T) {
 	if _, err := m.goBack(t.Context(), later); v.RolledBack().At != "12:00" || !errors.Is(err, fail.ErrUnsafe) {
 		t.Errorf("%+v, and then %v", v.RolledBack(), err)
 	}
-	m.now = m.now.Add(RosterLife)
+	m.now = m.now.Add(unfinished.RosterLife)
 	_, err = m.goBack(t.Context(), later)
 	expect.NoError(t, err)
 }

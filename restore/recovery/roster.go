@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
@@ -22,12 +22,8 @@ type Roster struct {
 	Moves      provision.Moves `json:"moves,omitempty"`
 }
 
-const (
-	// RosterFile is the file with a [Roster] in JSON.
-	RosterFile = "/var/lib/etcdha-roster.json"
-	// RosterLife is how long that file counts. Later, people may have finished the recovery by hand, and changed the members.
-	RosterLife = 24 * time.Hour
-)
+// RosterFile is the file with a [Roster] in JSON.
+const RosterFile = unfinished.RosterFile
 
 // roster returns the roster of an unfinished recovery, with the members of the source.
 func (v *View) roster(s *source) *Roster {
@@ -155,6 +151,11 @@ func (v *View) Undiscovered() []string {
 	return filter(slices.Compact(all), func(address string) bool {
 		return !etcdclient.IsLoopback(address) && v.hostAt(address) == nil && v.unreachableAt(address) == nil
 	})
+}
+
+// NameAt returns the name of the member at an address, or "".
+func (v *View) NameAt(address string) string {
+	return first(filter(v.knownMembers(), func(m dbfile.Member) bool { return m.Name != "" && slices.Contains(addressesOf(m), address) })).Name
 }
 
 func (v *View) hostAt(address string) *Host {

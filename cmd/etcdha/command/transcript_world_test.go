@@ -16,6 +16,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/membershiptest"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // The surroundings of a story's cluster: other clusters, host names, and data directories of this host.
@@ -28,6 +29,8 @@ type world struct {
 }
 
 func (*world) Close() {}
+
+func (*world) Unfinished(context.Context, *membership.Observation) []unfinished.Work { return nil }
 
 func (w *world) Registry([]string) apiserver.Registry { return w.registry }
 

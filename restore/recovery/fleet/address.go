@@ -15,7 +15,7 @@ type runner struct{ *connected }
 
 func (r runner) Run(ctx context.Context, request remote.Request) (string, error) {
 	request.Limit = recovery.Readdress.Limit(0)
-	return r.Conn.Run(ctx, request, nil)
+	return r.Host.Run(ctx, request, nil)
 }
 
 // prepareMoves signs the certificates for new addresses, so that the plan knows whether that works. It writes nothing.

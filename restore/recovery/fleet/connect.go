@@ -4,26 +4,28 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/timer"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
 // A login is an attempt to reach a host.
 type login struct {
-	recovery.Host                      // its destination and aliases
-	ways          []remote.Destination // tried in turn
-
-	connected *connected
-	holder    remote.Holder
-	refuses   bool // as in [recovery.Unreachable]
+	recovery.Host // its destination and aliases
+	target        remote.Target
+	machine       *remote.Machine
+	connected     *connected // nil unless it was the first to reach its machine
+	refuses       bool       // as in [recovery.Unreachable]
 }
 
 var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --gone lists it as permanently lost"),
@@ -33,9 +35,9 @@ var errDeclaredGone = fail.WithHint(errors.New("the host was skipped, because --
 func (f *Fleet) Connect(ctx context.Context, named []string) error {
 	var logins []*login
 	add := func(destination string, aliases ...string) {
-		d := remote.ParseDestination(destination)
-		f.like.User, f.like.Port = cmp.Or(f.like.User, d.User), cmp.Or(f.like.Port, d.Port)
-		logins = append(logins, &login{Host: recovery.Host{Destination: destination, Aliases: append([]string{d.Host}, aliases...), Named: true}, ways: []remote.Destination{d}})
+		d := f.Parse(destination)
+		h := recovery.Host{Destination: destination, Aliases: append([]string{d.Host}, aliases...), Named: true}
+		logins = append(logins, &login{Host: h, target: remote.Target{Typed: d}})
 	}
 	for _, m := range f.Target { // its peer URLs can have DNS names, which a new host does not know
 		hosts := etcdclient.Hosts(m.PeerURLs...)
@@ -63,31 +65,46 @@ func (f *Fleet) discover(ctx context.Context, v *recovery.View) error {
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{Addresses: resolved(ctx, address), Err: errDeclaredGone})
 			continue
 		}
-		ways := slices.Compact([]remote.Destination{{User: f.like.User, Host: address}, {User: f.like.User, Host: address, Port: f.like.Port}})
-		logins = append(logins, &login{Host: recovery.Host{Destination: address, Aliases: []string{address}}, ways: ways})
+		t := remote.Target{Address: address, Name: v.NameAt(address), Check: func(m *remote.Machine, way remote.Destination) error {
+			return checkName(ctx, m, way, address)
+		}}
+		logins = append(logins, &login{Host: recovery.Host{Destination: address, Aliases: []string{address}}, target: t})
 	}
 	return f.connect(ctx, logins)
 }
 
+// checkName refuses a host that only has the name of a member. That name may mean another host to ssh, such as one of another cluster.
+func checkName(ctx context.Context, m *remote.Machine, way remote.Destination, address string) error {
+	if way.Host == address {
+		return nil
+	}
+	report, err := provision.Look.On(ctx, runner{&connected{Machine: m}}, "")
+	if err == nil && !report.Has(ctx, address) {
+		err = fmt.Errorf("%s does not have the address %s", report.Name, address)
+	}
+	return err
+}
+
 func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
-	errs := each(logins, func(l *login) error { return f.login(ctx, l) })
-	for i, l := range logins {
-		switch {
-		case errs[i] != nil:
+	var taken sync.Map // of the machines
+	for _, c := range f.hosts {
+		taken.Store(c.Machine, true)
+	}
+	for i, err := range each(logins, func(l *login) error { return f.login(ctx, l, &taken) }) {
+		switch l := logins[i]; {
+		case remote.IsLockedOut(err):
+			locked = err
+		case err != nil:
 			f.unreachable = append(f.unreachable, &recovery.Unreachable{
-				Addresses: resolved(ctx, l.Aliases...), Named: l.Named, Refuses: l.refuses, Err: errs[i],
+				Addresses: resolved(ctx, l.Aliases...), Named: l.Named, Refuses: l.refuses, Err: err,
 			})
 		case l.connected != nil:
 			f.hosts = append(f.hosts, l.connected)
-		case !l.holder.IsOf(f.Holder):
-			locked = fail.WithHint(fail.Unsafef("another etcdha is changing %s: %s", l.Destination, l.holder),
-				"wait for that command to finish, and repeat this one; if it loses its connection, "+
-					"the locks are released within 20 seconds")
 		}
 	}
-	for _, l := range logins { // a host that this process has locked under another name
+	for _, l := range logins { // a further name of a host
 		for _, c := range f.hosts {
-			if h := &c.report; l.connected == nil && l.holder.Destination == h.Destination {
+			if h := &c.report; l.connected == nil && l.machine == c.Machine {
 				h.Aliases, h.Named = slices.Concat(h.Aliases, l.Aliases), h.Named || l.Named
 			}
 		}
@@ -95,38 +112,24 @@ func (f *Fleet) connect(ctx context.Context, logins []*login) (locked error) {
 	return cmp.Or(context.Cause(ctx), locked)
 }
 
-// login locks a host, and gets its first report. If another connection has the lock, it only sets the holder.
-func (f *Fleet) login(ctx context.Context, l *login) (err error) {
+// login reaches a host, and gets its first report, unless another login has taken it.
+func (f *Fleet) login(ctx context.Context, l *login, taken *sync.Map) (err error) {
 	defer f.announce(l.Destination, "log in, and inspect the host")()
-	c := &connected{report: l.Host}
-	for _, d := range l.ways {
-		if d.Port == "" && f.IsHere(d.Host) {
-			d = remote.Destination{}
-			c.isConfigured = f.Configured != nil && f.Configured.IsHere
-		}
-		var failed error
-		if c.Conn, failed = remote.Dial(ctx, d, f.Program); failed == nil {
-			break
-		}
-		err = cmp.Or(err, failed)
-	}
-	if c.Conn == nil {
-		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(l.ways, func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
+	if l.machine, err = f.Reach(ctx, l.target); err != nil {
+		l.target.Name = "" // it may be that of another host
+		l.refuses = f.HasSSHD != nil && slices.ContainsFunc(f.Ways(l.target), func(d remote.Destination) bool { return f.HasSSHD(ctx, d) })
 		return err
 	}
-	self := f.Holder
-	self.Destination = l.Destination
-	var isLocked bool
-	if l.holder, isLocked, err = c.Lock(ctx, self); isLocked {
-		err = f.report(ctx, c, recovery.Query{Prepare: true})
+	if _, isTaken := taken.LoadOrStore(l.machine, true); isTaken {
+		return nil
 	}
-	if isLocked && err == nil {
-		f.removeOldSpool(ctx, c)
-		l.connected = c
-	} else {
-		c.Close()
+	c := &connected{Machine: l.machine, report: l.Host, isConfigured: l.machine.IsHere && f.Configured != nil && f.Configured.IsHere}
+	if err := f.report(ctx, c, recovery.Query{Prepare: true}); err != nil {
+		return err
 	}
-	return err
+	f.removeOldSpool(ctx, c)
+	l.connected = c
+	return nil
 }
 
 // announce reports what a host is doing, until the returned function is called.

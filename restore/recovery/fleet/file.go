@@ -6,6 +6,7 @@ import (
 	"io"
 	"path"
 
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
@@ -34,7 +35,7 @@ func (f *Fleet) sendFile(ctx context.Context, c *connected) error {
 	defer f.announce(c.report.Name, "copy "+f.File.ID)()
 	err := c.TempDir(ctx, path.Dir(recovery.SnapshotCopy))
 	if err == nil {
-		err = c.Send(ctx, recovery.SnapshotCopy, f.File.Plain)
+		err = remote.Send(ctx, c, recovery.SnapshotCopy, f.File.Plain)
 	}
 	if err != nil {
 		return fmt.Errorf("copy %s to %s: %w", f.File.ID, c.report.Name, err)

@@ -5,6 +5,7 @@
 package fleet
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -25,8 +26,7 @@ import (
 // A Fleet has the connections of one recovery. Close it after use.
 type Fleet struct {
 	recovery.Options
-	Program remote.Program
-	Holder  remote.Holder // of the locks
+	*remote.Session
 	// Settings and Credentials are for the commands on the hosts. Only a command that needs the stores gets them.
 	Settings    remote.Settings
 	Credentials remote.Environment
@@ -44,15 +44,13 @@ type Fleet struct {
 	Thorough bool
 	SpoolDir string // for the hosts whose temporary directory is too small; "": the disk of etcd
 	Log      *slog.Logger
-	IsHere   func(host string) bool
 	HasSSHD  func(context.Context, remote.Destination) bool // after a failed login; may be nil
 	// Progress gets what a host is doing. It is called concurrently.
 	Progress func(host, line string)
 
 	hosts       []*connected
 	unreachable []*recovery.Unreachable
-	like        remote.Destination // has the user and the port for hosts that were not named
-	backup      *recovery.Backup   // once its content was read
+	backup      *recovery.Backup // once its content was read
 	damaged     []recovery.Copy
 	salvage     *recovery.Salvage
 	witnesses   *recovery.Witnesses
@@ -62,7 +60,7 @@ type Fleet struct {
 
 // connected is a host that is locked.
 type connected struct {
-	*remote.Conn
+	*remote.Machine
 	report recovery.Host // the latest one
 	move   provision.Move
 
@@ -271,7 +269,7 @@ func setFile[T any](ctx context.Context, hosts []*connected, name string, conten
 	errs := each(hosts, func(c *connected) error {
 		commands := []remote.Command{{Args: []string{"rm", "-f", name}}}
 		if content != nil {
-			if err := c.WriteFile(ctx, name, data); err != nil {
+			if err := remote.Send(ctx, c, name, bytes.NewReader(data)); err != nil {
 				return err
 			}
 			commands = []remote.Command{{Args: []string{"chmod", "644", name}}, {Args: []string{"sync", name}}} // the service reads it
@@ -283,11 +281,6 @@ func setFile[T any](ctx context.Context, hosts []*connected, name string, conten
 		return nil
 	}
 	return errors.Join(errs...)
-}
-
-// Close ends all connections.
-func (f *Fleet) Close() {
-	each(f.hosts, func(c *connected) error { c.Close(); return nil })
 }
 
 // each calls fn for all items at the same time.

@@ -35,6 +35,16 @@ func TestOneHostLeadsToTheOthers(t *testing.T) {
 	s.with(func() { equal(t, "logins", len(s.logins), 4) })
 }
 
+// ssh knows cp2 only by its name. The name cp3 means another host to it, which must get no secrets.
+func TestAHostIsReachedByTheNameOfItsMember(t *testing.T) {
+	s := newSite(t)
+	stranger := &node{Host: recovery.Host{Name: "stranger", Addresses: []string{"198.51.100.3"}}, logins: []string{"cp3"}}
+	s.nodes[1].logins, s.nodes[2].logins, s.nodes = []string{"cp2"}, nil, append(s.nodes, stranger)
+	expect.NoError(t, s.connect("192.0.2.1"))
+	equal(t, "hosts", reached(s.observe()), []string{"cp1", "cp2"})
+	equal(t, "commands on the stranger", s.ran(stranger, ""), []string{"etcdha member step look"})
+}
+
 func TestAHostWithTwoNamesCountsOnce(t *testing.T) {
 	s := newSite(t)
 	s.nodes[0].logins = []string{"192.0.2.1", "198.51.100.1"}

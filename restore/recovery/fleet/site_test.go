@@ -3,6 +3,7 @@ package fleet
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/testing/expect"
 	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
@@ -92,10 +94,11 @@ func newSite(t *testing.T) *site {
 		s.nodes = append(s.nodes, n)
 	}
 	s.Fleet = &Fleet{
-		Holder:   remote.Holder{Operator: "ann", Since: noon},
+		Session: &remote.Session{
+			Holder: remote.Holder{Operator: "ann", Since: noon}, IsHere: func(context.Context, string) bool { return false },
+		},
 		Settings: remote.Settings{Backups: remote.Backups{Stores: make([]remote.Store, 1)}},
 		Log:      slog.New(slog.NewTextHandler(&s.warnings, nil)),
-		IsHere:   func(string) bool { return false },
 		Progress: func(_, _ string) {},
 	}
 	return s
@@ -200,6 +203,11 @@ func (s *session) Run(r remote.Request, result *remote.Result) error {
 			*result = answer
 			return nil
 		}
+	}
+	if command == "etcdha member step look" {
+		report, err := json.Marshal(provision.Report{Name: s.Name, Addresses: s.Addresses})
+		result.Stdout = string(report)
+		return err
 	}
 	if !isLook {
 		return nil

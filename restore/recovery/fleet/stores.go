@@ -77,12 +77,13 @@ func (f *Fleet) dropStores(why error) {
 
 // VerifyHere verifies the newest backup of each store on this host, with the settings that a step gets. It takes no lock.
 func (f *Fleet) VerifyHere(ctx context.Context) error {
-	conn, err := remote.Dial(ctx, remote.Destination{}, f.Program)
+	f.Holder = remote.Holder{}
+	defer f.Close()
+	here, err := f.Reach(ctx, remote.Target{Address: "localhost"})
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	c := &connected{Conn: conn, isConfigured: true}
+	c := &connected{Machine: here, isConfigured: true}
 	if err := f.report(ctx, c, recovery.Query{}); err != nil || c.report.Backup == nil {
 		return cmp.Or(err, errors.New(c.report.BackupErr))
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/restore/recovery"
 )
 
@@ -133,6 +134,7 @@ func askOwn(ctx context.Context, all clients, e *recovery.Etcd) {
 	err := all.withQuorum(ctx, endpoint, func(ctx context.Context, client *clientv3.Client, s *recovery.State) {
 		e.Serving, e.Unmarked = s, s.UID != "" && lacksLabel(ctx, client)
 		askKubeadmServers(ctx, client, s)
+		e.Unfinished = unfinished.InCluster(ctx, client.ActiveConnection())
 		if alarms, err := client.AlarmList(ctx); err == nil && len(alarms.Alarms) > 0 {
 			e.Alarm = alarms.Alarms[0].Alarm.String()
 		}

@@ -25,13 +25,15 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership/apiserver/etcdservers"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/snapshot/dbfile"
 )
 
 // Host returns the report of this host, without its backup. login has the user and the certificates of the configuration, or is nil.
 func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now time.Time) (_ *recovery.Host, err error) {
-	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf(), Roster: Roster(now)}
+	h := &recovery.Host{Clock: now, Kubeadm: kubeadmOf()}
+	unfinished.ReadRoster(now, &h.Roster)
 	if h.Name, err = os.Hostname(); err != nil {
 		return nil, err
 	}
@@ -56,6 +58,7 @@ func Host(ctx context.Context, q recovery.Query, login *etcdclient.Config, now t
 		h.Links = askAll(q.PeerURLs, func(url string) recovery.Link { return askPeer(ctx, setup, url) })
 	})
 	parts.Wait()
+	h.Unfinished = unfinished.OnHost(now, false) // the recovery has the lock
 	if q.Prepare {
 		h.Unprepared = remote.NewFailure(prepare(ctx))
 	}
@@ -87,15 +90,6 @@ func prepare(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// Roster returns that of a recovery which has not ended on this host, or nil.
-func Roster(now time.Time) (r *recovery.Roster) {
-	info, err := os.Stat(recovery.RosterFile)
-	if err != nil || now.Sub(info.ModTime()) > recovery.RosterLife || json.Unmarshal(readIfAny(recovery.RosterFile), &r) != nil {
-		return nil
-	}
-	return r
 }
 
 // hints returns the members that the settings of this host name, and the data that were set aside last.

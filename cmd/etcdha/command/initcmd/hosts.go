@@ -22,6 +22,7 @@ import (
 	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 	"github.com/etcdha/etcdha/snapshot"
 )
 
@@ -38,7 +39,14 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	if err != nil {
 		return err
 	}
-	cmdline.OutliveLogin()
+	session, err := option.NewSession(s.Call)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	if session.Approved(); s.step == stepLocked {
+		session.Holder = remote.Holder{}
+	}
 	if err := s.restartService(ctx); err != nil {
 		return err
 	}
@@ -50,7 +58,7 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	var failed, hints []string
 	var errs []error
 	for _, name := range s.namedHosts() {
-		if err := s.setUpHost(ctx, name, sent); ctx.Err() != nil {
+		if err := s.setUpHost(ctx, session, name, sent); ctx.Err() != nil {
 			return ctx.Err()
 		} else if err != nil {
 			console.PrintCheck(s.out, snapshot.Check{Name: "host", Verdict: snapshot.Mismatch, Detail: "could not be set up"})
@@ -67,9 +75,9 @@ func (s *setup) setUpHosts(ctx context.Context, f *config.File) error {
 	return fail.ReplaceHint(errors.Join(errs...), "%s", strings.Join(hints, "\n"))
 }
 
-func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error {
-	d := remote.ParseDestination(name)
-	if d.Port == "" && host.IsNamed(ctx, d.Host) {
+func (s *setup) setUpHost(ctx context.Context, session *remote.Session, name string, sent *bundle) error {
+	d := session.Parse(name)
+	if d.Port == "" && session.IsHere(ctx, d.Host) {
 		return nil
 	}
 	console.Printf(s.out, "\n%s:\n", name)
@@ -79,12 +87,11 @@ func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error 
 	}
 	stop := s.Waiting(func() string { return "set up " + name })
 	defer stop()
-	conn, err := remote.Dial(ctx, d, remote.Program{File: s.program, Argument: cmdline.RecoverHost, Version: "etcdha " + s.Version})
+	machine, err := session.Reach(ctx, remote.Target{Typed: d})
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	printed, err := conn.Run(ctx, remote.Request{
+	printed, err := machine.Run(ctx, remote.Request{
 		Commands:    []remote.Command{{Args: []string{"etcdha", "init", "--step", stepJoin}}},
 		Environment: remote.Environment{Files: map[string][]byte{installationVariable: data}},
 		Limit:       proofLimit + 2*unitLimit,
@@ -92,6 +99,18 @@ func (s *setup) setUpHost(ctx context.Context, name string, sent *bundle) error 
 	stop()
 	console.PrintIndented(s.out, "", printed)
 	return err
+}
+
+// nameUnfinished prints the work that other commands have left on this host, and in the clusters of a configuration.
+func (s *setup) nameUnfinished(ctx context.Context, f *config.File) {
+	all := unfinished.OnHost(cmdline.Now(), s.step != stepJoin && remote.IsLocked(cmdline.Now())) // the sender has the lock
+	for _, c := range f.Clusters {
+		askAny(ctx, c, func(ctx context.Context, client *clientv3.Client) (*struct{}, error) {
+			all = append(all, unfinished.InCluster(ctx, client.ActiveConnection())...)
+			return nil, nil
+		})
+	}
+	option.PrintUnfinished(s.Call, s.out, unfinished.Findings(all...))
 }
 
 // listMembers returns nil if no member of a cluster answers.

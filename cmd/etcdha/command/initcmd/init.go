@@ -47,8 +47,9 @@ const (
 
 // Values of the hidden --step, with which init runs its parts elsewhere.
 const (
-	stepProof = "proof" // as the service
-	stepJoin  = "join"  // on another host
+	stepProof  = "proof"  // as the service
+	stepJoin   = "join"   // on another host
+	stepLocked = "locked" // all of init, for a command that has the locks of the hosts
 )
 
 // Command returns etcdha init.
@@ -108,7 +109,7 @@ them and on this host. After you change the configuration, run init with --hosts
 				Action:      cmdline.NoneEmpty("hosts"),
 				Usage:       "`HOST`s to set up over ssh, as [USER@]HOST[:PORT], comma separated",
 			},
-			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin), Hidden: true},
+			&cli.StringFlag{Name: "step", Destination: &o.step, Action: cmdline.OneOf("step", stepProof, stepJoin, stepLocked), Hidden: true},
 			cmdline.DryRunFlag(),
 		}, o.store.PlaceFlags("`URL` or directory for the backups"), option.WithoutSettings(o.etcd.Flags())),
 		Action: cmdline.Action(initialize, o),
@@ -248,6 +249,7 @@ func (s *setup) proveHost(ctx context.Context) (*config.File, error) {
 		s.doubt("guard", "if this host's etcd loses its data, it could start a new, empty cluster; "+
 			"to prevent that, run: etcdha member guard")
 	}
+	s.nameUnfinished(ctx, f)
 	if err := s.prove(ctx); err != nil {
 		return f, err
 	}

@@ -44,6 +44,7 @@ func (s *setup) join(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the installation: %w", err)
 	}
+	s.nameUnfinished(ctx, new(config.File))
 	changes, err := s.planJoin(ctx, in)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/etcdversion"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/rollout"
 )
 
@@ -68,6 +70,7 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	if r.Settings, err = rollout.ParseSettings(o.set.Value()); err != nil {
 		return r, fmt.Errorf("--set: %w", err)
 	}
+	r.Line, r.Flags = o.repeat(c)
 	switch sets := len(r.Settings) > 0; {
 	case len(r.Members) < len(c.Args):
 		return r, fail.Usagef("the name of a member is empty")
@@ -86,6 +89,21 @@ func (o *restartOptions) request(c *cmdline.Call) (r rollout.Request, err error)
 	}
 	return r, fail.WithHint(fail.Usagef("--etcd: %s is neither a file nor an image with a version in its tag", o.etcd),
 		"pass the etcd binary from the archive of a release")
+}
+
+// repeat returns the command line for others to continue with, and apart from it the flags that say what changes.
+func (o *restartOptions) repeat(c *cmdline.Call) (line, flags string) {
+	hostname, _ := os.Hostname()
+	line = "run on " + hostname + ": " + c.Name
+	for _, member := range c.Args {
+		line += " " + text.Quote(member)
+	}
+	flags = c.Repeat("set", "renew-certificates", "etcd")
+	if _, err := os.Stat(o.etcd); err == nil {
+		binary, _ := filepath.Abs(o.etcd)
+		flags = " --etcd " + text.Quote(binary)
+	}
+	return line + c.Repeat("ssh", "apiservers", "unconfirmed") + option.RepeatConnection(c), flags
 }
 
 func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) error {
@@ -111,6 +129,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	restarts := rollout.NewRestarts(options, request)
 	defer restarts.Close()
 	work, err := restarts.Check(ctx)
+	option.PrintUnfinished(c, c.Stderr, restarts.Unfinished())
 	if err != nil {
 		return err
 	}
@@ -121,7 +140,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 	if err != nil {
 		return err
 	}
-	cmdline.OutliveLogin()
+	options.Session.Approved()
 	done, err := restarts.Run(ctx, backup)
 	switch {
 	case ctx.Err() != nil:

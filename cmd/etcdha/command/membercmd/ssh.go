@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +21,6 @@ import (
 	"github.com/etcdha/etcdha/cronjobs/endpoints"
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
-	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/tied"
 	"github.com/etcdha/etcdha/membership"
@@ -128,12 +128,13 @@ func (r *stepReporter) repointNext(o *membership.Observation) {
 
 // rolloutOptions returns the options that all work on other hosts has.
 func rolloutOptions(c *cmdline.Call, m *option.Cluster, settings option.Settings, wait time.Duration) (rollout.Options, error) {
-	self, err := os.Executable()
-	login := settings.Login().WithUser(m.Config.User, m.Config.Password)
+	session, err := option.NewSession(c)
 	return rollout.Options{
-		Program: remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
-		Holder:  remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now(), Command: c.Name},
-		Login:   login, Etcd: m.Config, Wait: wait, Progress: c.NewStages(), Now: cmdline.Now,
+		Session: session, IsRoot: os.Geteuid() == 0 && runtime.GOOS == "linux",
+		Login: settings.Login().WithUser(m.Config.User, m.Config.Password), Etcd: m.Config,
+		Connect: func() rollout.Client { return membership.Connect(m.Config, cmdline.Now) },
+		Store:   rollout.NewStore(m.Config, cmdline.Now),
+		Wait:    wait, Progress: c.NewStages(), Now: cmdline.Now, Sleep: cmdline.Sleep,
 	}, err
 }
 
@@ -152,7 +153,9 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 		m.Endpoints = endpoints
 		return m.Observe(ctx)
 	}
-	o.InstallService = func(ctx context.Context, hosts []string) error { return ch.initHosts(ctx, o.Program.File, hosts) }
+	o.InstallService = func(ctx context.Context, hosts []string) error {
+		return ch.initHosts(ctx, o.Session.Program.File, hosts)
+	}
 	ch.rollout, err = rollout.Begin(ctx, o, seen)
 	return err
 }
@@ -161,7 +164,7 @@ func (ch *memberChange) beginRollout(ctx context.Context, m *option.Cluster) err
 func (ch *memberChange) initHosts(ctx context.Context, self string, hosts []string) error {
 	defer ch.Waiting(func() string { return "etcdha init --hosts" })()
 	var printed strings.Builder
-	cmd := exec.CommandContext(ctx, self, "init", "--config="+option.DefaultConfig, "--hosts="+strings.Join(hosts, ","))
+	cmd := exec.CommandContext(ctx, self, "init", "--step=locked", "--config="+option.DefaultConfig, "--hosts="+strings.Join(hosts, ","))
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &printed, &printed, time.Second
 	ended, err := tied.Start(cmd)
 	if err != nil {
@@ -182,6 +185,7 @@ func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Obser
 		}
 	}
 	work, err := ch.rollout.Check(ctx, seen, plan)
+	option.PrintUnfinished(ch.Call, ch.Stderr, ch.rollout.Unfinished())
 	if err != nil {
 		return err
 	}
@@ -200,7 +204,7 @@ func (ch *memberChange) approveHosts(ctx context.Context, seen *membership.Obser
 	if err := console.Approve(ctx, ch.yes, question); err != nil {
 		return err
 	}
-	cmdline.OutliveLogin()
+	ch.rollout.Session.Approved()
 	if len(plan) > 0 && ch.backup != nil {
 		if err := ch.backup(ctx, ch.rollout.Etcd); err != nil {
 			return fmt.Errorf("cannot take a backup before the first step: %w", err)

@@ -13,11 +13,12 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/remote"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/host"
-	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // verdictWait allows for the timeouts of a cluster without quorum. A store must not keep an operator waiting for longer.
@@ -64,9 +65,9 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	waitForVerdict := daemoncmd.StartVerdict(ctx, c, o.store.Settings, verdictWait)
 	before := o.readStore(ctx, c, nil)
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
-	interrupted := provision.FindInterrupted(cmdline.Now())
-	if err != nil && interrupted != nil {
-		return fail.ReplaceHint(err, "%s; %s", interrupted[0].Text, interrupted[0].Remedy)
+	work := unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now()))
+	if found := unfinished.Findings(work...); err != nil && len(found) > 0 && found[0].Code != unfinished.CodeRewiring {
+		return fail.ReplaceHint(err, "%s\n%s", found[0].Text, found[0].Remedy)
 	} else if err != nil {
 		return option.WithRecoveryOrder(err)
 	}
@@ -83,6 +84,7 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
 	registry := m.Client.Registry(m.Endpoints)
+	interrupted := unfinished.Findings(append(work, m.Client.Unfinished(ctx, seen)...)...)
 	findings := slices.Concat(interrupted, membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)

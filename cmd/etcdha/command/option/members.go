@@ -18,6 +18,7 @@ import (
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/unfinished"
 )
 
 // ConnectMembers connects to a cluster. Tests replace it by a cluster in memory.
@@ -30,6 +31,8 @@ type MemberClient interface {
 	membership.Client
 	// Registry returns what kube-apiservers and operators write for each other.
 	Registry(endpoints []string) apiserver.Registry
+	// Unfinished returns the change of members that the cluster has a record of.
+	Unfinished(ctx context.Context, o *membership.Observation) []unfinished.Work
 	Close()
 }
 
@@ -37,6 +40,10 @@ type etcdMembers struct{ *membership.EtcdClient }
 
 func (c etcdMembers) Registry(endpoints []string) apiserver.Registry {
 	return apiserver.NewRegistry(c.Conn, endpoints, apiserver.DefaultEtcdPrefix)
+}
+
+func (c etcdMembers) Unfinished(ctx context.Context, o *membership.Observation) []unfinished.Work {
+	return unfinished.Observed(ctx, c.EtcdClient, o)
 }
 
 // Members has the flags for how to reach a cluster, and where its members are.

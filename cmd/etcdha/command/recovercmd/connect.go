@@ -3,29 +3,24 @@ package recovercmd
 import (
 	"cmp"
 	"context"
-	"os"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/cmd/etcdha/command/option"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/restore/recovery"
 	"github.com/etcdha/etcdha/restore/recovery/fleet"
 )
 
 // newFleet returns the executor of a recovery, without connections.
 func (o *recoverOptions) newFleet(ctx context.Context, c *cmdline.Call) (*fleet.Fleet, error) {
-	self, err := os.Executable()
+	session, err := option.NewSession(c)
 	if err != nil {
 		return nil, err
 	}
 	f := &fleet.Fleet{
-		Program:  remote.Program{File: self, Argument: cmdline.RecoverHost, Version: "etcdha " + c.Version},
-		Holder:   remote.Holder{Operator: cmdline.Operator(), Since: cmdline.Now(), Command: c.Name},
-		Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
-		IsHere: func(name string) bool { return host.IsNamed(ctx, name) },
+		Session: session, Thorough: o.dryRun, Log: c.Log, HasSSHD: remote.HasSSHD,
 		Options: recovery.Options{
 			Gone: cmdline.SplitLists(o.gone.Value()...), Replace: cmdline.SplitLists(o.replace.Value()...), Revision: o.revision,
 			LoseAfter: o.loseAfter, RestoreID: option.AsideSuffix(), StoresAreImplied: o.store.IsImplied() && len(c.Args) == 0,

@@ -30,7 +30,7 @@ func (o *recoverOptions) printEnd(ctx context.Context, v *recovery.View, hosts *
 	o.result.reportEndpoint(c, endpoint)
 	o.printUndo(c, v.RolledBack())
 	o.addTasks(c, v.Tasks())
-	o.addServiceTasks(c, v, hosts.IsHere)
+	o.addServiceTasks(c, v, func(name string) bool { return hosts.IsHere(ctx, name) })
 	printLeft(c, o.result.Tasks, oldData)
 	isWhole := len(o.result.Tasks)+len(v.LeftOut()) == 0 && endpoint.IsFine()
 	switch {

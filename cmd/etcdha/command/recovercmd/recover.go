@@ -171,7 +171,7 @@ func (o *recoverOptions) recoverHosts(ctx context.Context, c *cmdline.Call, host
 			plan, err := o.approve(ctx, c, v, hosts, again)
 			if err == nil {
 				p.mayGiveUp = v.GoesBack() && v.CurrentRollback().Saved == nil
-				cmdline.OutliveLogin()
+				hosts.Approved()
 				err = hosts.SendFile(ctx, plan)
 			}
 			if err == nil && len(plan.Steps) > 0 {
@@ -226,6 +226,7 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 // show prints the hosts and the plan, for a dry run as for a real one.
 func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
+	option.PrintUnfinished(c, c.Stdout, v.EarlierWork())
 	if v.Backup != nil && v.Backup.Hidden != "" {
 		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
 	}

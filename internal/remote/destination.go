@@ -1,0 +1,55 @@
+package remote
+
+import (
+	"net"
+	"regexp"
+	"strings"
+)
+
+// A Destination is where ssh logs in. The zero value is this host, without ssh.
+type Destination struct {
+	User, Host, Port string
+
+	caller *caller // who runs ssh; nil: the user of this process
+}
+
+// ParseDestination parses [USER@]HOST[:PORT], with or without ssh://.
+func ParseDestination(s string) (d Destination) {
+	d.Host = strings.TrimPrefix(s, "ssh://")
+	if at := strings.LastIndexByte(d.Host, '@'); at >= 0 {
+		d.User, d.Host = d.Host[:at], d.Host[at+1:]
+	}
+	if host, port, err := net.SplitHostPort(d.Host); err == nil {
+		d.Host, d.Port = host, port
+	}
+	d.Host = strings.Trim(d.Host, "[]")
+	return d
+}
+
+// String is the inverse of [ParseDestination].
+func (d Destination) String() string {
+	s := d.Host
+	if d.Port != "" {
+		s = net.JoinHostPort(d.Host, d.Port)
+	}
+	return strings.TrimPrefix(d.User+"@"+s, "@")
+}
+
+// MarshalText implements [encoding.TextMarshaler].
+func (d Destination) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (d *Destination) UnmarshalText(text []byte) error {
+	*d = ParseDestination(string(text))
+	return nil
+}
+
+// plainWord matches a name or an address.
+var plainWord = regexp.MustCompile(`^[\w:][\w.:-]*$`)
+
+// IsPlain reports whether a destination is safe on a command line, and in a ProxyCommand of ssh. A name from etcd can have any text,
+// such as a flag, or another user.
+func (d Destination) IsPlain() bool {
+	isPlain := func(part string) bool { return part == "" || plainWord.MatchString(part) }
+	return plainWord.MatchString(d.Host) && isPlain(d.User) && isPlain(d.Port)
+}

@@ -1,0 +1,171 @@
+package remote
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os/signal"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/etcdha/etcdha/internal/fail"
+)
+
+// A Host runs requests on one machine, one at a time. It is a [*Conn], or a fake in tests.
+type Host interface {
+	Run(ctx context.Context, r Request, progress func(line string)) (string, error)
+	Lock(ctx context.Context, self Holder) (other Holder, isLocked bool, err error)
+	Close()
+	Files
+}
+
+// A Session has the logins of one command, and the locks of their hosts. It may be used concurrently. Close it after use.
+type Session struct {
+	Program Program
+	Holder  Holder // zero: the session takes no locks
+	// IsHere reports whether a name or an address is that of this host, which needs no ssh.
+	IsHere func(ctx context.Context, name string) bool
+	Dial   func(context.Context, Destination) (Host, error) // nil: ssh
+
+	mu       sync.Mutex
+	like     Destination // the first user and the first port that the user has typed
+	machines []*Machine  // by [Holder.Login]; nil if it has ended
+}
+
+// A Machine is a host that a session has reached.
+type Machine struct {
+	Host
+	Destination Destination // that has led there first
+	IsHere      bool        // it was reached without ssh
+}
+
+// A Target is a host, as far as it is known.
+type Target struct {
+	Typed         Destination // by the user; may be zero
+	Address, Name string      // in the cluster; each may be ""
+	// Check refuses a machine that is not the wanted one, so that the next way is tried. It may be nil.
+	Check func(m *Machine, way Destination) error
+}
+
+// Parse parses a destination that the user has typed. Its user and its port are also tried for other hosts.
+func (s *Session) Parse(typed string) Destination {
+	d := ParseDestination(typed)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.like.User, s.like.Port = cmp.Or(s.like.User, d.User), cmp.Or(s.like.Port, d.Port)
+	return d
+}
+
+// Ways returns the destinations that [Session.Reach] tries.
+func (s *Session) Ways(t Target) (ways []Destination) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	add := func(d Destination) {
+		if d.Host != "" && !slices.Contains(ways, d) {
+			ways = append(ways, d)
+		}
+	}
+	add(t.Typed)
+	add(Destination{User: cmp.Or(t.Typed.User, s.like.User), Host: t.Typed.Host, Port: t.Typed.Port})
+	for _, name := range []string{t.Address, t.Name} {
+		if d := (Destination{Host: name}); d.IsPlain() {
+			d.User = cmp.Or(t.Typed.User, s.like.User)
+			add(d)
+			d.Port = cmp.Or(t.Typed.Port, s.like.Port)
+			add(d)
+		}
+	}
+	return ways
+}
+
+// Reach logs in to a host, and locks it. It tries what the user has typed, then the address, then the name, which ssh may know
+// better. Two names of one machine give the same result. The error is that of the first way, or has a [*LockedError].
+func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error) {
+	for _, way := range s.Ways(t) {
+		m, err := s.login(ctx, way)
+		if err == nil && t.Check != nil {
+			err = t.Check(m, way)
+		}
+		switch {
+		case err == nil:
+			return m, nil
+		case IsLockedOut(err), ctx.Err() != nil:
+			return nil, err
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, cmp.Or(first, errors.New("it has no valid name or address"))
+}
+
+func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
+	if m := s.find(func(_ int, m *Machine) bool { return m.Destination == d }); m != nil {
+		return m, nil
+	}
+	m, err := s.dial(ctx, d)
+	if err != nil {
+		return nil, err
+	}
+	self := s.Holder
+	s.mu.Lock()
+	self.Login, s.machines = len(s.machines), append(s.machines, m)
+	s.mu.Unlock()
+	if self.Since.IsZero() {
+		return m, nil
+	}
+	other, isLocked, err := m.Lock(ctx, self)
+	if isLocked {
+		return m, nil
+	}
+	s.mu.Lock()
+	s.machines[self.Login] = nil
+	s.mu.Unlock()
+	m.Close()
+	if same := s.find(func(login int, _ *Machine) bool { return other.IsOf(self) && login == other.Login }); same != nil || err != nil {
+		return same, err
+	}
+	return nil, fail.WithHint(fail.As(fail.ErrUnsafe, &LockedError{d.Host, other}),
+		"wait for that command to finish, and repeat this one; if it loses its connection, the locks are released within 20 seconds")
+}
+
+func (s *Session) dial(ctx context.Context, d Destination) (m *Machine, err error) {
+	m = &Machine{Destination: d, IsHere: d.Port == "" && s.IsHere(ctx, d.Host)}
+	if m.IsHere {
+		d = Destination{}
+	}
+	if s.Dial != nil {
+		m.Host, err = s.Dial(ctx, d)
+	} else {
+		m.Host, err = Dial(ctx, d, s.Program)
+	}
+	return m, err
+}
+
+func (s *Session) find(is func(login int, m *Machine) bool) *Machine {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for login, m := range s.machines {
+		if m != nil && is(login, m) {
+			return m
+		}
+	}
+	return nil
+}
+
+// Approved lets the command outlive the user's login. Half of a change is worse than all of it.
+func (*Session) Approved() { signal.Ignore(unix.SIGHUP, unix.SIGPIPE) }
+
+// Close ends all logins, which releases the locks.
+func (s *Session) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var closing fail.Group
+	for _, m := range s.machines {
+		if m != nil {
+			closing.Go(m.Close)
+		}
+	}
+	closing.Wait()
+	s.machines = nil
+}

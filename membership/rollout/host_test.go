@@ -1,0 +1,241 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/apiserver"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// A fakeHost has the state that the steps of package provision read and change.
+type fakeHost struct {
+	site          *site
+	name, address string
+	isDown        bool
+	holder        *remote.Holder
+	ran           []string // its commands, each with the user of the login
+
+	flags                      []string // of its unit or manifest; nil without one
+	owner                      datadir.Owner
+	hasProgram, hasCertificate bool
+	failsToStart               bool
+	hasService, hasSecrets     bool
+	claims                     []string // further addresses that it reports
+
+	report                     *apiserver.Report // nil without an apiserver
+	isNode, isAPIServerStopped bool
+
+	restarting
+}
+
+func (h *fakeHost) peerURL() string   { return "https://" + h.address + ":2380" }
+func (h *fakeHost) clientURL() string { return "https://" + h.address + ":2379" }
+
+func (h *fakeHost) state() string {
+	var servers []string
+	if h.report != nil && !h.isAPIServerStopped {
+		servers = h.report.Servers
+	}
+	quota, _ := etcdflags.Value(h.flags, etcdflags.Quota)
+	return fmt.Sprintf("host %s unit=%t data=%t service=%t secrets=%t node=%t apiserver=%v quota=%s renewed=%t version=%s note=%t",
+		h.name, h.flags != nil, h.owner.Member != 0, h.hasService, h.hasSecrets, h.isNode, servers, quota, h.isRenewed, h.version, h.note != nil)
+}
+
+// A login is the connection of a command to a host.
+type login struct {
+	*fakeHost
+	command *command
+	user    string
+	isOwner bool // of the lock
+}
+
+func (l *login) Lock(_ context.Context, self remote.Holder) (remote.Holder, bool, error) {
+	if l.holder != nil {
+		return *l.holder, false, nil
+	}
+	l.holder, l.isOwner = &self, true
+	return remote.Holder{}, true, nil
+}
+
+func (l *login) Close() {
+	if l.isOwner {
+		l.holder = nil
+	}
+}
+
+func (l *login) TempDir(context.Context, string) error { return nil }
+func (l *login) Read(context.Context, remote.Chunk) (remote.Chunk, error) {
+	return remote.Chunk{}, nil
+}
+
+func (l *login) Write(context.Context, remote.Chunk) error {
+	return l.command.call(func() error { l.hasProgram = true; return nil })
+}
+
+func (l *login) Run(_ context.Context, r remote.Request, _ func(string)) (string, error) {
+	line := strings.Join(r.Commands[0].Args, " ")
+	l.ran = append(l.ran, l.user+": "+line)
+	var result any
+	err := l.command.call(func() (err error) {
+		if step, isStep := strings.CutPrefix(line, "etcdha member step "); isStep {
+			result, err = l.step(step, slices.Concat(slices.Collect(maps.Values(r.Files))...))
+		} else {
+			result = l.program(line)
+		}
+		return err
+	})
+	printed, _ := json.Marshal(result)
+	return string(printed), err
+}
+
+func decode[T any](data []byte) (request T) {
+	if err := json.Unmarshal(data, &request); err != nil {
+		panic(err)
+	}
+	return request
+}
+
+func (h *fakeHost) step(name string, request []byte) (any, error) {
+	switch name {
+	case "look":
+		return h.look(), nil
+	case "describe":
+		public := map[string][]byte{"trusted-ca-file": []byte("ca"), "cert-file": []byte("certificate")}
+		m := provision.Model{Template: membership.Template{Flags: h.flags}, ProgramSum: "sum", Public: public}
+		if h.isNode {
+			m.Image = "etcd:3.6.16"
+		}
+		return m, nil
+	case "check":
+		return h.check(decode[provision.Member](request))
+	case "can-sign":
+		return h.name == "m1", nil
+	case "make-key", "sign":
+		return []byte(name), nil
+	case "install":
+		h.flags, h.hasCertificate = decode[provision.Member](request).Flags, true
+	case "start":
+		return nil, h.start()
+	case "retire":
+		h.flags = nil
+	case "stop-service":
+		h.hasService = false
+	case "delete-secrets":
+		h.hasSecrets = len(decode[[]string](request)) == 0
+	case "set-endpoints":
+		return true, nil
+	case "describe-node":
+		return provision.Node{Endpoint: "192.0.2.100:6443", Files: map[string][]byte{"/keys.yaml": nil}}, nil
+	case "invite":
+		return provision.Invitation{Token: "id.secret"}, nil
+	case "prepare-node":
+	case "join-node":
+		h.flags = []string{"--name=" + h.name, "--initial-advertise-peer-urls=" + h.peerURL()}
+		err := h.start()
+		h.becomeNode()
+		return nil, err
+	case "reset-node":
+		h.flags, h.isNode, h.report, h.isAPIServerStopped = nil, false, nil, false
+	default:
+		return h.restartStep(name, request)
+	}
+	return nil, nil
+}
+
+func (h *fakeHost) look() provision.Report {
+	r := provision.Report{
+		Name: h.name, NodeName: h.name, Time: h.site.Now(), Addresses: append([]string{h.address}, h.claims...), PeerURLs: []string{h.peerURL()},
+		HasSystemd: true, Kubeadm: "v1.33.4", IsNode: h.isNode, IsStacked: h.isNode, HasService: h.hasService,
+	}
+	if r.Etcd.Owner = h.owner; h.flags != nil {
+		r.Etcd.File, r.Etcd.Flags, r.Etcd.Version, r.Etcd.Program = "etcd.service", h.flags, h.version, provision.Program
+	}
+	if h.report != nil {
+		r.Servers = h.report.Servers
+	}
+	if h.hasSecrets {
+		r.Clusters, r.Secrets = 1, []string{"node key"}
+	}
+	return r
+}
+
+func (h *fakeHost) check(m provision.Member) (provision.Needs, error) {
+	needs := provision.Needs{Program: m.ProgramSum != "" && !h.hasProgram, HasOldData: h.owner.Member != 0}
+	if needs.HasOldData && !slices.Contains(m.Replaces, h.owner) {
+		return needs, errors.New("it has the data of another etcd")
+	}
+	if !h.hasCertificate {
+		needs.Certificates = map[string]string{"/pki/server.crt": "missing"}
+	}
+	return needs, nil
+}
+
+func (h *fakeHost) start() error {
+	for _, m := range h.site.members() {
+		isOwn := h.owner.Member == 0 || h.owner.Member == uint64(m.ID)
+		if m.PeerURLs[0] == h.peerURL() && isOwn && !h.failsToStart {
+			h.owner = datadir.Owner{Cluster: h.site.id, Member: uint64(m.ID)}
+			h.site.Start(m.ID.String())
+			return nil
+		}
+	}
+	return errors.New("etcd has exited")
+}
+
+func (h *fakeHost) becomeNode() {
+	h.isNode, h.site.nodes[h.name] = true, false
+	h.rewire()
+}
+
+// rewire gives the apiserver the voters that are not withdrawn. That of a node keeps its own member.
+func (h *fakeHost) rewire() {
+	s := h.site
+	h.report = &apiserver.Report{Host: h.name, Addresses: []string{h.address}, ClusterID: s.id, Revision: s.revision}
+	for _, m := range s.members() {
+		isUsed := !m.Learner && !slices.ContainsFunc(s.marks, func(w apiserver.Withdrawal) bool { return w.ID == uint64(m.ID) })
+		if h.isNode {
+			isUsed = m.PeerURLs[0] == h.peerURL()
+		}
+		if isUsed {
+			h.report.Servers = append(h.report.Servers, s.host(addressOf(m.PeerURLs)).clientURL())
+			h.report.Members = append(h.report.Members, uint64(m.ID))
+		}
+	}
+	slices.Sort(h.report.Servers)
+}
+
+func (h *fakeHost) program(line string) any {
+	words := strings.Fields(line)
+	has := func(prefix string) bool { return strings.HasPrefix(line, prefix) }
+	switch kubectl := "kubectl --kubeconfig=" + provision.AdminConfig; {
+	case has("etcdha apiserver rewire"):
+		h.rewire()
+		return map[string]any{"changed": true, "servers": h.report.Servers}
+	case has("etcdha host set-aside"):
+		if h.owner.Member != 0 {
+			h.site.Stop(quorum.ID(h.owner.Member).String())
+		}
+		h.owner = datadir.Owner{}
+	case has("etcdha host st"):
+		h.isAPIServerStopped = words[2] == "stop"
+	case has(kubectl + " drain"), has(kubectl + " uncordon"):
+		h.site.nodes[words[3]] = words[2] == "drain"
+	case has(kubectl + " delete node --ignore-not-found -- "):
+		delete(h.site.nodes, words[len(words)-1])
+	case has(kubectl + " delete --namespace"), has("etcdha snapshot save"), has("etcdha audit"), has("etcdha restore rehearse"):
+	default:
+		h.site.t.Errorf("%s runs %s", h.name, line)
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package rollout
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/controlplane"
+)
+
+// A Store keeps the journal in the cluster. endpoint is that of the leader.
+type Store interface {
+	// Read returns nil if there is no journal.
+	Read(ctx context.Context, endpoint string) ([]byte, error)
+	// Write deletes the journal if data is nil.
+	Write(ctx context.Context, endpoint string, data []byte) error
+	// Mark shows others that the command runs, until release is called or ctx ends. It replaces the mark of a killed command.
+	Mark(ctx context.Context, endpoints []string, who string) (release func(), _ error)
+}
+
+// NewStore returns the store of a real cluster.
+func NewStore(config etcdclient.Config, now func() time.Time) Store { return etcdStore{config, now} }
+
+type etcdStore struct {
+	config etcdclient.Config
+	now    func() time.Time
+}
+
+func (s etcdStore) do(ctx context.Context, endpoint string, op clientv3.Op) (answer clientv3.OpResponse, _ error) {
+	client, err := s.config.Dial(endpoint)
+	if err != nil {
+		return answer, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(ctx, 3*membership.AnswerTimeout)
+	defer cancel()
+	if answer, err = client.Do(ctx, op); err != nil {
+		return answer, fmt.Errorf("key %s: %w", controlplane.RolloutKey, etcdclient.Explain(endpoint, err))
+	}
+	return answer, nil
+}
+
+func (s etcdStore) Read(ctx context.Context, endpoint string) ([]byte, error) {
+	answer, err := s.do(ctx, endpoint, clientv3.OpGet(controlplane.RolloutKey))
+	if err != nil || len(answer.Get().Kvs) == 0 {
+		return nil, err
+	}
+	return answer.Get().Kvs[0].Value, nil
+}
+
+func (s etcdStore) Write(ctx context.Context, endpoint string, data []byte) error {
+	op := clientv3.OpPut(controlplane.RolloutKey, string(data))
+	if data == nil {
+		op = clientv3.OpDelete(controlplane.RolloutKey)
+	}
+	_, err := s.do(ctx, endpoint, op)
+	return err
+}
+
+// Mark gives all commands one owner, because the locks of the hosts keep them apart.
+func (s etcdStore) Mark(ctx context.Context, endpoints []string, who string) (release func(), _ error) {
+	o := membership.LockOptions{Key: controlplane.RunningKey, Endpoints: endpoints, Who: who, Owner: "ssh", TTL: membership.LockTTL}
+	client := membership.Connect(s.config, s.now)
+	lock, err := client.LockAt(ctx, o)
+	if err != nil {
+		client.Close()
+		return nil, err
+	}
+	return func() {
+		_ = lock.Release(context.WithoutCancel(ctx)) // otherwise it expires
+		client.Close()
+	}, nil
+}

@@ -1,0 +1,186 @@
+package unfinished
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/controlplane"
+	"github.com/etcdha/etcdha/membership/quorum"
+)
+
+// A Change is the value of [controlplane.RolloutKey]. Any client of etcd can write it, so it has no text of a command.
+// A and D are [Place], or types that embed it.
+type Change[A, D any] struct {
+	ClusterID  uint64    `json:"clusterID,string"` // a restore brings the record of another cluster
+	Since      time.Time `json:"since,omitzero"`
+	IsTarget   bool      `json:"target,omitempty"` // a file has its members
+	Arrivals   []A       `json:"arrivals"`
+	Departures []D       `json:"departures"`
+	Apiservers []string  `json:"apiservers"` // their addresses; the cluster forgets one that is restarting
+}
+
+// A Place is a member that comes or goes, and its host.
+type Place struct {
+	Name        string             `json:"name"`
+	PeerURLs    []string           `json:"peerURLs"`
+	Destination remote.Destination `json:"ssh,omitzero"` // as the user has typed it
+	IsNode      bool               `json:"controlPlane,omitempty"`
+	ID          quorum.ID          `json:"id,omitzero"`    // of a departure; 0 for a host that was only prepared
+	IsGone      bool               `json:"gone,omitempty"` // the user has given up the host
+}
+
+// Address returns the host of the first peer URL.
+func (p Place) Address() string { return append(etcdclient.Hosts(p.PeerURLs...), "")[0] }
+
+// DeleteChange is the way out of a record that etcdha has not written.
+const DeleteChange = "etcdctl del " + controlplane.RolloutKey
+
+// InCluster returns the change of members that the member at the other end knows of. It needs no quorum.
+func InCluster(ctx context.Context, conn *grpc.ClientConn) []Work {
+	ctx, cancel := context.WithTimeout(ctx, membership.AnswerTimeout)
+	defer cancel()
+	found, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{
+		Key: []byte(controlplane.RolloutKey), RangeEnd: []byte(clientv3.GetPrefixRangeEnd(controlplane.RolloutKey)), Serializable: true, Limit: 2,
+	})
+	if err != nil || len(found.Kvs) == 0 || string(found.Kvs[0].Key) != controlplane.RolloutKey {
+		return nil
+	}
+	list, err := pb.NewClusterClient(conn).MemberList(ctx, new(pb.MemberListRequest))
+	if err != nil {
+		return nil
+	}
+	var members []membership.Listed
+	for _, m := range list.Members {
+		members = append(members, membership.Listed{ID: quorum.ID(m.ID), PeerURLs: m.PeerURLs, Learner: m.IsLearner})
+	}
+	all := OfChange(found.Kvs[0].Value, list.Header.ClusterId, members)
+	for i := range all {
+		all[i].IsRunning = string(found.Kvs[len(found.Kvs)-1].Key) == controlplane.RunningKey
+	}
+	return all
+}
+
+// Observed is [InCluster] at the leader of an observation, or else at any voter that has answered.
+func Observed(ctx context.Context, client *membership.EtcdClient, o *membership.Observation) []Work {
+	for _, m := range append([]*membership.Member{o.Member(o.Leader)}, o.Listed()...) {
+		if m == nil || m.Status == nil || m.Learner {
+			continue
+		}
+		if conn, err := client.ConnWithin(ctx, m.Endpoint); err == nil {
+			return InCluster(ctx, conn)
+		}
+	}
+	return nil
+}
+
+// OfChange returns the work of a [Change] in JSON, if it belongs to the cluster.
+func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work {
+	c := change{members: members}
+	if json.Unmarshal(data, &c.Change) != nil || c.ClusterID != clusterID || len(c.Arrivals)+len(c.Departures) == 0 {
+		return nil
+	}
+	w := Work{Code: CodeChange, What: "a change of members", Since: c.Since}
+	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
+	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) { // its text could be a flag
+		w.Continue, w.GiveUp = "repeat its line", "run: "+DeleteChange
+	} else {
+		w.Continue, w.GiveUp = c.forward(), c.back()
+	}
+	return []Work{w}
+}
+
+type change struct {
+	Change[Place, Place]
+	members []membership.Listed
+}
+
+func (p Place) destination() remote.Destination {
+	return cmp.Or(p.Destination, remote.Destination{Host: cmp.Or(p.Name, p.Address())})
+}
+
+// remaining returns the departures that are still members.
+func (c change) remaining() []Place {
+	return slices.DeleteFunc(slices.Clone(c.Departures), func(d Place) bool {
+		return !slices.ContainsFunc(c.members, func(m membership.Listed) bool { return m.ID == d.ID })
+	})
+}
+
+func (c change) forward() string {
+	remaining := c.remaining()
+	switch {
+	case c.IsTarget:
+		return "run: etcdha member apply --target FILE --ssh" + flagsOf(slices.Concat(remaining, c.Arrivals))
+	case len(remaining) == 1 && len(c.Arrivals) == 1:
+		return line("replace", remaining[0], c.Arrivals[0]) + c.peerURLs()
+	case len(remaining) > 0, len(c.Arrivals) == 0:
+		return line("remove", c.Departures...)
+	}
+	return line("add", c.Arrivals...) + c.peerURLs()
+}
+
+// peerURLs returns the flag that the user has typed in place of a host.
+func (c change) peerURLs() string {
+	if a := c.Arrivals[0]; len(c.Arrivals) == 1 && a.Destination.Host == "" {
+		return " --peer-urls=" + text.Quote(strings.Join(a.PeerURLs, ","))
+	}
+	return ""
+}
+
+// back removes the new members, unless they have taken the place of others. Any change keeps the members that it does not remove.
+func (c change) back() string {
+	remaining := c.remaining()
+	added := slices.DeleteFunc(slices.Clone(c.Arrivals), func(a Place) bool { // a member can be replaced on its own host
+		return slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
+	})
+	hasRemoved := slices.ContainsFunc(c.Departures, func(d Place) bool {
+		return d.ID != 0 && !slices.ContainsFunc(remaining, func(other Place) bool { return other.ID == d.ID })
+	})
+	votes := func(a Place) bool {
+		return slices.ContainsFunc(c.members, func(m membership.Listed) bool { return !m.Learner && slices.Equal(m.PeerURLs, a.PeerURLs) })
+	}
+	if hasRemoved {
+		added = slices.DeleteFunc(added, votes)
+	}
+	switch {
+	case len(added) > 0:
+		return line("remove", added...)
+	case len(remaining) > 0:
+		for i := range remaining {
+			remaining[i].IsGone = false
+		}
+		return line("add", remaining...)
+	}
+	return ""
+}
+
+func line(verb string, places ...Place) string {
+	words := "run: etcdha member " + verb
+	for _, p := range places {
+		words += " " + text.Quote(p.destination().String())
+	}
+	return words + " --ssh" + flagsOf(places)
+}
+
+func flagsOf(places []Place) (flags string) {
+	if slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }) {
+		flags = " --control-plane"
+	}
+	for _, p := range places {
+		if p.IsGone {
+			flags += " --gone=" + text.Quote(p.Address())
+		}
+	}
+	return flags
+}

@@ -1,0 +1,61 @@
+// Package unfinished finds the work that a command has begun and not finished, with the lines that continue it or give it up.
+//
+// Each kind of work has its own record. That of a change of members is in etcd, so that any host can continue it. Those of a
+// restart, a recovery and a rewiring are on the hosts, because etcd may be down. A record that cannot be read is not reported.
+//
+// It is not offered to other programs: see docs/testing.md.
+package unfinished
+
+import (
+	"slices"
+	"time"
+
+	"github.com/etcdha/etcdha/membership"
+)
+
+// The codes of the findings.
+const (
+	CodeChange   = "change-unfinished"
+	CodeRestart  = "restart-unfinished"
+	CodeRecovery = "recovery-unfinished"
+	CodeRewiring = "rewiring-unfinished"
+)
+
+// Work is one unfinished job.
+type Work struct {
+	Code      string
+	What      string    // such as "a recovery"
+	Since     time.Time // zero if the record does not say
+	IsRunning bool      // its command has not ended
+	// Continue and GiveUp each say where to run which line, as in "run on cp1: etcdha recover". GiveUp is "" if it is too late.
+	Continue, GiveUp string
+}
+
+// Finding describes the work for people.
+func (w Work) Finding() membership.Finding {
+	since := ""
+	if !w.Since.IsZero() {
+		since = " (since " + w.Since.UTC().Format(time.DateTime+" MST") + ")"
+	}
+	if w.IsRunning {
+		return membership.Finding{Severity: membership.Notice, Code: w.Code, Text: w.What + " is running" + since}
+	}
+	giveUp := "it is too late to give it up"
+	if w.GiveUp != "" {
+		giveUp = "to give it up, " + w.GiveUp
+	}
+	return membership.Finding{
+		Severity: membership.Warning, Code: w.Code, Text: w.What + " has not finished" + since,
+		Remedy: "to continue, " + w.Continue + "\n" + giveUp,
+	}
+}
+
+// Findings returns one finding for each job. A restart, a recovery or a change of members can be reported by several hosts.
+func Findings(all ...Work) (found []membership.Finding) {
+	for i, w := range all {
+		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue == w.Continue }) {
+			found = append(found, w.Finding())
+		}
+	}
+	return found
+}

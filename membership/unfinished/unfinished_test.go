@@ -1,0 +1,75 @@
+package unfinished
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+var noon = time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)
+
+func withFiles(t *testing.T, files map[string]string) {
+	root := make(fstest.MapFS)
+	for name, content := range files {
+		root[name[1:]] = &fstest.MapFile{Data: []byte(content), ModTime: noon}
+	}
+	defer func(old fs.FS) { t.Cleanup(func() { host.Root = old }) }(host.Root)
+	host.Root = root
+}
+
+func TestWorkOnAHostHasBothLines(t *testing.T) {
+	for want, files := range map[string]map[string]string{
+		"a recovery has not finished (since 2026-03-01 12:00:00 UTC)|etcdha recover\n|rm " + RosterFile: {RosterFile: "{}"},
+		"the rollback to 1h has|etcdha recover --at 1h\n":                                               {RosterFile: `{"rollback": {"at": "1h"}}`},
+		"a restart of members has|continue, run: new\nto give it up, run: old":                          {RestartFile: `{"Continue": "run: new", "GiveUp": "run: old"}`},
+		"to continue, repeat its line|rm " + RestartFile:                                                {RestartFile: `{"IsOpen": true}`}, // of an earlier release
+	} {
+		withFiles(t, files)
+		work := OnHost(noon, false)
+		found := Findings(append(work, work...)...)
+		if len(found) != 1 || found[0].Severity != membership.Warning {
+			t.Fatalf("%v: %+v", files, found)
+		}
+		expect.Contains(t, found[0].Text+found[0].Remedy, strings.Split(want, "|")...)
+		if running := Findings(OnHost(noon, true)...)[0]; running.Severity != membership.Notice || running.Remedy != "" {
+			t.Errorf("while its command runs: %+v", running)
+		}
+	}
+}
+
+func TestOldAndDamagedRecordsAreNoWork(t *testing.T) {
+	withFiles(t, map[string]string{RosterFile: "{}", RestartFile: `{"IsOpen": false}`})
+	if work := OnHost(noon.Add(RosterLife+time.Second), false); len(work) > 0 {
+		t.Errorf("old: %+v", work)
+	}
+	withFiles(t, map[string]string{RosterFile: "", RestartFile: `{"IsOpen": tr`})
+	if work := OnHost(noon, false); len(work) > 0 {
+		t.Errorf("damaged: %+v", work)
+	}
+}
+
+// Package rollout types these lines after each kill. Here are the records that it does not write.
+func TestLinesOfAChange(t *testing.T) {
+	const at = `"peerURLs": ["https://192.0.2.4:2380"]`
+	for fields, want := range map[string]string{
+		`"arrivals": [{"name": "m4", "ssh": "admin@[fd00::4]:22", ` + at + `}]`: "add 'admin@[fd00::4]:22' --ssh; run: etcdha member remove 'admin",
+		`"target": true, "arrivals": [{"name": "m4", ` + at + `}]`:              "apply --target FILE --ssh; run: etcdha member remove m4 --ssh",
+		`"departures": [{"name": "m4", "id": 4, "gone": true, ` + at + `}]`:     "remove m4 --ssh --gone=192.0.2.4; .",
+		`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`:                "repeat its line; run: etcdctl del etcdha/rollout",
+		`"arrivals": [null]`: "repeat its line",
+	} {
+		data := []byte(`{"clusterID": "7", ` + fields + "}")
+		w := OfChange(data, 7, nil)[0]
+		expect.Contains(t, fmt.Sprintf("%s; %s.", w.Continue, w.GiveUp), want)
+		if restored := OfChange(data, 8, nil); restored != nil {
+			t.Errorf("in another cluster: %+v", restored)
+		}
+	}
+}
