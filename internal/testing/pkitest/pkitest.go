@@ -54,14 +54,16 @@ func (a *CA) Issue(t testing.TB, name string, changes ...func(*x509.Certificate)
 	for _, change := range changes {
 		change(c)
 	}
-	private, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		t.Fatal(err)
-	}
 	cert, key = filepath.Join(a.Dir, name+".crt"), filepath.Join(a.Dir, name+".key")
 	writePEM(t, cert, "CERTIFICATE", a.sign(t, c, k))
-	writePEM(t, key, "PRIVATE KEY", private)
+	writeKey(t, key, k)
 	return cert, key
+}
+
+// WriteKey writes the private key of the CA, for a test in which etcdha signs.
+func (a *CA) WriteKey(t testing.TB, file string) {
+	t.Helper()
+	writeKey(t, file, a.key)
 }
 
 // Pair is like Issue, for use in this process.
@@ -98,6 +100,15 @@ func newKey(t testing.TB) *ecdsa.PrivateKey {
 		t.Fatal(err)
 	}
 	return key
+}
+
+func writeKey(t testing.TB, file string, k *ecdsa.PrivateKey) {
+	t.Helper()
+	private, err := x509.MarshalPKCS8PrivateKey(k)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writePEM(t, file, "PRIVATE KEY", private)
 }
 
 func writePEM(t testing.TB, file, kind string, der []byte) {
