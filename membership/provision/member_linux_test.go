@@ -1,0 +1,193 @@
+package provision_test
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/wait"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m1 := m.startEtcd()
+		model, flags := do(m, provision.Describe, m1.owner), flagsOf("m2", otherAddress)
+		m2 := model.MemberWith(flags, []string{"m2", otherAddress}, []string{"m1", ownAddress})
+		m2.File, m2.Text, m2.ProgramSum = host.UnitFile, unitOf(flags), model.ProgramSum
+
+		// From here on, the machine is the empty host of m2. m1 keeps running.
+		expect.NoError(t, errors.Join(os.Remove(host.UnitFile), os.RemoveAll(unitsDir)))
+		expect.NoError(t, os.Rename(provision.Program, provision.PendingProgram))
+		needs := do(m, provision.Check, m2)
+		expectEqual(t, "needs the program", needs.Program, true)
+		expectEqual(t, "missing certificates", slices.Sorted(maps.Keys(needs.Certificates)),
+			[]string{"/etc/etcd/m2/healthcheck-client.crt", "/etc/etcd/m2/peer.crt", "/etc/etcd/m2/server.crt"})
+		for i := range m2.Certificates {
+			c := &m2.Certificates[i]
+			c.PublicKey = do(m, provision.MakeKey, *c)
+			c.Issued = do(m, provision.Sign, *c)
+		}
+		m.commands()
+		do(m, provision.Install, m2)
+
+		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
+		expectEqual(t, "unit", read(t, host.UnitFile), m2.Text)
+		expectEqual(t, "CA", read(t, "/etc/etcd/m2/ca.crt"), read(t, m1.ca.File))
+		expectGone(t, "/etc/etcd/m2/ca.key", "/etc/etcd/m2/peer.key.new", provision.PendingProgram)
+		expectMode(t, "/etc/etcd/m2/peer.key", 0o600)
+		expectMode(t, "/var/lib/m2", 0o700)
+		expectCertificatesOfM2(t, m1.ca.Pool)
+		expectEqual(t, "needs afterwards", do(m, provision.Check, m2), provision.Needs{Certificates: map[string]string{}})
+
+		_, err := m1.MemberAddAsLearner(t.Context(), []string{otherPeerURL})
+		expect.NoError(t, err)
+		do(m, provision.Start, "m1="+peerURL+",m2="+otherPeerURL)
+		wait.Until(t, "m2 publishes its name", func(ctx context.Context) error {
+			list := wait.Etcd(t, func(context.Context) (*clientv3.MemberListResponse, error) { return m1.MemberList(ctx) })
+			return wait.That(strings.Contains(fmt.Sprint(list.Members), `"m2"`), "members: %v", list.Members)
+		})
+	})
+}
+
+func expectCertificatesOfM2(t *testing.T, cas *x509.CertPool) {
+	t.Helper()
+	for _, name := range []string{"server", "peer"} {
+		c := leafOf(t, "/etc/etcd/m2/"+name)
+		_, err := c.Verify(x509.VerifyOptions{Roots: cas})
+		expect.NoError(t, err)
+		expectEqual(t, "subject", c.Subject.String(), "CN=m2,O=example")
+		expectEqual(t, "names", fmt.Sprint(c.DNSNames, c.IPAddresses), "[etcd.example.org localhost m2] [127.0.0.1 192.0.2.2 ::1]")
+		expectEqual(t, "validity", time.Until(c.NotAfter).Round(day), 30*day)
+	}
+	client := leafOf(t, "/etc/etcd/m2/healthcheck-client")
+	expectEqual(t, "client", fmt.Sprint(client.Subject, client.DNSNames, client.IPAddresses), "CN=healthcheck-client [] []")
+	expectEqual(t, "usage of the client", client.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
+}
+
+func TestModelHasTheUnitButNoSecrets(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m1 := m.startEtcd()
+		write(t, host.UnitFile+".d/site.conf",
+			"[Unit]\nRequires=data.mount\n[Service]\nUser=etcd\nGroup=db\nLimitNOFILE=40000\nExecStartPre=/opt/site/prepare\n")
+		certificate := read(t, pki+"/peer.crt")
+		write(t, pki+"/peer.crt", read(t, pki+"/peer.key")+certificate)
+
+		model := do(m, provision.Describe, m1.owner)
+		expectEqual(t, "user and group", model.User+":"+model.Group, "etcd:db")
+		expectEqual(t, "directives", model.Directives, []string{"LimitNOFILE=40000", "User=etcd", "Group=db"})
+		expectEqual(t, "omitted", model.Omitted, []string{"Requires=", "ExecStartPre="})
+		expectEqual(t, "variables", model.Variables, []string{"GOMAXPROCS=1"})
+		expectEqual(t, "peer certificate", string(model.Public["peer-cert-file"]), certificate)
+		expect.Contains(t, model.Flags, flagsOf("m1", ownAddress)...)
+
+		m.systemctl("stop etcd")
+		refusal(m, provision.Describe, m1.owner, "the process of its member cannot be read")
+	})
+}
+
+func TestOnlyAHostWithTheKeyOfTheCASigns(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		ca := certifyM1(t)
+		c := provision.Certificate{
+			KeyFile: "/etc/etcd/m2/peer.key", Like: []byte(read(t, pki+"/peer.crt")), CAs: []byte(read(t, ca.File)), CAFile: ca.File,
+		}
+		c.PublicKey = do(m, provision.MakeKey, c)
+		expectEqual(t, "with the key", do(m, provision.CanSign, c), true)
+
+		newCA(t, "/etc/other").WriteKey(t, pki+"/ca.key")
+		expectEqual(t, "with the key of another CA", do(m, provision.CanSign, c), false)
+		refusal(m, provision.Sign, c, "the key of the CA is gone")
+	})
+}
+
+func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		for _, name := range []string{"groupadd", "useradd", "chown"} {
+			m.program(name, "")
+		}
+		m.program("getent", "exit 2")
+		m2 := provision.Member{
+			Flags: []string{"--data-dir=/var/lib/m2", "--wal-dir=/wal/m2/log"}, File: host.UnitFile, Text: idleUnit, User: "etcd",
+			Certificates: []provision.Certificate{{KeyFile: "/etc/etcd/peer.key"}, {KeyFile: "/etc/etcd/client.key", IsOptional: true}},
+		}
+		const reload = "systemctl daemon-reload"
+
+		do(m, provision.Install, m2)
+		expectEqual(t, "commands", m.commands(), []string{
+			"getent passwd etcd", "getent group etcd", "groupadd --system etcd",
+			"useradd --system --no-create-home --shell=/sbin/nologin --gid=etcd etcd",
+			"chown etcd /etc/etcd/peer.key /var/lib/m2 /wal/m2", reload,
+		})
+		expectMode(t, "/wal", 0o755)
+		expectMode(t, "/wal/m2", 0o700)
+
+		m.program("getent", "")
+		m2.Flags = m2.Flags[:1]
+		do(m, provision.Install, m2)
+		expectEqual(t, "commands if the user exists", m.commands(),
+			[]string{"getent passwd etcd", "chown etcd /etc/etcd/peer.key /var/lib/m2", reload})
+	})
+}
+
+func TestCheckRefusesAHostOnWhichTheMemberCouldNotStart(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		old := m.startEtcd()
+		m.systemctl("stop etcd")
+		next := provision.Member{Flags: flagsOf("m1", ownAddress), File: host.UnitFile}
+		err := refusal(m, provision.Check, next, "/var/lib/m1 has the data of another etcd")
+		expectEqual(t, "is unsafe", errors.Is(err, fail.ErrUnsafe), true)
+
+		next.Replaces = []datadir.Owner{old.owner}
+		expectEqual(t, "has old data", do(m, provision.Check, next).HasOldData, true)
+
+		foreign, large, signing := next, next, next
+		foreign.Shared = map[string][]byte{old.ca.File: []byte(read(t, newCA(t, "/etc/other").File))}
+		refusal(m, provision.Check, foreign, old.ca.File+" is the CA of another cluster")
+		large.DBSize = 1 << 50
+		expect.Contains(t, fail.Hint(refusal(m, provision.Check, large, "/var/lib/m1")), "free up space on that host")
+		signing.Flags = append(signing.Flags, "--auth-token=jwt,priv-key=/etc/etcd/jwt.key")
+		refusal(m, provision.Check, signing, "/etc/etcd/jwt.key is missing")
+
+		listener, err := net.Listen("tcp", ownAddress+":2380")
+		expect.NoError(t, err)
+		defer listener.Close()
+		refusal(m, provision.Check, next, "another program listens at "+ownAddress+":2380")
+	})
+}
+
+func TestCheckNamesTheCertificatesThatWouldNotWork(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		ca := certifyM1(t)
+		like, cas := []byte(read(t, pki+"/peer.crt")), []byte(read(t, ca.File))
+		ca.Issue(t, "local")
+		ca.Issue(t, "one-way", forM1, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })
+		newCA(t, pki+"/other").Issue(t, "peer", forM1)
+		var next provision.Member
+		for _, name := range []string{"/peer", "/local", "/one-way", "/other/peer"} {
+			next.Certificates = append(next.Certificates, provision.Certificate{
+				CertFile: pki + name + ".crt", KeyFile: pki + name + ".key", URLs: []string{peerURL}, Like: like, CAs: cas,
+			})
+		}
+
+		faults := do(m, provision.Check, next).Certificates
+		expectEqual(t, "fault of a sound one", faults[pki+"/peer.crt"], "")
+		expect.Contains(t, faults[pki+"/local.crt"], "was issued for another host")
+		expect.Contains(t, faults[pki+"/one-way.crt"], "incompatible key usage")
+		expect.Contains(t, faults[pki+"/other/peer.crt"], "unknown authority")
+	})
+}

@@ -1,0 +1,199 @@
+package provision_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/internal/testing/http2test"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+const (
+	apiserverManifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+	encryptionKeys    = "/etc/kubernetes/encryption.yaml"
+	patch             = "/etc/kubernetes/patches/etcd.yaml"
+	// givenConfig gets the file that kubeadm has last read with --config.
+	givenConfig = "/run/given.yaml"
+
+	clusterConfiguration = `apiVersion: kubeadm.k8s.io/v1beta4
+controlPlaneEndpoint: api.example.org
+etcd:
+  local:
+    dataDir: /var/lib/etcd
+kind: ClusterConfiguration`
+)
+
+// manifestOf returns a static pod that has /etc and /var/lib of its host.
+func manifestOf(program string, flags ...string) string {
+	return fmt.Sprintf(`apiVersion: v1
+kind: Pod
+metadata: {name: %[1]s, namespace: kube-system}
+spec:
+  containers:
+  - name: %[1]s
+    image: registry.example.org/%[1]s:3.7.0
+    command:
+    - %[1]s
+    - %[2]s
+    volumeMounts: [{name: etc, mountPath: /etc}, {name: lib, mountPath: /var/lib}]
+  volumes: [{name: etc, hostPath: {path: /etc}}, {name: lib, hostPath: {path: /var/lib}}]
+`, program, strings.Join(flags, "\n    - "))
+}
+
+// installKubeadm installs a kubeadm that keeps its configuration and then runs a script, and a kubectl that prints the ConfigMap.
+func (m *machine) installKubeadm(script string) {
+	m.program("kubeadm", `for arg; do case $arg in --config=*) cp "${arg#*=}" `+givenConfig+" ;; esac; done\n"+script)
+	m.program("kubectl", "echo '"+clusterConfiguration+"'")
+}
+
+func TestExistingNodeDescribesItselfAndInvites(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		refusal(m, provision.DescribeNode, none, "it has no kube-apiserver")
+		m.installKubeadm(`case $1 in
+			init) echo '[upload-certs] Using certificate key:'; echo c0ffee ;;
+			token) echo 'kubeadm join api.example.org:7443 --token abc.def --discovery-token-ca-cert-hash sha256:12 ' ;;
+			esac`)
+		write(t, apiserverManifest, manifestOf("kube-apiserver", "--etcd-servers="+clientURL, "--secure-port=7443",
+			"--encryption-provider-config="+encryptionKeys, "--tls-private-key-file=/etc/kubernetes/pki/apiserver.key"))
+		write(t, "/etc/kubernetes/pki/apiserver.key", "kubeadm makes this")
+		write(t, encryptionKeys, "keys")
+		write(t, patch, "patch")
+
+		expectEqual(t, "node", do(m, provision.DescribeNode, none), provision.Node{
+			API: "kubeadm.k8s.io/v1beta4", Endpoint: "api.example.org:7443", Port: 7443, OmitsEncryption: true,
+			Files: map[string][]byte{encryptionKeys: []byte("keys"), patch: []byte("patch")},
+		})
+		expectEqual(t, "invitation", do(m, provision.Invite, none),
+			provision.Invitation{Token: "abc.def", CAHash: "sha256:12", CertificateKey: "c0ffee"})
+		expectEqual(t, "configuration for upload-certs", read(t, givenConfig), clusterConfiguration)
+		expect.Contains(t, m.commands(), "kubeadm init phase upload-certs --upload-certs", "--ttl=1h")
+	})
+}
+
+var join = provision.Join{
+	Node: provision.Node{
+		API: "kubeadm.k8s.io/v1beta4", Endpoint: "api.example.org:7443", Port: 7443,
+		Files: map[string][]byte{encryptionKeys: []byte("keys"), patch: []byte("patch")},
+	},
+	Invitation: provision.Invitation{Token: "abc.def", CAHash: "sha256:12", CertificateKey: "c0ffee"},
+	Name:       "cp2", Address: otherAddress, DataDir: "/var/lib/etcd", HasSameKernel: true,
+}
+
+const joinConfiguration = `apiVersion: kubeadm.k8s.io/v1beta4
+controlPlane:
+  certificateKey: c0ffee
+  localAPIEndpoint:
+    advertiseAddress: 192.0.2.2
+    bindPort: 7443
+discovery:
+  bootstrapToken:
+    apiServerEndpoint: api.example.org:7443
+    caCertHashes:
+    - sha256:12
+    token: abc.def
+kind: JoinConfiguration
+nodeRegistration:
+  criSocket: unix:///run/crio/crio.sock
+  ignorePreflightErrors:
+  - DirAvailable--var-lib-etcd
+  - SystemVerification
+  name: cp2
+patches:
+  directory: /etc/kubernetes/patches
+`
+
+// systemdRun runs the command to its end, and leaves a failed unit if that fails.
+const systemdRun = `while [ "${1#--}" != "$1" ]; do shift; done
+` + programsDir + `/"$@" || { mkdir -p ` + unitsDir + `; echo ActiveState=failed >` + unitsDir + "/" + provision.JoinUnit + `; }`
+
+func TestNewNodeIsPreparedAndJoins(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m.installKubeadm("")
+		m.program("systemd-run", systemdRun)
+		write(t, "/etc/crictl.yaml", "runtime-endpoint: unix:///run/crio/crio.sock\n")
+		write(t, "/run/crio/crio.sock", "")
+		write(t, encryptionKeys, "old keys")
+		write(t, patch, "own patch")
+
+		do(m, provision.PrepareNode, join)
+		do(m, provision.PrepareNode, join) // the command is repeated
+		expect.Contains(t, m.commands(), "kubeadm join phase preflight --config=")
+		expectEqual(t, "configuration for the preflight", read(t, givenConfig), joinConfiguration)
+		expectEqual(t, "keys, old keys and patch", []string{read(t, encryptionKeys), readSetAside(t, encryptionKeys), read(t, patch)},
+			[]string{"keys", "old keys", "own patch"})
+		expectMode(t, encryptionKeys, 0o600)
+
+		write(t, givenConfig, "")
+		do(m, provision.JoinNode, join)
+		expect.Contains(t, m.commands(), "systemd-run --unit="+provision.JoinUnit,
+			"ExecStopPost=/bin/rm -f /run/", "kubeadm join --config=/run/")
+		expectEqual(t, "configuration for the join", read(t, givenConfig), joinConfiguration)
+	})
+}
+
+func TestFailedJoinIsReportedAndReset(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		const stopped = "/etc/kubernetes/kube-scheduler.yaml"
+		m.installKubeadm(`[ $1 != join ] || { echo 'port 10250 is in use' >&2; exit 1; }`)
+		m.program("systemd-run", systemdRun)
+		m.program("journalctl", "echo the token has expired")
+		write(t, "/run/containerd/containerd.sock", "")
+		write(t, stopped, "manifest")
+
+		refusal(m, provision.PrepareNode, join, "kubeadm join: exit status 1: port 10250 is in use")
+		refusal(m, provision.JoinNode, join, "kubeadm join has failed:\nthe token has expired")
+		expectEqual(t, "the join has failed", do(m, provision.Look, otherPeerURL).JoinFailed, true)
+
+		m.commands()
+		do(m, provision.ResetNode, none)
+		expect.Contains(t, m.commands(), "systemctl reset-failed "+provision.JoinUnit,
+			"kubeadm reset --force --skip-phases=remove-etcd-member --cri-socket=unix:///run/containerd/containerd.sock")
+		expectEqual(t, "stopped manifest", readSetAside(t, stopped), "manifest")
+	})
+}
+
+// serveConfigMap starts an apiserver whose only object is kubeadm's ConfigMap. The result returns the configuration in that.
+func serveConfigMap(t *testing.T) (configuration func() string) {
+	var mu sync.Mutex
+	var object struct {
+		Data map[string]string `json:"data"`
+	}
+	object.Data = map[string]string{"ClusterConfiguration": clusterConfiguration}
+	ca := newCA(t, "/etc/kubernetes/pki")
+	server := http2test.NewServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Method == http.MethodPut && json.NewDecoder(r.Body).Decode(&object) != nil {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		_ = json.NewEncoder(w).Encode(object)
+	}), ca.Pair(t, "apiserver"))
+	write(t, provision.AdminConfig, fmt.Sprintf(`current-context: c
+contexts: [{name: c, context: {cluster: c, user: u}}]
+clusters: [{name: c, cluster: {server: %q, certificate-authority: %s}}]
+users: [{name: u, user: {token: secret}}]`, server.URL, ca.File))
+	return func() string {
+		mu.Lock()
+		defer mu.Unlock()
+		return object.Data["ClusterConfiguration"]
+	}
+}
+
+func TestSettingIsWrittenIntoTheConfigurationOfKubeadm(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		configuration := serveConfigMap(t)
+		c := provision.KubeadmChange{Settings: setQuota, IsDryRun: true}
+		expectEqual(t, "differs in a dry run", do(m, provision.SetForKubeadm, c), true)
+		expectEqual(t, "configuration after a dry run", configuration(), clusterConfiguration)
+
+		c.IsDryRun = false
+		expectEqual(t, "differs", do(m, provision.SetForKubeadm, c), true)
+		expect.Contains(t, configuration(), "name: quota-backend-bytes", `value: "3221225472"`, "dataDir: /var/lib/etcd")
+		expectEqual(t, "differs afterwards", do(m, provision.SetForKubeadm, c), false)
+	})
+}
