@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,9 +18,18 @@ import (
 	"github.com/etcdha/etcdha/cmd/etcdha/command/cmdline"
 	"github.com/etcdha/etcdha/e2e/e2etest"
 	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/snapshot"
 )
 
-func TestMain(m *testing.M) { e2etest.Main(m) }
+// The commands run in this process, so snapshot save starts this binary as its guard. The guard must not run the tests: it is
+// killed after the save, and their etcd would remain.
+func TestMain(m *testing.M) {
+	if slices.Contains(os.Args, cmdline.SnapshotGuard) {
+		snapshot.GuardConnection(os.Stdin)
+		return
+	}
+	e2etest.Main(m)
+}
 
 const day = 24 * time.Hour
 
