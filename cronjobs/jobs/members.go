@@ -107,7 +107,7 @@ func (w *Worker) remedies() status.Remedies {
 	if i := hostSetup().ManagerOf(w.id.Load()); i != nil {
 		return status.Remedies{Recover: i.RecoverHint(), Renew: i.Renew}
 	}
-	if isRunning, _ := w.seeHost(); isRunning {
+	if isRecovering(w.unfinishedHere()) {
 		return status.Remedies{Recover: awaitRecovery}
 	}
 	return status.Remedies{}

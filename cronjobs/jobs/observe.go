@@ -121,16 +121,16 @@ func (w *Worker) seeStore(ctx context.Context, s *shelf) status.Store {
 func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	o, err := w.observe(ctx)
 	seen.Remedies = w.remedies()
-	isRecovering, left := w.seeHost()
+	work := w.unfinishedHere()
 	if err != nil {
 		seen.Err, seen.Hint = err.Error(), fail.Hint(err)
 		seen.IsDown = etcdclient.Down(err)
 		switch { // an etcd that a recovery has stopped must not be started by hand
 		case !seen.IsDown:
-		case isRecovering:
+		case isRecovering(work):
 			seen.Hint = awaitRecovery
-		case len(left) > 0 && left[0].Code != unfinished.CodeRewiring:
-			seen.Hint = left[0].Text + "\n" + left[0].Remedy
+		case unfinished.OutageHint(work) != "":
+			seen.Hint = unfinished.OutageHint(work)
 		default:
 			seen.Hint = strings.TrimSpace(seen.Hint + "\n" + seen.Remedies.Quorum())
 		}
@@ -156,7 +156,7 @@ func (w *Worker) seeMembers(ctx context.Context) (seen status.Observation) {
 	seen.Remedies.CutOff = w.findCutOff(ctx, o)
 	client := membership.Connect(w.etcd, w.Now)
 	defer client.Close()
-	left = append(left, unfinished.Findings(unfinished.Observed(ctx, client, o)...)...)
+	left := findUnfinished(append(work, unfinished.Observed(ctx, client, o)...))
 	for _, f := range slices.Concat(findings(o, seen.Remedies), left, stale, w.findUnused(ctx, o)) {
 		if f.ByChoice {
 			f.Severity = membership.Notice

@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,23 +88,27 @@ func (w *Worker) readPulse(ctx context.Context) (source.Pulse, error) {
 // awaitRecovery takes the place of [installer.Recover].
 const awaitRecovery = "wait for the recovery that is running"
 
-// seeHost reports whether etcdha recover is changing this host, and returns the findings of the work that has not finished there.
-func (w *Worker) seeHost() (isRecovering bool, found []membership.Finding) {
+// unfinishedHere returns the work that has a record on this host.
+func (w *Worker) unfinishedHere() []unfinished.Work {
 	if !w.isOnHost() {
-		return false, nil
+		return nil
 	}
-	for _, work := range unfinished.OnHost(w.Now(), remote.IsLocked(w.Now())) {
-		f, isRecovery := work.Finding(), work.Code == unfinished.CodeRecovery
-		if work.IsRunning {
-			isRecovering = isRecovering || isRecovery
-			continue
+	return unfinished.OnHost(w.Now(), remote.IsLocked(w.Now()))
+}
+
+func isRecovering(all []unfinished.Work) bool {
+	return slices.ContainsFunc(all, func(w unfinished.Work) bool { return w.Code == unfinished.CodeRecovery && w.IsRunning })
+}
+
+// findUnfinished omits the work that is running.
+func findUnfinished(all []unfinished.Work) []membership.Finding {
+	found := unfinished.Findings(slices.DeleteFunc(all, func(w unfinished.Work) bool { return w.IsRunning })...)
+	for i, f := range found {
+		if a := host.FindAPIServer(); f.Code == unfinished.CodeRecovery && a != nil && a.Path == host.StoppedAPIServer {
+			found[i].Severity, found[i].Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
 		}
-		if a := host.FindAPIServer(); isRecovery && a != nil && a.Path == host.StoppedAPIServer {
-			f.Severity, f.Text = membership.Critical, f.Text+", and kube-apiserver is stopped"
-		}
-		found = append(found, f)
 	}
-	return isRecovering, found
+	return found
 }
 
 // findings returns the findings of the members, with the remedies that apply to this cluster now.

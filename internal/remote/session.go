@@ -39,6 +39,8 @@ type Machine struct {
 	Host
 	Destination Destination // that has led there first
 	IsHere      bool        // it was reached without ssh
+
+	users int // the calls of Reach that have got it; guarded by the session
 }
 
 // A Target is a host, as far as it is known.
@@ -86,12 +88,15 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 	for _, way := range s.Ways(t) {
 		m, err := s.login(ctx, way)
 		if err == nil && t.Check != nil {
-			err = t.Check(m, way)
+			if err = t.Check(m, way); err != nil {
+				s.release(m)
+			}
 		}
+		mayBeOther := first != nil && way.Host == t.Name && t.Name != t.Address
 		switch {
 		case err == nil:
 			return m, nil
-		case IsLockedOut(err), ctx.Err() != nil:
+		case IsLockedOut(err) && !mayBeOther, ctx.Err() != nil:
 			return nil, err
 		}
 		first = cmp.Or(first, err)
@@ -100,7 +105,7 @@ func (s *Session) Reach(ctx context.Context, t Target) (_ *Machine, first error)
 }
 
 func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
-	if m := s.find(func(_ int, m *Machine) bool { return m.Destination == d }); m != nil {
+	if m := s.use(func(_ int, m *Machine) bool { return m.users > 0 && m.Destination == d }); m != nil {
 		return m, nil
 	}
 	m, err := s.dial(ctx, d)
@@ -111,21 +116,19 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 	s.mu.Lock()
 	self.Login, s.machines = len(s.machines), append(s.machines, m)
 	s.mu.Unlock()
-	if self.Since.IsZero() {
-		return m, nil
+	holder, isLocked := self, self.Since.IsZero()
+	if !isLocked {
+		holder, isLocked, err = m.Lock(ctx, self)
 	}
-	other, isLocked, err := m.Lock(ctx, self)
 	if isLocked {
-		return m, nil
+		holder = self
+	} else {
+		s.release(m)
 	}
-	s.mu.Lock()
-	s.machines[self.Login] = nil
-	s.mu.Unlock()
-	m.Close()
-	if same := s.find(func(login int, _ *Machine) bool { return other.IsOf(self) && login == other.Login }); same != nil || err != nil {
-		return same, err
+	if m := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login }); m != nil || err != nil {
+		return m, err
 	}
-	return nil, fail.WithHint(fail.As(fail.ErrUnsafe, &LockedError{d.Host, other}),
+	return nil, fail.WithHint(fail.As(fail.ErrUnsafe, &LockedError{d.Host, holder}),
 		"wait for that command to finish, and repeat this one; if it loses its connection, the locks are released within 20 seconds")
 }
 
@@ -142,15 +145,32 @@ func (s *Session) dial(ctx context.Context, d Destination) (m *Machine, err erro
 	return m, err
 }
 
-func (s *Session) find(is func(login int, m *Machine) bool) *Machine {
+// use returns the first machine that is wanted, or nil.
+func (s *Session) use(isWanted func(login int, m *Machine) bool) *Machine {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for login, m := range s.machines {
-		if m != nil && is(login, m) {
+		if m != nil && isWanted(login, m) {
+			m.users++
 			return m
 		}
 	}
 	return nil
+}
+
+// release ends a login that nobody else uses, so that a stranger does not stay locked.
+func (s *Session) release(m *Machine) {
+	s.mu.Lock()
+	m.users--
+	i := slices.Index(s.machines, m)
+	isUnused := m.users <= 0 && i >= 0
+	if isUnused {
+		s.machines[i] = nil
+	}
+	s.mu.Unlock()
+	if isUnused {
+		m.Close()
+	}
 }
 
 // Approved lets the command outlive the user's login. Half of a change is worse than all of it.

@@ -18,16 +18,21 @@ import (
 // A lockable is a connection to a host that only has a lock.
 type lockable struct {
 	Host
-	holder **Holder
+	holder  **Holder
+	isOwner bool
 }
 
-func (l lockable) Close() {}
+func (l *lockable) Close() {
+	if l.isOwner {
+		*l.holder = nil
+	}
+}
 
-func (l lockable) Lock(_ context.Context, self Holder) (Holder, bool, error) {
+func (l *lockable) Lock(_ context.Context, self Holder) (Holder, bool, error) {
 	if *l.holder != nil {
 		return **l.holder, false, nil
 	}
-	*l.holder = &self
+	*l.holder, l.isOwner = &self, true
 	return Holder{}, true, nil
 }
 
@@ -41,7 +46,7 @@ func newSession(holder **Holder, leadThere ...string) (*Session, *[]string) {
 			*tried = append(*tried, d.String())
 			for _, destination := range leadThere {
 				if d.String() == destination {
-					return lockable{holder: holder}, nil
+					return &lockable{holder: holder}, nil
 				}
 			}
 			return nil, fmt.Errorf("no route to %s", d)
@@ -75,11 +80,12 @@ func TestTwoNamesOfAMachineGiveOneLogin(t *testing.T) {
 	}
 }
 
-func TestAWrongMachineIsPassedOver(t *testing.T) {
-	s, tried := newSession(new(*Holder), "192.0.2.1")
+func TestAWrongMachineIsReleasedAndPassedOver(t *testing.T) {
+	var holder *Holder
+	s, tried := newSession(&holder, "192.0.2.1")
 	refuse := func(*Machine, Destination) error { return errors.New("it is another one") }
 	_, err := s.Reach(t.Context(), Target{Address: "192.0.2.1", Name: "cp1", Check: refuse})
-	expect.Contains(t, fmt.Sprint(err, *tried), "it is another one", "[192.0.2.1 cp1]")
+	expect.Contains(t, fmt.Sprint(err, *tried, holder), "it is another one", "[192.0.2.1 cp1] <nil>")
 }
 
 func TestALockedHostEndsTheSearch(t *testing.T) {
@@ -89,6 +95,9 @@ func TestALockedHostEndsTheSearch(t *testing.T) {
 	expect.Contains(t, err, "192.0.2.1: etcdha recover, which bob started at 1970-01-01 00:00:00 UTC")
 	if !IsLockedOut(err) || !errors.Is(err, fail.ErrUnsafe) || len(*tried) != 1 {
 		t.Errorf("tried %q, error %v", *tried, err)
+	}
+	if _, err := s.Reach(t.Context(), Target{Address: "192.0.2.2", Name: "cp1"}); IsLockedOut(err) {
+		t.Errorf("the name may be that of another cluster's host: %v", err)
 	}
 }
 

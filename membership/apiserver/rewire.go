@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -163,7 +164,11 @@ func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
 	if _, left, _ := c.copies.record(); !left {
 		return nil
 	}
-	lock, err := filelock.Share(c.copies.owner())
+	owner := c.copies.owner()
+	if _, err := os.Stat(c.copies.journal()); err != nil { // it is that of an earlier release
+		owner = copies{earlierCopies, c.path}.owner()
+	}
+	lock, err := filelock.Share(owner)
 	if err == nil {
 		defer lock.Close()
 	}

@@ -197,7 +197,10 @@ func (c Change) install(n note, edits map[string]string, program string) (err er
 	}
 	replaces := c.Upgrades && c.Image == ""
 	if replaces && n.Program == "" {
-		n.Program, err = program, keepProgram(program, programOf(n.Etcd))
+		n.Program = program
+		if !sameContent(lookAtEtcd().StagedProgram(), oldProgram(program)) { // the line that gives an upgrade up may be repeated
+			err = keepProgram(program, programOf(n.Etcd))
+		}
 	}
 	if err == nil {
 		err = n.write()

@@ -6,10 +6,10 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/installer"
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/internal/textfile"
 	"github.com/etcdha/etcdha/membership/unfinished"
@@ -68,7 +68,8 @@ func (c Change) takingBack() string {
 	case c.Image != "":
 		return c.Line + " --etcd " + text.Quote(setup.Image)
 	case c.Upgrades:
-		return "run on " + hostname + ": " + installer.Restart + " --etcd " + text.Quote(oldProgram(setup.Program()))
+		_, line, _ := strings.Cut(c.Line, ": ") // only this host is known to have the file
+		return "run on " + hostname + ": " + line + " --etcd " + text.Quote(oldProgram(setup.Program()))
 	case len(c.Settings) == 0:
 		return ""
 	}

@@ -68,6 +68,7 @@ func (r *Rollout) Reach(t membership.Target) membership.Goal {
 // newcomer returns the name and the peer URLs of the member on a host. With peerURLs, d has the name of the member, and they have its host.
 func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs []string) (name string, _ []string, _ error) {
 	if len(peerURLs) > 0 {
+		r.typed[d.Host] = remote.Destination{User: d.User, Port: d.Port}
 		return d.Host, peerURLs, nil
 	}
 	h, err := r.reach(ctx, remote.Target{Typed: d})
@@ -107,7 +108,10 @@ func (r *Rollout) leaver(argument string) (name string, isRemoved bool) {
 	}
 	for _, other := range r.journal.Departures {
 		if m == nil && other.isCalled(d.Host) {
-			r.typed[other.Name], name = d, other.ID.String()
+			if name = other.ID.String(); name == d.Host {
+				d.Host = ""
+			}
+			r.typed[other.Name] = d
 			return name, r.seen.Member(other.ID) == nil
 		}
 	}

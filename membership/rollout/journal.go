@@ -32,9 +32,10 @@ func (p *place) isCalled(name string) bool {
 	return slices.Contains([]string{p.Name, p.ID.String(), p.Address(), p.Destination.Host}, name)
 }
 
-// target takes only the address from the journal. Its destination could name a user who imitates etcdha on the host of a member.
+// target does not take the destination from the journal, which could name a user who imitates etcdha on the host of a member. Nor does it
+// take a name for such a host from there.
 func (r *Rollout) target(p *place) remote.Target {
-	t := remote.Target{Typed: r.typed[p.Name], Address: p.Address()}
+	t := remote.Target{Typed: r.typed[p.Name], Address: p.Address(), Name: p.Name}
 	if m := r.memberAt(p.PeerURLs); m != nil {
 		t.Name = m.Name
 	}
@@ -44,7 +45,6 @@ func (r *Rollout) target(p *place) remote.Target {
 // An arrival is a new member.
 type arrival struct {
 	place
-	IsKept    bool `json:"kept,omitempty"` // it is an old member, whose removal was given up
 	isPending bool // its etcd does not run yet
 	member    provision.Member
 	needs     provision.Needs
@@ -89,7 +89,11 @@ func (r *Rollout) resume(data []byte) error {
 	if j.ClusterID != r.seen.ClusterID {
 		*j = journal{ClusterID: r.seen.ClusterID}
 	}
-	j.IsTarget, j.Departures = false, slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
+	j.IsTarget, j.Unconfirmed, j.SkipsApiservers = false, nil, r.Apiservers == nil
+	if r.Apiservers != nil {
+		j.Unconfirmed = slices.Clone(r.Apiservers.Excused)
+	}
+	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool { return d == nil })
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		if a == nil {
 			return true
@@ -141,7 +145,11 @@ func (r *Rollout) merge(plan []membership.Planned) {
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
 		isSetUp[a.Address()] = a.IsSetUp
 		m := r.memberAt(a.PeerURLs)
-		return m == nil || m.Learner && m.Status == nil
+		isIdle := m != nil && m.Learner && m.Status == nil
+		if isIdle && !slices.ContainsFunc(plan, func(p membership.Planned) bool { return p.Step.ID == m.ID }) {
+			r.leaveToUser("the learner of %s does not run; to remove it: etcdha member remove %s --ssh", a.Name, m.ID)
+		}
+		return m == nil || isIdle
 	})
 	for _, p := range plan {
 		s := p.Step
@@ -167,14 +175,14 @@ func (r *Rollout) keepMembers(plan []membership.Planned) {
 	for _, d := range j.Departures {
 		m := r.seen.Member(d.ID)
 		isRemoved := func(p membership.Planned) bool { return p.Step.Kind == quorum.Remove && p.Step.ID == d.ID }
-		if m == nil || slices.ContainsFunc(plan, isRemoved) {
+		if m == nil || m.Ghost || slices.ContainsFunc(plan, isRemoved) {
 			continue
 		}
 		r.kept = append(r.kept, uint64(d.ID))
 		j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool { return r.memberAt(a.PeerURLs) == m })
 		if m.Status != nil {
-			at := unfinished.Place{Name: m.Name, PeerURLs: m.PeerURLs, Destination: d.Destination, IsNode: d.IsNode}
-			j.Arrivals = append(j.Arrivals, &arrival{place: place{Place: at}, IsKept: true})
+			at := unfinished.Place{Name: m.Name, PeerURLs: m.PeerURLs, Destination: d.Destination, IsNode: d.IsNode, IsKept: true}
+			j.Arrivals = append(j.Arrivals, &arrival{place: place{Place: at}})
 		}
 	}
 }

@@ -31,8 +31,7 @@ type Request struct {
 	Binary   *os.File          // a new etcd for units
 	Image    string            // a new etcd for static pods
 
-	// Line and Flags repeat the command, in the form of [unfinished.Work]. Flags are those that say what changes.
-	Line, Flags string
+	Line, Flags string // as in [provision.Change]
 }
 
 // Restarts restarts members one at a time. A caller uses [Restarts.Check], then [Restarts.Run] after the approval, and [Rollout.Close].

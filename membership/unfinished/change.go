@@ -23,22 +23,27 @@ import (
 // A Change is the value of [controlplane.RolloutKey]. Any client of etcd can write it, so it has no text of a command.
 // A and D are [Place], or types that embed it.
 type Change[A, D any] struct {
-	ClusterID  uint64    `json:"clusterID,string"` // a restore brings the record of another cluster
-	Since      time.Time `json:"since,omitzero"`
-	IsTarget   bool      `json:"target,omitempty"` // a file has its members
-	Arrivals   []A       `json:"arrivals"`
-	Departures []D       `json:"departures"`
-	Apiservers []string  `json:"apiservers"` // their addresses; the cluster forgets one that is restarting
+	ClusterID uint64    `json:"clusterID,string"` // a restore brings the record of another cluster
+	Since     time.Time `json:"since,omitzero"`
+	IsTarget  bool      `json:"target,omitempty"` // a file has its members
+	// Unconfirmed and SkipsApiservers are the flags --unconfirmed and --apiservers none.
+	Unconfirmed     []string `json:"unconfirmed,omitempty"`
+	SkipsApiservers bool     `json:"skipsApiservers,omitempty"`
+
+	Arrivals   []A      `json:"arrivals"`
+	Departures []D      `json:"departures"`
+	Apiservers []string `json:"apiservers"` // their addresses; the cluster forgets one that is restarting
 }
 
 // A Place is a member that comes or goes, and its host.
 type Place struct {
 	Name        string             `json:"name"`
 	PeerURLs    []string           `json:"peerURLs"`
-	Destination remote.Destination `json:"ssh,omitzero"` // as the user has typed it
+	Destination remote.Destination `json:"ssh,omitzero"` // as the user has typed it; with --peer-urls, it has no host
 	IsNode      bool               `json:"controlPlane,omitempty"`
 	ID          quorum.ID          `json:"id,omitzero"`    // of a departure; 0 for a host that was only prepared
 	IsGone      bool               `json:"gone,omitempty"` // the user has given up the host
+	IsKept      bool               `json:"kept,omitempty"` // the arrival is an old member, whose removal was given up
 }
 
 // Address returns the host of the first peer URL.
@@ -88,13 +93,19 @@ func Observed(ctx context.Context, client *membership.EtcdClient, o *membership.
 // OfChange returns the work of a [Change] in JSON, if it belongs to the cluster.
 func OfChange(data []byte, clusterID uint64, members []membership.Listed) []Work {
 	c := change{members: members}
-	if json.Unmarshal(data, &c.Change) != nil || c.ClusterID != clusterID || len(c.Arrivals)+len(c.Departures) == 0 {
+	if json.Unmarshal(data, &c.Change) != nil || c.ClusterID != clusterID {
+		return nil
+	}
+	c.Departures = slices.DeleteFunc(c.Departures, func(d Place) bool { // a prepared host may have joined by other means
+		return d.ID == 0 && slices.ContainsFunc(members, func(m membership.Listed) bool { return slices.Equal(m.PeerURLs, d.PeerURLs) })
+	})
+	if len(c.Arrivals)+len(c.Departures) == 0 {
 		return nil
 	}
 	w := Work{Code: CodeChange, What: "a change of members", Since: c.Since}
 	isOdd := func(p Place) bool { return !p.destination().IsPlain() }
 	if slices.ContainsFunc(slices.Concat(c.Arrivals, c.Departures), isOdd) { // its text could be a flag
-		w.Continue, w.GiveUp = "repeat its line", "run: "+DeleteChange
+		w.Continue, w.GiveUp = repeatLine, "run: "+DeleteChange
 	} else {
 		w.Continue, w.GiveUp = c.forward(), c.back()
 	}
@@ -107,80 +118,92 @@ type change struct {
 }
 
 func (p Place) destination() remote.Destination {
-	return cmp.Or(p.Destination, remote.Destination{Host: cmp.Or(p.Name, p.Address())})
+	p.Destination.Host = cmp.Or(p.Destination.Host, p.Name, p.Address())
+	return p.Destination
 }
 
-// remaining returns the departures that are still members.
-func (c change) remaining() []Place {
-	return slices.DeleteFunc(slices.Clone(c.Departures), func(d Place) bool {
-		return !slices.ContainsFunc(c.members, func(m membership.Listed) bool { return m.ID == d.ID })
-	})
+func (c change) isMember(d Place) bool {
+	return slices.ContainsFunc(c.members, func(m membership.Listed) bool { return m.ID == d.ID })
+}
+
+func (c change) wasRemoved(d Place) bool { return d.ID != 0 && !c.isMember(d) }
+
+func where(places []Place, is func(Place) bool) []Place {
+	return slices.DeleteFunc(slices.Clone(places), func(p Place) bool { return !is(p) })
 }
 
 func (c change) forward() string {
-	remaining := c.remaining()
+	added, removed := where(c.Arrivals, func(a Place) bool { return !a.IsKept }), where(c.Departures, func(d Place) bool { return d.ID != 0 })
 	switch {
 	case c.IsTarget:
-		return "run: etcdha member apply --target FILE --ssh" + flagsOf(slices.Concat(remaining, c.Arrivals))
-	case len(remaining) == 1 && len(c.Arrivals) == 1:
-		return line("replace", remaining[0], c.Arrivals[0]) + c.peerURLs()
-	case len(remaining) > 0, len(c.Arrivals) == 0:
-		return line("remove", c.Departures...)
+		return c.line("apply --target FILE") + flagsOf(slices.Concat(removed, added))
+	case len(added) == 0 && len(c.Departures) > 0:
+		return c.line("remove", c.Departures...)
+	case len(added) == 0:
+		return c.line("add", c.Arrivals...)
+	case len(added) == 1 && len(removed) == 1:
+		return c.line("replace", removed[0], added[0]) + peerURLsOf(added)
+	case slices.ContainsFunc(removed, c.isMember):
+		return repeatLine
 	}
-	return line("add", c.Arrivals...) + c.peerURLs()
+	return c.line("add", added...) + peerURLsOf(added)
 }
 
-// peerURLs returns the flag that the user has typed in place of a host.
-func (c change) peerURLs() string {
-	if a := c.Arrivals[0]; len(c.Arrivals) == 1 && a.Destination.Host == "" {
-		return " --peer-urls=" + text.Quote(strings.Join(a.PeerURLs, ","))
+// peerURLsOf returns the flag that the user has typed in place of a host.
+func peerURLsOf(added []Place) string {
+	if len(added) == 1 && added[0].Destination.Host == "" {
+		return " --peer-urls=" + text.Quote(strings.Join(added[0].PeerURLs, ","))
 	}
 	return ""
 }
 
 // back removes the new members, unless they have taken the place of others. Any change keeps the members that it does not remove.
 func (c change) back() string {
-	remaining := c.remaining()
-	added := slices.DeleteFunc(slices.Clone(c.Arrivals), func(a Place) bool { // a member can be replaced on its own host
-		return slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
+	remaining, hasRemoved := where(c.Departures, c.isMember), slices.ContainsFunc(c.Departures, c.wasRemoved)
+	added := where(c.Arrivals, func(a Place) bool {
+		isOnOldHost := slices.ContainsFunc(remaining, func(d Place) bool { return slices.Equal(d.PeerURLs, a.PeerURLs) })
+		votes := slices.ContainsFunc(c.members, func(m membership.Listed) bool { return !m.Learner && slices.Equal(m.PeerURLs, a.PeerURLs) })
+		hasReplaced := hasRemoved && votes
+		return !a.IsKept && !isOnOldHost && !hasReplaced
 	})
-	hasRemoved := slices.ContainsFunc(c.Departures, func(d Place) bool {
-		return d.ID != 0 && !slices.ContainsFunc(remaining, func(other Place) bool { return other.ID == d.ID })
-	})
-	votes := func(a Place) bool {
-		return slices.ContainsFunc(c.members, func(m membership.Listed) bool { return !m.Learner && slices.Equal(m.PeerURLs, a.PeerURLs) })
-	}
-	if hasRemoved {
-		added = slices.DeleteFunc(added, votes)
-	}
 	switch {
 	case len(added) > 0:
-		return line("remove", added...)
+		return c.line("remove", added...)
 	case len(remaining) > 0:
 		for i := range remaining {
 			remaining[i].IsGone = false
 		}
-		return line("add", remaining...)
+		return c.line("add", remaining...)
 	}
 	return ""
 }
 
-func line(verb string, places ...Place) string {
+// line names a removed member by its id, because its host may have a new member with the same name by now.
+func (c change) line(verb string, places ...Place) string {
 	words := "run: etcdha member " + verb
 	for _, p := range places {
-		words += " " + text.Quote(p.destination().String())
+		d := p.destination()
+		if c.wasRemoved(p) {
+			d.Host = p.ID.String()
+		}
+		words += " " + text.Quote(d.String())
 	}
-	return words + " --ssh" + flagsOf(places)
+	words += " --ssh" + flagsOf(places)
+	for _, host := range c.Unconfirmed {
+		words += " --unconfirmed=" + text.Quote(host)
+	}
+	if c.SkipsApiservers {
+		words += " --apiservers=none"
+	}
+	return words
 }
 
 func flagsOf(places []Place) (flags string) {
 	if slices.ContainsFunc(places, func(p Place) bool { return p.IsNode }) {
 		flags = " --control-plane"
 	}
-	for _, p := range places {
-		if p.IsGone {
-			flags += " --gone=" + text.Quote(p.Address())
-		}
+	for _, p := range where(places, func(p Place) bool { return p.IsGone }) {
+		flags += " --gone=" + text.Quote(p.Address())
 	}
 	return flags
 }

@@ -66,7 +66,7 @@ func findRecovery(now time.Time) []Work {
 	if !ok {
 		return nil
 	}
-	w := Work{Code: CodeRecovery, What: "a recovery", Since: since, Continue: installer.Recover}
+	w := Work{Code: CodeRecovery, What: "a recovery", Since: since, StopsEtcd: true, Continue: installer.Recover}
 	w.GiveUp = "repair the cluster by hand, and run on each host: rm " + RosterFile
 	if r := roster.Rollback; r != nil {
 		w.What, w.Continue = "the rollback to "+r.At, installer.Recover+" --at "+text.Quote(r.At)
@@ -88,8 +88,8 @@ func findRestart(hostname string) []Work {
 		forget = "etcdha member restart"
 	}
 	return []Work{{
-		Code: CodeRestart, What: "a restart of members", Since: r.At,
-		Continue: cmp.Or(r.Continue, "repeat its line"), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
+		Code: CodeRestart, What: "a restart of members", Since: r.At, StopsEtcd: r.IsOpen,
+		Continue: cmp.Or(r.Continue, repeatLine), GiveUp: cmp.Or(r.GiveUp, "run on "+hostname+": "+forget),
 	}}
 }
 

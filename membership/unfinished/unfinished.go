@@ -21,12 +21,16 @@ const (
 	CodeRewiring = "rewiring-unfinished"
 )
 
+// repeatLine stands for a line that the record does not show.
+const repeatLine = "repeat its line"
+
 // Work is one unfinished job.
 type Work struct {
 	Code      string
 	What      string    // such as "a recovery"
 	Since     time.Time // zero if the record does not say
 	IsRunning bool      // its command has not ended
+	StopsEtcd bool      // it may have left etcd stopped on its host
 	// Continue and GiveUp each say where to run which line, as in "run on cp1: etcdha recover". GiveUp is "" if it is too late.
 	Continue, GiveUp string
 }
@@ -53,9 +57,19 @@ func (w Work) Finding() membership.Finding {
 // Findings returns one finding for each job. A restart, a recovery or a change of members can be reported by several hosts.
 func Findings(all ...Work) (found []membership.Finding) {
 	for i, w := range all {
-		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue == w.Continue }) {
+		if !slices.ContainsFunc(all[:i], func(other Work) bool { return other.Continue+other.GiveUp == w.Continue+w.GiveUp }) {
 			found = append(found, w.Finding())
 		}
 	}
 	return found
+}
+
+// OutageHint returns the hint for an etcd that does not answer, if unfinished work may be the cause. Otherwise it returns "".
+func OutageHint(all []Work) string {
+	for _, w := range all {
+		if f := w.Finding(); w.StopsEtcd && !w.IsRunning {
+			return f.Text + "\n" + f.Remedy
+		}
+	}
+	return ""
 }

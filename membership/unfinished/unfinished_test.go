@@ -59,14 +59,17 @@ func TestOldAndDamagedRecordsAreNoWork(t *testing.T) {
 func TestLinesOfAChange(t *testing.T) {
 	const at = `"peerURLs": ["https://192.0.2.4:2380"]`
 	for fields, want := range map[string]string{
-		`"arrivals": [{"name": "m4", "ssh": "admin@[fd00::4]:22", ` + at + `}]`: "add 'admin@[fd00::4]:22' --ssh; run: etcdha member remove 'admin",
-		`"target": true, "arrivals": [{"name": "m4", ` + at + `}]`:              "apply --target FILE --ssh; run: etcdha member remove m4 --ssh",
-		`"departures": [{"name": "m4", "id": 4, "gone": true, ` + at + `}]`:     "remove m4 --ssh --gone=192.0.2.4; .",
-		`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`:                "repeat its line; run: etcdctl del etcdha/rollout",
+		`"arrivals": [{"name": "m4", "ssh": "admin@[fd00::4]:22", ` + at + `}]`:                             "add 'admin@[fd00::4]:22' --ssh; run: etcdha member remove 'admin",
+		`"target": true, "arrivals": [{"name": "m4", ` + at + `}]`:                                          "apply --target FILE --ssh; run: etcdha member remove m4 --ssh",
+		`"departures": [{"name": "m4", "id": 4, "gone": true, ` + at + `}]`:                                 "remove 4 --ssh --gone=192.0.2.4; .",
+		`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`:                                            "repeat its line; run: etcdctl del etcdha/rollout",
+		`"skipsApiservers": true, "arrivals": [{"name": "m4", "ssh": "admin@", ` + at + `}]`:                "add admin@m4 --ssh --apiservers=none --peer-urls=",
+		`"arrivals": [{"name": "m3", "kept": true}, {"name": "m4", ` + at + `}]`:                            "; run: etcdha member remove m4 --ssh.",
+		`"arrivals": [{"name": "m4"}, {"name": "m5"}], "departures": [{"name": "m1", "id": 1, ` + at + `}]`: "repeat its line; run: etcdha member remove m4 m5",
 		`"arrivals": [null]`: "repeat its line",
 	} {
 		data := []byte(`{"clusterID": "7", ` + fields + "}")
-		w := OfChange(data, 7, nil)[0]
+		w := OfChange(data, 7, []membership.Listed{{ID: 1, PeerURLs: []string{"https://192.0.2.1:2380"}}})[0]
 		expect.Contains(t, fmt.Sprintf("%s; %s.", w.Continue, w.GiveUp), want)
 		if restored := OfChange(data, 8, nil); restored != nil {
 			t.Errorf("in another cluster: %+v", restored)

@@ -147,7 +147,7 @@ func restartMembers(ctx context.Context, c *cmdline.Call, o *restartOptions) err
 		console.Printf(c.Stderr, "\nA member may be down, or have an untested change. To complete or undo it, repeat the command.\n")
 		return ctx.Err()
 	case err != nil:
-		return fail.WithHint(err, "fix the error, and repeat the command: it continues where it has stopped")
+		return fail.WithHint(err, continueHint+", on a host that it has changed")
 	}
 	return o.printResult(c, work, done)
 }

@@ -84,6 +84,9 @@ func (ch *memberChange) runOverSSH(ctx context.Context, o *sshOptions, goal sshG
 	return ch.run(ctx)
 }
 
+const continueHint = "fix the error, and repeat the command: it continues where it has stopped\n" +
+	"for the line that gives it up: etcdha member status"
+
 type sshGoal func(*rollout.Rollout) (membership.Goal, error)
 
 // runWithHosts lets an executor call a rollout, and prints the result.
@@ -108,7 +111,7 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 		console.Printf(r.Stderr, "\nTo continue, repeat the command.\n")
 		return ctx.Err()
 	case err != nil && r.last.Kind != "":
-		return fail.WithHint(err, "fix the error, and repeat the command: it continues where it has stopped")
+		return fail.WithHint(err, continueHint)
 	case err != nil:
 		return err
 	}

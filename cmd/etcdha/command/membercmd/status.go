@@ -66,8 +66,8 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 	before := o.readStore(ctx, c, nil)
 	seen, err := membership.Observe(ctx, m.Client, m.ObserveOptions())
 	work := unfinished.OnHost(cmdline.Now(), remote.IsLocked(cmdline.Now()))
-	if found := unfinished.Findings(work...); err != nil && len(found) > 0 && found[0].Code != unfinished.CodeRewiring {
-		return fail.ReplaceHint(err, "%s\n%s", found[0].Text, found[0].Remedy)
+	if hint := unfinished.OutageHint(work); err != nil && hint != "" {
+		return fail.ReplaceHint(err, "%s", hint)
 	} else if err != nil {
 		return option.WithRecoveryOrder(err)
 	}
@@ -84,8 +84,12 @@ func memberStatus(ctx context.Context, c *cmdline.Call, o *memberStatusOptions) 
 		differing, hashErr = membership.AgreeHash(ctx, m.Client, seen)
 	}
 	registry := m.Client.Registry(m.Endpoints)
-	interrupted := unfinished.Findings(append(work, m.Client.Unfinished(ctx, seen)...)...)
-	findings := slices.Concat(interrupted, membership.Findings(seen), controlplane.FindWithdrawn(ctx, registry, seen),
+	change := m.Client.Unfinished(ctx, seen)
+	var withdrawn []membership.Finding
+	if len(change) == 0 { // its lines also clear the marks
+		withdrawn = controlplane.FindWithdrawn(ctx, registry, seen)
+	}
+	findings := slices.Concat(unfinished.Findings(append(work, change...)...), membership.Findings(seen), withdrawn,
 		controlplane.FindUnused(ctx, registry, seen, host.FindAPIServer()), differing, lost)
 	membership.SortFindings(findings)
 	manager := etcdflags.OfHost("/").ManagerOf(seen.ClusterID)

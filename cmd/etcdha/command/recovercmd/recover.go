@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -25,6 +26,8 @@ import (
 
 // recoverOptions are the flags of recover.
 type recoverOptions struct {
+	firstPlan sync.Once
+
 	hosts, gone, replace cli.StringSlice
 	target               string // a file
 	at                   string
@@ -226,7 +229,7 @@ func (o *recoverOptions) hasStore() bool { return len(o.store.URLs.Value()) > 0 
 // show prints the hosts and the plan, for a dry run as for a real one.
 func (o *recoverOptions) show(ctx context.Context, c *cmdline.Call, v *recovery.View, hosts *fleet.Fleet) (*recovery.Plan, error) {
 	printHosts(c, v)
-	option.PrintUnfinished(c, c.Stdout, v.EarlierWork())
+	o.firstPlan.Do(func() { option.PrintUnfinished(c, c.Stdout, v.EarlierWork()) }) // later, the recovery would name itself
 	if v.Backup != nil && v.Backup.Hidden != "" {
 		c.Log.Warn(v.Backup.Hidden + ": reading the original versions, which the store still has")
 	}
