@@ -19,6 +19,7 @@ import (
 
 	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/remote"
+	"github.com/etcdha/etcdha/internal/timer"
 	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/controlplane"
 	"github.com/etcdha/etcdha/membership/provision"
@@ -48,7 +49,7 @@ type Options struct {
 
 	Progress Progress
 	Now      func() time.Time
-	Sleep    func(context.Context, time.Duration) error
+	Sleep    func(context.Context, time.Duration) error // default: a timer
 }
 
 // A Client is a [membership.EtcdClient], or a simulation in tests.
@@ -89,6 +90,9 @@ type Rollout struct {
 }
 
 func newRollout(o Options, seen *membership.Observation) *Rollout {
+	if o.Sleep == nil {
+		o.Sleep = timer.Sleep
+	}
 	return &Rollout{Options: o, seen: seen, typed: make(map[string]remote.Destination)}
 }
 
