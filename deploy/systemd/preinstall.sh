@@ -1,5 +1,5 @@
 #!/bin/sh
-# The package installs a configuration that belongs to this user.
+# The package installs a configuration that this group may read.
 set -e
 getent group etcdha >/dev/null || groupadd --system etcdha
 getent passwd etcdha >/dev/null ||
