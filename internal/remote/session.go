@@ -128,6 +128,9 @@ func (s *Session) login(ctx context.Context, d Destination) (*Machine, error) {
 	if m := s.use(func(login int, _ *Machine) bool { return holder.IsOf(self) && login == holder.Login }); m != nil || err != nil {
 		return m, err
 	}
+	if m.IsHere {
+		d.Host = "this host"
+	}
 	return nil, fail.WithHint(fail.As(fail.ErrUnsafe, &LockedError{d.Host, holder}),
 		"wait for that command to finish, and repeat this one; if it loses its connection, the locks are released within 20 seconds")
 }

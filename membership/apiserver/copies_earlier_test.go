@@ -41,6 +41,10 @@ func TestTheRecordOfAnEarlierReleaseIsTakenOver(t *testing.T) {
 	if names, _ := present.list(); string(data) != "old unit" || len(names) != 2 || names[0]+names[1] != newer+copied {
 		t.Errorf("copy %q, %v; all: %q", data, err, names)
 	}
+	expect.NoError(t, os.WriteFile(earlier.owner(), []byte("name"), 0o600))
+	if present.owner() != earlier.owner() {
+		t.Errorf("the releases lock %s and %s", earlier.owner(), present.owner())
+	}
 	expect.NoError(t, present.forget())
 	if _, isLeft, err := earlier.record(); isLeft || err != nil {
 		t.Errorf("the agent of that release would resume it again: %v", err)

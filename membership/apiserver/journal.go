@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/etcdha/etcdha/internal/atomicfile"
 	"github.com/etcdha/etcdha/internal/fail"
@@ -39,8 +42,20 @@ const (
 // journal returns the path of the record.
 func (c copies) journal() string { return filepath.Join(c.dir, c.prefix()+"change.json") }
 
-// owner returns the path of the local lock of the file.
-func (c copies) owner() string { return filepath.Join(c.dir, c.prefix()+"owner") }
+// owner returns the path of the local lock of the file. That of an earlier release stays in use, so that the lock in etcd of a killed
+// process can be taken over.
+func (c copies) owner() string {
+	name := c.prefix() + "owner"
+	isEarlier := false
+	_ = c.inEarlier(func(dir *os.Root) error { // most hosts lack it
+		isEarlier = isFileOfRoot(dir, name) && unix.Access(filepath.Join(earlierCopies, name), unix.W_OK) == nil
+		return nil
+	})
+	if isEarlier {
+		return filepath.Join(earlierCopies, name)
+	}
+	return filepath.Join(c.dir, name)
+}
 
 // write durably replaces the record.
 func (c copies) write(r record) error {

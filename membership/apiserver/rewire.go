@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -164,19 +164,18 @@ func (s *Site) Unfinished(f *etcdservers.File) *Rewiring {
 	if _, left, _ := c.copies.record(); !left {
 		return nil
 	}
-	owner := c.copies.owner()
-	if _, err := os.Stat(c.copies.journal()); err != nil { // it is that of an earlier release
-		owner = copies{earlierCopies, c.path}.owner()
-	}
-	lock, err := filelock.Share(owner)
-	if err == nil {
-		defer lock.Close()
+	isRunning := false
+	for _, dir := range []string{c.Copies, earlierCopies} {
+		lock, err := filelock.Share(filepath.Join(dir, filepath.Base(c.copies.owner())))
+		if isRunning = isRunning || errors.Is(err, unix.EWOULDBLOCK); err == nil {
+			defer lock.Close()
+		}
 	}
 	r, left, _ := c.copies.record() // it may have finished meanwhile
 	if !left {
 		return nil
 	}
-	return &Rewiring{Since: r.Since, From: r.From, To: r.To, IsRunning: errors.Is(err, unix.EWOULDBLOCK)}
+	return &Rewiring{Since: r.Since, From: r.From, To: r.To, IsRunning: isRunning}
 }
 
 // Write writes another list to the file, without a lock and without a restart. It

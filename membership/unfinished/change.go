@@ -181,8 +181,15 @@ func (c change) back() string {
 // line names a removed member by its id, because its host may have a new member with the same name by now.
 func (c change) line(verb string, places ...Place) string {
 	words := "run: etcdha member " + verb
+	var login remote.Destination // of the original line, which the other hosts may need
+	for _, p := range slices.Concat(places, c.Departures, c.Arrivals) {
+		login.User, login.Port = cmp.Or(login.User, p.Destination.User), cmp.Or(login.Port, p.Destination.Port)
+	}
 	for _, p := range places {
 		d := p.destination()
+		if len(places) < len(c.Departures)+len(c.Arrivals) {
+			d.User, d.Port = cmp.Or(d.User, login.User), cmp.Or(d.Port, login.Port)
+		}
 		if c.wasRemoved(p) {
 			d.Host = p.ID.String()
 		}

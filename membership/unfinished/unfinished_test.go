@@ -66,6 +66,8 @@ func TestLinesOfAChange(t *testing.T) {
 		`"skipsApiservers": true, "arrivals": [{"name": "m4", "ssh": "admin@", ` + at + `}]`:                "add admin@m4 --ssh --apiservers=none --peer-urls=",
 		`"arrivals": [{"name": "m3", "kept": true}, {"name": "m4", ` + at + `}]`:                            "; run: etcdha member remove m4 --ssh.",
 		`"arrivals": [{"name": "m4"}, {"name": "m5"}], "departures": [{"name": "m1", "id": 1, ` + at + `}]`: "repeat its line; run: etcdha member remove m4 m5",
+		`"arrivals": [{"name": "m4", "ssh": "box"}], "departures": [{"name": "m1", "id": 1, "ssh": "ops@m1:2222", ` + at + `}]`: "replace ops@m1:2222 box " +
+			"--ssh; run: etcdha member remove ops@box:2222 --ssh",
 		`"arrivals": [null]`: "repeat its line",
 	} {
 		data := []byte(`{"clusterID": "7", ` + fields + "}")
