@@ -5,39 +5,44 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/etcdha/etcdha/internal/fail"
 )
 
 // Set returns the setup as it would be with a value for a setting, or without the setting if the value is "". The setting is changed
 // where it stands, and nothing else is. [Setup.EditsSince] returns the files.
-func (s *Setup) Set(name, value string) (*Setup, error) {
-	if d, err := time.ParseDuration(value); err == nil && s.ConfigFile != "" && durationKey.MatchString(name+"=0") {
-		value = strconv.FormatInt(d.Nanoseconds(), 10) + "ns"
+func (s *Setup) Set(name, value string) (_ *Setup, err error) {
+	if s.ConfigFile != "" && value != "" {
+		if onlyFlag.MatchString(name) {
+			return nil, fail.WithHint(fail.Unsafef("etcd would ignore --%s: it has no such key in %s", name, s.ConfigFile),
+				"start etcd with flags or variables in place of --config-file")
+		}
+		if name == "auto-compaction-retention" && s.Value(compactionMode) == "" { // etcd 3.5 has no default for it in a file
+			if s, err = s.Set(compactionMode, "periodic"); err != nil {
+				return nil, err
+			}
+		}
+		value = asRead(name, value)
 	}
 	if Map(s.Flags)[name] == value {
 		return s, nil
 	}
 	isUnread := s.Value("config-file") != ""
-	needsSection := s.ConfigFile != "" && s.Value(name) == "" && securityKey.MatchString(name)
-	if after := s.set(name, value); after != nil && !isUnread && !needsSection {
-		return after, nil
+	if after := s.set(name, value); after != nil && !isUnread {
+		return after.follow(s, name)
 	}
 	return nil, fail.WithHint(fail.Unsafef("%s: etcdha found no single place where it can change --%s and nothing else",
 		cmp.Or(s.ConfigFile, s.Path), name), "change it by hand, and repeat the command")
 }
 
-// securityKey matches the settings that a configuration file has in its sections for TLS.
-var securityKey = regexp.MustCompile(`cert-|key-file|ca-file|auto-tls`)
+const compactionMode = "auto-compaction-mode"
 
 func (s *Setup) set(name, value string) *Setup {
-	if s.ConfigFile != "" && asYAML(name, value) != "" {
+	if s.ConfigFile != "" {
 		return s.withKey(name, value)
 	}
-	for _, file := range slices.DeleteFunc(s.Files(), isPackaged) {
+	for _, file := range slices.DeleteFunc(s.Files(), IsPackaged) {
 		after := s.without(file, name)
 		switch isBare := Map(s.Flags)[name] != "" && settings(s.Flags)[name] == nil; {
 		case value == "":
@@ -76,7 +81,7 @@ func upper(name string) string { return strings.ToUpper(strings.ReplaceAll(name,
 // withDropIn adds a variable to a packaged unit, or returns nil if that would not have the effect. etcd refuses a variable beside
 // the same flag. s may be nil.
 func (s *Setup) withDropIn(name, value string) *Setup {
-	if s == nil || !isPackaged(s.Path) || Map(s.command)[name] != "" {
+	if s == nil || !IsPackaged(s.Path) || Map(s.command)[name] != "" {
 		return nil
 	}
 	text := cmp.Or(s.texts[s.ownDropIn()], "[Service]\n") + "Environment=ETCD_" + upper(name) + "=" + value + "\n"
@@ -91,7 +96,7 @@ func (s *Setup) without(file, name string) *Setup {
 	const value = `(?:"[^"\n]*"|'[^'\n]*'|[^\s"']*)`
 	word := `(?:--?` + name + `(?:=` + value + `|[ \t]+[^-\s\\"'][^\s"']*)?|ETCD_` + upper(name) + `[ \t]*=` + value + `)`
 	word = `(?:"` + word + `"|'` + word + `'|` + word + `)`
-	line := `(?m)^[ \t]*(?:(?:- |Environment=)?` + word + `,?[ \t\\]*|` + name + `:.*)\r?$\n?`
+	line := `(?m)^[ \t]*(?:(?:- |Environment=)?` + word + `,?[ \t\\]*)\r?$\n?`
 	want, words, text := Map(s.Flags), settings(s.Flags), s.texts[file]
 	delete(want, name)
 	delete(words, name)
@@ -109,6 +114,9 @@ func (s *Setup) without(file, name string) *Setup {
 // with returns the setup with a value for a setting, and nothing else changed, or nil if this file is not the place for it. A new
 // setting gets its place beside another one.
 func (s *Setup) with(file, name, value string) *Setup {
+	if s.ConfigFile != "" && s.Value(name) != value {
+		return s.withKey(name, value)
+	}
 	for _, beside := range []string{name, initialCluster, "name", "data-dir"} {
 		old, set := Value(s.Flags, beside)
 		if !set && beside != name { // a file can have the key without a value
@@ -129,42 +137,14 @@ func (s *Setup) with(file, name, value string) *Setup {
 	return nil
 }
 
-// asYAML returns a value with the type that a configuration file needs (embed.Config), or "" if it has that as it stands.
-func asYAML(name, value string) string {
-	switch {
-	case value == "":
-	case durationKey.MatchString(name + "=0"):
-		return strings.TrimSuffix(value, "ns")
-	case name == "cipher-suites", name == "log-outputs":
-		return "[" + value + "]"
-	case name == "auto-compaction-retention":
-		return strconv.Quote(value)
-	}
-	return ""
-}
-
-// withKey writes a key of the configuration file anew.
-func (s *Setup) withKey(name, value string) *Setup {
-	text := s.texts[s.ConfigFile]
-	key := regexp.MustCompile(`(?m)^` + name + `:[^\r\n]*(\r?\n[ \t]*- [^\r\n]*)*`)
-	if !key.MatchString(text) {
-		text = cmp.Or(s.with(s.ConfigFile, name, "x"), s).texts[s.ConfigFile]
-	}
-	text = key.ReplaceAllLiteralString(text, name+": "+asYAML(name, value))
-	if after := s.withText(s.ConfigFile, text); after.differsIn(name, value, s) {
-		return after
-	}
-	return nil
-}
-
 // candidates returns the text with each place changed where the setting beside can be. The reader decides which one is right.
 func candidates(text, beside, old, name, value string) func(yield func(string) bool) {
 	written, lineEnd := regexp.QuoteMeta(old), "\n"
 	if strings.Contains(text, "\r\n") {
 		lineEnd = "\r\n"
 	}
-	flag, variable, field := `--?`+beside+`(?:=|[ \t]+)`, `ETCD_`+upper(beside)+`(?:[ \t]+=[ \t]*|=)`, `(?m:^)`+beside+`:[ \t]*`
-	place := regexp.MustCompile(`(["']?)(` + flag + `|` + variable + `|` + field + `)(["']?)` +
+	flag, variable := `--?`+beside+`(?:=|[ \t]+)`, `ETCD_`+upper(beside)+`(?:[ \t]+=[ \t]*|=)`
+	place := regexp.MustCompile(`(["']?)(` + flag + `|` + variable + `)(["']?)` +
 		`(?:` + written + `|[^\s"']*[$%][^\s"']*)(["']{0,2})`) // systemd replaces $NAME and %H
 	return func(yield func(string) bool) {
 		if name == beside && old != "" { // the value can be in a variable with any name
@@ -177,11 +157,7 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 		for _, at := range place.FindAllStringSubmatchIndex(text, -1) {
 			part := func(i int) string { return text[at[2*i]:at[2*i+1]] }
 			if name == beside {
-				key := part(2)
-				if strings.HasSuffix(key, ":") {
-					key += " "
-				}
-				if !yield(text[:at[0]] + part(1) + key + part(3) + value + part(4) + text[at[1]:]) {
+				if !yield(text[:at[0]] + part(1) + part(2) + part(3) + value + part(4) + text[at[1]:]) {
 					return
 				}
 				continue
@@ -207,13 +183,14 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 	}
 }
 
-// differsIn reports whether the setup has only this value for a setting, and is otherwise as before.
+// differsIn reports whether the setup has only this value for a setting, or none for "", and is otherwise as before.
 func (s *Setup) differsIn(name, value string, before *Setup) bool {
 	if s.Unknown != nil && before.Unknown == nil {
 		return false
 	}
 	now, was := settings(s.Flags), settings(before.Flags)
-	right := slices.Equal(slices.Compact(now[name]), []string{value}) // a variable can be used in a flag, and be a setting itself
+	// A variable can be used in a flag, and be a setting itself.
+	right := slices.Equal(slices.Compact(append(now[name], value)), []string{value}) && s.Value(name) == value
 	delete(now, name)
 	delete(was, name)
 	isSameEtcd := s.Path == before.Path && s.Image == before.Image

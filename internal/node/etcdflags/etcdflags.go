@@ -3,8 +3,6 @@
 package etcdflags
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"iter"
 	"maps"
@@ -16,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/prometheus/procfs"
-	"sigs.k8s.io/yaml"
 
 	"github.com/etcdha/etcdha/internal/textfile"
 )
@@ -157,56 +154,4 @@ func fromFile(name string) (flags []string, err error) {
 		return nil, err
 	}
 	return inFile(data)
-}
-
-// inFile returns the settings in a configuration file, whose keys are the names of the flags.
-func inFile(data []byte) (flags []string, err error) {
-	var settings map[string]json.RawMessage
-	if err := yaml.Unmarshal(data, &settings); err != nil {
-		return nil, err
-	}
-	return inSection(settings, "")
-}
-
-// inSection returns the settings of a section of the file. Those for certificates have sections of their own.
-func inSection(settings map[string]json.RawMessage, prefix string) (flags []string, err error) {
-	for _, key := range slices.Sorted(maps.Keys(settings)) {
-		value := string(settings[key])
-		switch value[0] {
-		case 'n': // null: a key without a value, as in etcd's sample file
-		case '{':
-			var section map[string]json.RawMessage
-			if err := json.Unmarshal(settings[key], &section); err != nil {
-				return nil, err
-			}
-			more, err := inSection(section, strings.TrimPrefix(strings.TrimSuffix(key, "transport-security"), "client-"))
-			if err != nil {
-				return nil, err
-			}
-			flags = append(flags, more...)
-		case '[':
-			value = strings.Trim(value, "[]")
-			fallthrough
-		default:
-			flags = append(flags, flagOfKey(prefix+key, strings.ReplaceAll(value, `"`, "")))
-		}
-	}
-	return flags, nil
-}
-
-// flagNames has the keys of a configuration file whose flags have other names (securityConfig in server/embed).
-var flagNames = map[string]string{
-	"allowed-hostname": "client-cert-allowed-hostname", "peer-allowed-hostname": "peer-cert-allowed-hostname",
-	"peer-allowed-cn": "peer-cert-allowed-cn",
-}
-
-// durationKey matches the settings that a file has in nanoseconds, and that a flag needs with a unit.
-var durationKey = regexp.MustCompile(`(keepalive-.*|-check-time|-duration|-(notify|batch|sleep)-interval|-(read|write|ready)-timeout)=\d+$`)
-
-func flagOfKey(key, value string) string {
-	flag := "--" + cmp.Or(flagNames[key], key) + "=" + value
-	if durationKey.MatchString(flag) {
-		return flag + "ns"
-	}
-	return flag
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
 	"os"
 	"path"
 	"slices"
@@ -23,7 +24,8 @@ type Setup struct {
 	Flags []string // all settings
 	Image string   // of the manifest; "" for a unit
 
-	ConfigFile string // from which Flags were read; "" without one
+	ConfigFile string               // from which Flags were read; "" without one
+	Unit       *systemdunit.Service // nil for a static pod
 
 	Installer *installer.Installer // nil for kubeadm, and for an etcd that was set up by hand
 	Err       error                // why no command may stop, start or change this etcd
@@ -34,6 +36,7 @@ type Setup struct {
 	command []string          // of a unit
 	workDir string            // of a unit; "": not known
 	volumes staticpod.Mounts  // of a container
+	probes  []url.URL         // of a static pod
 
 	unitImage string // of a container that a unit runs
 }
@@ -168,6 +171,7 @@ func (s *Setup) readManifest() error {
 		return cmp.Or(err, fmt.Errorf("%s is not a valid manifest: it has no image", s.Path))
 	}
 	s.Flags, s.Image, s.volumes = append(fromEnvironment(c.Env), c.Args...), c.Image, c.Mounts
+	s.probes = c.Probes
 	return nil
 }
 

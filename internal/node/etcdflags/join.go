@@ -1,7 +1,6 @@
 package etcdflags
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -34,7 +33,11 @@ func IsGuarded(args []string, name string) bool {
 // Joining returns the file to change on the host, and its new text, so that its etcd joins the members of cluster (NAME=PEER-URL,...) if
 // it has lost its data. The rest of the file stays as it is. path is "" if nothing has to change.
 func (s *Setup) Joining(cluster string) (path, text string, err error) {
-	for _, file := range slices.Sorted(maps.Keys(s.texts)) {
+	files := s.Files()
+	if s.ConfigFile != "" {
+		files = []string{s.ConfigFile}
+	}
+	for _, file := range files {
 		after := s.with(file, initialCluster, cluster)
 		if after != nil {
 			after = after.with(file, initialClusterState, existing)
@@ -43,14 +46,14 @@ func (s *Setup) Joining(cluster string) (path, text string, err error) {
 		case after == nil:
 		case after.texts[file] == s.texts[file]:
 			return "", "", nil
-		case !isPackaged(file):
+		case !IsPackaged(file):
 			return file, after.texts[file], nil
 		}
 	}
 	if after := s.withDropIn(initialCluster, cluster).withDropIn(initialClusterState, existing); after != nil {
 		return s.ownDropIn(), after.texts[s.ownDropIn()], nil
 	}
-	if isPackaged(s.Path) {
+	if IsPackaged(s.Path) {
 		return "", "", fail.WithHint(fail.Unsafef("%s was installed by an OS package, so the next package update would undo the change",
 			s.Path), "copy it to %s, and repeat the command", unitDirs[0])
 	}

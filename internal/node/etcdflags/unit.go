@@ -34,6 +34,7 @@ func (s *Setup) readService() service {
 	}
 	name, _ := os.Hostname() // without it, %H is unknown
 	unit, loadErr := systemdunit.Host{FS: s.host, Name: name, Changed: s.texts}.Load(s.Path)
+	s.Unit = unit
 	commands, commandsErr := unit.Commands()
 	vars, _ := unit.Variables() // an error is a doubt about each variable
 	u := service{environment: vars.Assigned, workDir: strings.TrimPrefix(unit.Setting("WorkingDirectory"), "-")}
@@ -141,8 +142,8 @@ func isEnabled(host fs.FS, unit string) bool {
 	return len(links) > 0
 }
 
-// isPackaged reports whether the next update of a package would replace a file.
-func isPackaged(file string) bool {
+// IsPackaged reports whether the next update of a package would replace a file.
+func IsPackaged(file string) bool {
 	return strings.HasPrefix(file, "/usr/lib/") || strings.HasPrefix(file, "/lib/")
 }
 

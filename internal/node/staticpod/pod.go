@@ -3,6 +3,8 @@ package staticpod
 import (
 	"cmp"
 	"fmt"
+	"net"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -25,6 +27,7 @@ type Container struct {
 	Args        []string // command and args
 	Env         []string // NAME=VALUE
 	Mounts      Mounts
+	Probes      []url.URL // those over HTTP, without their paths
 }
 
 // Mounts has the sources of volumes, by their clean paths in a container. A source that is not an absolute path is not on the host.
@@ -55,12 +58,43 @@ type manifest struct {
 			Command, Args []string
 			Env           []struct{ Name, Value string }
 			VolumeMounts  []struct{ Name, MountPath, SubPath string }
+			Ports         []port
+
+			LivenessProbe, ReadinessProbe, StartupProbe probe
 		}
 		Volumes []struct {
 			Name     string
 			HostPath struct{ Path string }
 		}
 	}
+}
+
+type port struct {
+	Name          string
+	ContainerPort int
+}
+
+type probe struct {
+	HTTPGet *struct {
+		Scheme, Host string
+		Port         any // a number, or the name of a port
+	}
+}
+
+// urlsOf returns where kubelet sends the probes.
+func urlsOf(ports []port, probes ...probe) (all []url.URL) {
+	for _, p := range probes {
+		if p.HTTPGet == nil {
+			continue
+		}
+		number := p.HTTPGet.Port
+		if i := slices.IndexFunc(ports, func(p port) bool { return p.Name == number }); i >= 0 {
+			number = ports[i].ContainerPort
+		}
+		address := net.JoinHostPort(p.HTTPGet.Host, fmt.Sprint(number))
+		all = append(all, url.URL{Scheme: strings.ToLower(cmp.Or(p.HTTPGet.Scheme, "http")), Host: address})
+	}
+	return all
 }
 
 // Parse reads the text of the manifest at a path, which is YAML or JSON.
@@ -80,6 +114,7 @@ func Parse(name string, text []byte) (*Pod, error) {
 	}
 	for _, written := range m.Spec.Containers {
 		c := Container{Name: written.Name, Image: written.Image, Args: slices.Concat(written.Command, written.Args), Mounts: Mounts{}}
+		c.Probes = urlsOf(written.Ports, written.LivenessProbe, written.ReadinessProbe, written.StartupProbe)
 		for _, v := range written.Env {
 			c.Env = append(c.Env, v.Name+"="+v.Value)
 		}

@@ -169,6 +169,18 @@ func (s *Service) Commands() ([]Command, error) {
 	return all, nil
 }
 
+// Helpers returns the programs other than those of [Service.Commands] without which the service does not start.
+func (s *Service) Helpers() (programs []string) {
+	for _, set := range slices.Concat(s.set["ExecCondition"], s.set["ExecStartPre"], s.set["ExecStartPost"]) {
+		commands, _ := s.commandsOf(set) // systemd reports a mistake
+		mayFail := strings.HasPrefix(strings.TrimLeft(set.value, "@:+!"), "-")
+		if len(commands) > 0 && !mayFail {
+			programs = append(programs, commands[0].Program)
+		}
+	}
+	return programs
+}
+
 var specifier = regexp.MustCompile(`%[A-Za-z%]`)
 
 // resolve replaces the specifiers in a word.

@@ -1,0 +1,89 @@
+package etcdflags
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+)
+
+// The keys of a configuration file are mostly the names of the flags. These are the exceptions (server/embed/config.go of etcd 3.5 to 3.7).
+var (
+	// securityKey matches the keys in the sections for TLS. The flags for peers have a prefix.
+	securityKey = regexp.MustCompile(`^((client-)?(cert|key)-file|client-cert-auth|trusted-ca-file|auto-tls|allowed-(cn|hostname)|` +
+		`skip-client-san-verification)$`)
+	// flagNames has the keys whose flags have other names.
+	flagNames = map[string]string{
+		"allowed-hostname": "client-cert-allowed-hostname", "peer-allowed-hostname": "peer-cert-allowed-hostname",
+		"peer-allowed-cn": "peer-cert-allowed-cn",
+	}
+	// onlyFlag matches the flags that have no key, or another one in each version. etcd ignores unknown keys in silence.
+	onlyFlag = regexp.MustCompile(`crl-file$|^raft-(read|write)-timeout$|^socket-reuse-|^experimental-(peer-skip-|snapshot-catchup-)`)
+	// durationKey matches the keys in nanoseconds, whose flags need a unit. The timeouts of the v2 proxy are plain milliseconds.
+	durationKey = regexp.MustCompile(`^grpc-keepalive-|(-check-time|-duration|-(notify|batch|sleep)-interval|-ready-timeout)$`)
+)
+
+// keyOf returns the place of a flag in a configuration file. section is "" for the top level.
+func keyOf(name string) (section, key string) {
+	for key, flag := range flagNames {
+		if flag == name {
+			name = key
+		}
+	}
+	switch key, isPeer := strings.CutPrefix(name, "peer-"); {
+	case !securityKey.MatchString(key):
+		return "", name
+	case isPeer:
+		return "peer-transport-security", key
+	}
+	return "client-transport-security", name
+}
+
+// inFile returns the settings in a configuration file as flags.
+func inFile(data []byte) (flags []string, err error) {
+	var settings map[string]any
+	if err := yaml.Unmarshal(data, &settings, keepNumbers); err != nil {
+		return nil, err
+	}
+	return inSection(settings, ""), nil
+}
+
+// inSection omits the keys that etcd ignores although they have the name of a flag.
+func inSection(settings map[string]any, section string) (flags []string) {
+	for _, key := range slices.Sorted(maps.Keys(settings)) {
+		name := strings.TrimPrefix(strings.TrimSuffix(section, "transport-security"), "client-") + key
+		name = cmp.Or(flagNames[name], name)
+		wanted, _ := keyOf(name)
+		switch value := settings[key].(type) {
+		case nil: // a key without a value, as in etcd's sample file
+		case map[string]any:
+			flags = append(flags, inSection(value, key)...)
+		default:
+			if wanted == section && !onlyFlag.MatchString(name) {
+				flags = append(flags, "--"+name+"="+asFlag(name, value))
+			}
+		}
+	}
+	return flags
+}
+
+func asFlag(name string, value any) string {
+	switch value := value.(type) {
+	case []any:
+		var items []string
+		for _, item := range value {
+			items = append(items, fmt.Sprint(item))
+		}
+		return strings.Join(items, ",")
+	case json.Number:
+		if durationKey.MatchString(name) {
+			return value.String() + "ns"
+		}
+	}
+	return fmt.Sprint(value)
+}
