@@ -27,6 +27,7 @@ const (
 type peerPort struct {
 	at                    time.Time
 	isOpen, isClosed      bool
+	lacksTLS              bool              // the URL has https
 	isSlow                bool              // no answer in time
 	certificate           *x509.Certificate // nil without TLS, and with --peer-auto-tls, whose certificates no member checks
 	cannotLoadCertificate bool
@@ -128,14 +129,16 @@ func (o *Observation) whyNotBack(m *Member, next []string) (found []Finding) {
 	// Peers may have a network of their own, so a closed port needs a second sign.
 	listens := etcdflags.Values(m.Status.Flags, "listen-peer-urls")
 	hasOtherPort := len(listens) > 0 && !shareURL(urlsAt(listens, "::"), urlsAt(m.PeerURLs, "::"))
-	isSure := hasOtherPort || o.has(func(other *Member) bool { return other.peer.isOpen })
+	isSure := hasOtherPort || m.peer.lacksTLS || o.has(func(other *Member) bool { return other.peer.isOpen })
+	needsTLS := len(listens) == 1 && secure(listens) && !secure(m.PeerURLs)
+	isClosed := m.peer.isClosed && isSure || needsTLS
 	fitting := slices.Concat(m.PeerURLs, urlsAt(m.PeerURLs, "0.0.0.0"), urlsAt(m.PeerURLs, "::"))
 	switch {
 	case shareURL(etcdflags.Values(next, "listen-peer-urls"), fitting) &&
 		sameURLs(etcdflags.Values(next, "initial-advertise-peer-urls"), m.PeerURLs): // the restart mends it
 	case m.movedTo != "":
 		found = append(found, moved(o, m))
-	case m.peer.isClosed && isSure && o.able(m.ID):
+	case isClosed && o.able(m.ID):
 		add("peer-url-closed", fmt.Sprintf("if the URL is right: %s\notherwise: etcdha member update %s --peer-urls=URL\n%s",
 			restartAt(m.Label(), m.PeerURLs), shellQuote(m.Label()), outOfReach),
 			"%s does not listen at its peer URL %s: no member can connect to it again", m.Label(), strings.Join(m.PeerURLs, ","))

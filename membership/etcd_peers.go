@@ -63,6 +63,9 @@ func (c *EtcdClient) probePeer(ctx context.Context, peerURL string) (p peerPort)
 		conn = tls.Client(conn, security)
 	}
 	_, _, err = anonymous.Get(ctx, conn, "/version")
+	if _, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain {
+		return peerPort{isClosed: true, lacksTLS: true}
+	}
 	if shown != nil && shown.CheckSignature(shown.SignatureAlgorithm, shown.RawTBSCertificate, shown.Signature) != nil {
 		p.certificate = shown
 	}

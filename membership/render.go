@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -212,27 +213,45 @@ func (n StartedMember) notSeen() string {
 		" ") + "\n# If the other members set these flags, use the same values here.\n"
 }
 
+// forAnyVersion turns the experimental flags of a new member into variables. Its etcd may be newer than the others, and exits on a flag
+// that it no longer has.
+func (n StartedMember) forAnyVersion() (flags, variables []string) {
+	for _, f := range n.flags() {
+		if name, value, _ := strings.Cut(f, "="); strings.HasPrefix(name, "--experimental-") && n.runs == nil {
+			variables = append(variables, flag{name[len("--"):], value}.variable())
+		} else {
+			flags = append(flags, f)
+		}
+	}
+	return flags, variables
+}
+
 // commandLine is for a shell.
 func (n StartedMember) commandLine() string {
-	words := []string{"etcd"}
-	for _, f := range n.flags() {
+	flags, variables := n.forAnyVersion()
+	words, line := []string{"etcd"}, n.notSeen()
+	for _, f := range flags {
 		words = append(words, shellQuote(f))
 	}
-	line := n.notSeen() + strings.Join(words, " \\\n  ") + "\n"
+	for _, v := range variables {
+		line += "export " + shellQuote(v) + " &&\n"
+	}
+	line += strings.Join(words, " \\\n  ") + "\n"
 	if n.ID == 0 {
 		return line
 	}
 	return beforeStart + n.AsideCommand() + " &&\n\n" + line
 }
 
-// unit is a systemd unit.
+// unit is a systemd unit. A new etcd notifies systemd only when it has its data.
 func (n StartedMember) unit() string {
+	flags, variables := n.forAnyVersion()
 	words := []string{"/usr/local/bin/etcd"}
-	for _, f := range n.flags() {
+	for _, f := range flags {
 		words = append(words, systemdQuote(f))
 	}
 	more := ""
-	for _, v := range n.variables {
+	for _, v := range slices.Concat(n.variables, variables) {
 		more += "Environment=" + strings.ReplaceAll(systemdQuote(v), "$$", "$") + "\n" // it expands no variables
 	}
 	for _, directive := range n.directives {
@@ -247,6 +266,7 @@ After=network-online.target
 
 [Service]
 Type=notify
+TimeoutStartSec=infinity
 ExecStart=` + strings.Join(words, " \\\n  ") + `
 Restart=always
 RestartSec=5s

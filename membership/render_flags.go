@@ -11,6 +11,10 @@ type flag struct{ name, value string }
 
 func (f flag) String() string { return "--" + f.name + "=" + f.value }
 
+func (f flag) variable() string {
+	return "ETCD_" + strings.ToUpper(strings.ReplaceAll(f.name, "-", "_")) + "=" + f.value
+}
+
 // flags returns the flags of the member: those with which it runs, or else those that the etcd of every such cluster needs.
 func (n StartedMember) flags() []string {
 	if n.runs != nil {

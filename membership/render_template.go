@@ -112,7 +112,7 @@ func (t Template) moveToEnvironment(n *StartedMember) {
 			return false
 		}
 		n.inEnvironment = append(n.inEnvironment, f)
-		n.variables = append(n.variables, "ETCD_"+strings.ToUpper(strings.ReplaceAll(f.name, "-", "_"))+"="+f.value)
+		n.variables = append(n.variables, f.variable())
 		return true
 	})
 }

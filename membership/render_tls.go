@@ -2,7 +2,6 @@ package membership
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -89,18 +88,9 @@ func (f flag) isFile() bool { return strings.HasSuffix(f.name, "-file") }
 // ownPath replaces the address or the name of another member in a path, as in member-cp1.pem.
 func (n StartedMember) ownPath(file string, other *Member) string {
 	if from, to := etcdclient.Hosts(other.PeerURLs...), etcdclient.Hosts(n.PeerURLs...); len(from) > 0 && len(to) > 0 {
-		if own := replaceWord(file, from[0], to[0]); own != file {
+		if own := etcdflags.ReplaceWord(file, from[0], to[0]); own != file {
 			return own
 		}
 	}
-	return replaceWord(file, other.Name, n.Name)
-}
-
-// replaceWord leaves the words of kubeadm's paths alone: a member can have the name etcd or server.
-func replaceWord(file, from, to string) string {
-	word := regexp.MustCompile(`(^|[/._-])` + regexp.QuoteMeta(from) + `($|[/._-])`)
-	if word.MatchString(pki + "/server/peer/ca") {
-		return file
-	}
-	return word.ReplaceAllString(file, "${1}"+strings.ReplaceAll(to, "$", "$$")+"${2}")
+	return etcdflags.ReplaceWord(file, other.Name, n.Name)
 }

@@ -27,6 +27,7 @@ type Service struct {
 	Setup           *etcdflags.Setup // has no path if the host has neither a manifest nor a unit yet
 	IsUnit          bool             // systemd runs it
 	IsForeign       bool             // something else runs it, which reads the file of --out
+	Guards          bool             // a new member gets the guard, even if it had none
 	DataDir, WALDir string
 }
 
@@ -83,6 +84,11 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 			return err
 		}
 	}
+	if s.IsUnit {
+		if err := allowSlowStart(s.Setup.Name); err != nil {
+			return err
+		}
+	}
 	if !HasContent(s.guardNote()) {
 		return s.startLearner(ctx)
 	}
@@ -95,14 +101,11 @@ func (s *Service) StartNew(ctx context.Context, cluster string) error {
 // join changes the manifest or unit so that its etcd joins the cluster.
 func (s *Service) join(cluster string) error {
 	name, text, err := s.Setup.Joining(cluster)
+	if wasGuarded := name != "" && isGuarded(s.Setup); err == nil && (s.Guards || wasGuarded) {
+		err = WriteFile(s.guardNote(), "Once etcd has its data, `etcdha member join` will make the settings of `etcdha member guard`.\n")
+	}
 	if err != nil || name == "" {
 		return err
-	}
-	if isGuarded(s.Setup) {
-		if err := WriteFile(s.guardNote(),
-			"Once etcd has its data, `etcdha member join` will restore the settings made by `etcdha member guard`.\n"); err != nil {
-			return err
-		}
 	}
 	if err := WriteFile(name, text); err != nil {
 		return err
@@ -135,11 +138,15 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 		return nil
 	}
 	var own *dbfile.Member
-	err := s.await(ctx, s.program(), func() (string, error) {
-		if own = s.ownMember(ctx); own == nil {
-			return "etcd has not received the list of members yet", nil
+	p := s.program()
+	before, _ := p.manager.state(ctx) // the wait reports a runtime that does not answer
+	starting := s.starting(ctx, p, before)
+	err := s.await(ctx, p, func() (string, error) {
+		if own = s.ownMember(ctx); own != nil {
+			return "", nil
 		}
-		return "", nil
+		_, exits := starting()
+		return "etcd has not received the data of the cluster yet", exits
 	})
 	if err != nil {
 		return err
@@ -147,7 +154,7 @@ func (s *Service) GuardAgain(ctx context.Context) error {
 	name, text, err := Guarded(s.Setup, &membership.Member{Listed: membership.Listed{Name: own.Name, PeerURLs: own.PeerURLs}})
 	if err == nil && name != "" {
 		if err = WriteFile(name, text); err == nil {
-			s.Did(name + " is guarded again")
+			s.Did(name + " is guarded against an empty disk")
 		}
 	}
 	if err != nil {

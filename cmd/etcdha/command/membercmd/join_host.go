@@ -48,7 +48,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 		return nil, err
 	}
 	if setup.Path == "" && o.start.render == "" {
-		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
+		o.start.render, o.start.out, j.service.Guards = membership.RenderSystemd, host.UnitFile, true
 		if _, err := os.Stat(staticpod.Dir); err == nil {
 			o.start.render, o.start.out = membership.RenderStaticPod, etcdflags.Manifest
 		}
