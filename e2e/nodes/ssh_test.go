@@ -87,7 +87,7 @@ func TestMembersOverSSH(t *testing.T) {
 	w3.must("rm -r /var/lib/etcd")
 	w1.prints(add, 1, "w2: no room")
 	w2.must("umount /var/lib/etcd")
-	w1.prints(add+" --dry-run", 0, "signed on w1", "ExecStartPre=", "set up the etcdha service")
+	w1.prints(add+" --dry-run", 0, "signed on w1", "/etc/default/etcd", "set up the etcdha service")
 	w2.must("test ! -e /etc/kubernetes; test ! -e /usr/local/bin/etcd")
 	w1.lists(memberNames, "w1")
 

@@ -38,6 +38,7 @@ var stories = map[string]struct {
 	"TestOneNode":               {version: "1.33"},
 	"TestRecoverAnExternalEtcd": {version: "1.33"},
 	"TestSecondSite":            {version: "1.33"},
+	"TestFormsOfEtcd35":         {"1.33", onNeither},
 	"TestRecoverFindsTheCause":  {"1.33", onEtcd},
 	"TestUpgrade":               {"1.33", onNeither},
 
@@ -47,6 +48,9 @@ var stories = map[string]struct {
 	"TestUnitsStopAndStart":        {depends: onEtcd},
 	"TestMembersOverSSH":           {depends: onEtcd},
 	"TestSmallDisk":                {depends: onEtcd},
+	"TestFaultsOfANewHost":         {depends: onEtcd},
+	"TestFormsOfEtcd37":            {depends: onNeither},
+	"TestThreeFormsOfAMember":      {depends: onNeither},
 	"TestEtcd34":                   {depends: onNeither},
 	"TestFrozenProcessesEnd":       {depends: onNeither},
 	"TestOtherTools":               {depends: onNeither},

@@ -39,13 +39,14 @@ const (
 type Certificate struct {
 	CertFile, KeyFile string
 	URLs              []string // at which it serves
-	IsOptional        bool     // etcd runs without it
+	ServesClients     bool
+	IsOptional        bool // etcd runs without it
 
 	Like, CAs []byte // the chain of the model, and the CAs that it trusts, in PEM
 	CAFile    string // of the model
 	// OperatorCAFile is the CA of the user's own connection.
 	OperatorCAFile string
-	// A new certificate has the subject and the DNS names of Like. Own takes the place of those among Others.
+	// A new certificate has the subject, the names and the addresses of Like. Own takes the place of those among Others.
 	Own, Others []string
 	KeepsName   bool // the members demand a certain common name
 
@@ -166,23 +167,41 @@ func (c Certificate) issue(template *x509.Certificate, public any) ([]byte, erro
 	return append(pem.EncodeToMemory(&pem.Block{Type: certificateBlock, Bytes: der}), intermediates...), err
 }
 
+func (c Certificate) isOfOther(name string) bool {
+	label, _, _ := strings.Cut(name, ".")
+	return slices.Contains(c.Others, name) || slices.Contains(c.Others, label)
+}
+
+// sharedNames returns the names and addresses in the model's certificate that are not those of a member, as that of a load balancer.
+func (c Certificate) sharedNames() []string {
+	like := clusterkeys.ParseCertificates(c.Like)[0]
+	names := like.DNSNames
+	for _, ip := range like.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return c.isOfOther(name) || etcdclient.IsLoopback(name) })
+}
+
+// lackedNames returns the shared names that the sound certificate of this host does not have, if it serves clients.
+func (c Certificate) lackedNames() []string {
+	chain, _ := publicPart(c.CertFile) // it was just read
+	own := clusterkeys.ParseCertificates(chain)[0]
+	return slices.DeleteFunc(c.sharedNames(), func(name string) bool { return !c.ServesClients || own.VerifyHostname(name) == nil })
+}
+
 func (c Certificate) template(now time.Time) *x509.Certificate {
 	like := clusterkeys.ParseCertificates(c.Like)[0]
 	t := &x509.Certificate{
 		Subject: like.Subject, KeyUsage: like.KeyUsage &^ (x509.KeyUsageCertSign | x509.KeyUsageCRLSign), ExtKeyUsage: like.ExtKeyUsage,
 		NotBefore: now.Add(-backdating), NotAfter: now.Add(like.NotAfter.Sub(like.NotBefore)), BasicConstraintsValid: true,
 	}
-	isOfOther := func(name string) bool {
-		label, _, _ := strings.Cut(name, ".")
-		return slices.Contains(c.Others, name) || slices.Contains(c.Others, label)
-	}
-	if isOfOther(t.Subject.CommonName) && !c.KeepsName {
+	if c.isOfOther(t.Subject.CommonName) && !c.KeepsName {
 		t.Subject.CommonName = c.Own[0]
 	}
 	if len(like.DNSNames)+len(like.IPAddresses) == 0 { // of a client
 		return t
 	}
-	names := slices.Concat(slices.DeleteFunc(like.DNSNames, isOfOther), c.Own, etcdclient.Hosts(c.URLs...))
+	names := slices.Concat(c.sharedNames(), c.Own, etcdclient.Hosts(c.URLs...))
 	names = append(names, "localhost", "127.0.0.1", "::1")
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		if ip := net.ParseIP(name); ip != nil {

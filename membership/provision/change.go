@@ -39,6 +39,7 @@ type Change struct {
 	Wait     time.Duration
 	// Line and Flags repeat the command, in the form of [unfinished.Work]. Flags are those that say what changes.
 	Line, Flags string
+	IsUneven    bool // the members had different values, so that each needs its own line to get them back
 }
 
 // ChangePlan is the state of a change on one host.

@@ -33,6 +33,7 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
 		c, before := m1.change(setQuota), read(t, host.UnitFile)
+		c.Line, c.Flags = "run: restart", " --set new"
 
 		plan := do(m, provision.PlanChange, c)
 		expectEqual(t, "files", plan.Files, []string{host.UnitFile})
@@ -46,6 +47,8 @@ func TestSettingIsPlannedAppliedAndConfirmed(t *testing.T) {
 		expectStage(m, c, stage{IsApplied: true, IsOpen: true, HasProcess: true})
 
 		// The command is interrupted here, and repeated.
+		work := do(m, provision.Look, peerURL).Unfinished[0]
+		expectEqual(t, "lines", work.Continue+"; "+work.GiveUp, "run: restart --set new; run: restart --set quota-backend-bytes=")
 		restarted := m1.pid()
 		do(m, provision.ApplyChange, c)
 		expectEqual(t, "has an apiserver", do(m, provision.ConfirmChange, c), false)

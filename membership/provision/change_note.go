@@ -61,10 +61,14 @@ func (n note) write() error {
 	return writeFile(noteFile, data, 0o600)
 }
 
-// takingBack returns the line that takes a change back on all hosts, or "" if it need not be. It is called before the first edit.
+// takingBack returns the line that takes a change back, or "" if it need not be. It is called before the first edit.
 func (c Change) takingBack() string {
 	setup := etcdflags.OfHost("/")
-	switch hostname, _ := os.Hostname(); {
+	hostname, _ := os.Hostname()
+	if c.IsUneven {
+		c.Line = "run on " + hostname + ": etcdha member restart"
+	}
+	switch {
 	case c.Image != "":
 		return c.Line + " --etcd " + text.Quote(setup.Image)
 	case c.Upgrades:

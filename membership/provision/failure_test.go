@@ -96,8 +96,8 @@ func TestFilesOfAMemberEndAtTheFirstFailure(t *testing.T) {
 	keyless := Certificate{CertFile: "server.crt", KeyFile: "server.key", Issued: []byte("new")}
 	flags := []string{"--data-dir=data"}
 	for message, m := range map[string]Member{
-		"mkdir lost":     {Flags: flags, Shared: map[string][]byte{"lost/ca.crt": nil}, Certificates: []Certificate{sound}},
-		"server.key.new": {Flags: flags, Certificates: []Certificate{keyless, sound}},
+		"mkdir lost":     {Setup: Setup{Flags: flags}, Shared: map[string][]byte{"lost/ca.crt": nil}, Certificates: []Certificate{sound}},
+		"server.key.new": {Setup: Setup{Flags: flags}, Certificates: []Certificate{keyless, sound}},
 	} {
 		inNewHost(t, map[string]string{"peer.key.new": "new"})
 		failsWithoutChange(t, message, func() error { return errorOf(m.writeFiles(".old")) })
@@ -108,7 +108,7 @@ func TestNoWALDirectoryIsMadeWithoutTheDataDirectory(t *testing.T) {
 	inNewHost(t, nil)
 	wal, err := filepath.Abs("disk/wal")
 	expect.NoError(t, err)
-	m := Member{Flags: []string{"--data-dir=lost/data", "--wal-dir=" + wal}}
+	m := Member{Setup: Setup{Flags: []string{"--data-dir=lost/data", "--wal-dir=" + wal}}}
 	failsWithoutChange(t, "mkdir lost", func() error { return errorOf(m.writeFiles(".old")) })
 }
 
@@ -117,16 +117,15 @@ func TestProgramStaysIfTheUserCannotGetItsFiles(t *testing.T) {
 	failingPrograms(t, "chown")
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
-	m := Member{Flags: []string{"--data-dir=data"}, File: "etcd.service", User: "2379", ProgramSum: sum}
+	m := Member{Setup: Setup{Flags: []string{"--data-dir=data"}, Binary: Program}, User: "2379", ProgramSum: sum}
 	failsWithoutChange(t, "chown 2379", func() error { return errorOf(local.install(t.Context(), m)) })
 }
 
 func TestPendingProgramIsRemovedEvenAfterAFailure(t *testing.T) {
 	inNewHost(t, map[string]string{"etcd.new": "new"})
-	set(t, &Program, "lost/etcd")
 	sum, err := sumOf("etcd.new")
 	expect.NoError(t, err)
-	expect.Contains(t, Member{ProgramSum: sum}.installProgram(), "mkdir lost")
+	expect.Contains(t, Member{Setup: Setup{Binary: "lost/etcd"}, ProgramSum: sum}.installProgram(), "mkdir lost")
 	if exists("etcd.new") {
 		t.Error("the copy is still there")
 	}

@@ -16,9 +16,9 @@ func TestRetiredUnitIsRenamedWithItsDropIns(t *testing.T) {
 		write(t, host.UnitFile, unit)
 		write(t, host.UnitFile+".d/site.conf", "[Service]\nUser=etcd\n")
 
-		do(m, provision.Retire, none)
+		do(m, provision.Retire, false)
 		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
-		do(m, provision.Retire, none) // the command is repeated
+		do(m, provision.Retire, false) // the command is repeated
 		expectGone(t, host.UnitFile, host.UnitFile+".d")
 		expectEqual(t, "unit", readSetAside(t, host.UnitFile), unit)
 		expect.Contains(t, readSetAside(t, host.UnitFile+".d", "site.conf"), "User=etcd")
@@ -31,7 +31,7 @@ func TestRetiredManifestIsRenamed(t *testing.T) {
 		manifest := manifestOf("etcd", flagsOf("m1", ownAddress)...)
 		write(t, stopped, manifest)
 
-		do(m, provision.Retire, none)
+		do(m, provision.Retire, false)
 		expectEqual(t, "manifest", readSetAside(t, stopped), manifest)
 		expectEqual(t, "etcd of the host", do(m, provision.Look, otherPeerURL).Etcd.File, "")
 	})
@@ -45,7 +45,7 @@ func TestRetiredUnitOfAPackageCannotBootstrap(t *testing.T) {
 		write(t, settings, "ETCD_NAME=m1\nETCD_DATA_DIR=/var/lib/m1\nETCD_INITIAL_ADVERTISE_PEER_URLS="+peerURL+
 			"\nETCD_INITIAL_CLUSTER=m1="+peerURL+",m2="+otherPeerURL+"\nETCD_INITIAL_CLUSTER_STATE=new\n")
 
-		do(m, provision.Retire, none)
+		do(m, provision.Retire, false)
 		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
 		expectEqual(t, "unit", read(t, packaged), unit)
 		flags := etcdflags.Map(do(m, provision.Look, otherPeerURL).Etcd.Flags)

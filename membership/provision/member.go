@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/etcdha/etcdha/internal/clusterkeys"
 	"github.com/etcdha/etcdha/internal/diskspace"
@@ -33,6 +34,7 @@ type Needs struct {
 	Program      bool
 	Certificates map[string]string // why each file cannot be used
 	HasOldData   bool              // of a member in [Member.Replaces]
+	Warnings     []string
 }
 
 func (m Member) directories() (data, wal string) {
@@ -43,17 +45,15 @@ func (m Member) directories() (data, wal string) {
 
 // check refuses a host on which the member could not start.
 func (*Local) check(ctx context.Context, m Member) (Needs, error) {
-	sum, _ := sumOf(Program) // it may be missing
-	needs := Needs{Program: m.ProgramSum != "" && sum != m.ProgramSum, Certificates: make(map[string]string)}
+	needs := Needs{Program: m.lacksProgram(), Certificates: make(map[string]string)}
 	data, wal := m.directories()
 	files := datadir.In(data)
 	files.WAL = cmp.Or(wal, files.WAL)
 	owner, _ := files.Owner()
 	needs.HasOldData = exists(files.DB)
-	isUnfinished := owner == datadir.Owner{} && m.File == "" && len(m.Replaces) > 0
+	isUnfinished := owner == datadir.Owner{} && m.IsOwn && len(m.Replaces) > 0
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
-		return needs, fail.WithHint(fail.Unsafef("%s has the data of another etcd", data),
-			"if that etcd is no longer needed, stop it, and rename %s/member on that host", data)
+		return needs, errOtherData(data)
 	}
 	if err := host.CheckDisk(data); err != nil {
 		return needs, err
@@ -71,9 +71,21 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	for _, c := range m.Certificates {
 		if err := c.checkHere(); err != nil {
 			needs.Certificates[c.CertFile] = err.Error()
+		} else if lacked := c.lackedNames(); len(lacked) > 0 {
+			needs.Warnings = append(needs.Warnings, c.CertFile+" lacks "+strings.Join(lacked, ", ")+", which clients of the others may use")
 		}
 	}
 	return needs, err
+}
+
+func errOtherData(dir string) error {
+	return fail.WithHint(fail.Unsafef("%s has the data of another etcd", dir),
+		"if that etcd is no longer needed, stop it, and rename %s/member on that host", dir)
+}
+
+func (m Member) lacksProgram() bool {
+	sum, _ := sumOf(m.Binary) // it may be missing
+	return m.Binary != "" && sum != m.ProgramSum
 }
 
 // checkRoom takes a directory that may not exist yet.
@@ -107,26 +119,47 @@ func (m Member) checkFiles() error {
 
 // install starts nothing. It writes the unit or the manifest last, so that a host which has one is complete.
 func (l *Local) install(ctx context.Context, m Member) (None, error) {
-	if m.File == "" {
+	if m.IsOwn {
 		m.User, m.Group = host.Etcd().User(ctx), ""
 	}
-	owned, err := m.writeFiles(l.suffix())
-	if err == nil {
-		err = m.giveToUser(ctx, owned)
-	}
-	if err == nil {
-		err = m.installProgram()
-	}
-	if err == nil && m.File != "" {
-		err = writeFile(m.File, []byte(m.Text), 0o600)
-	}
-	if err != nil {
-		return None{}, err
+	for _, step := range []func() error{
+		func() error { return m.createUser(ctx) },
+		func() error { return m.createEntries(ctx, m.Directories, l.suffix()) },
+		func() error { return m.writeFilesFor(ctx, l.suffix()) },
+		m.installProgram,
+		func() error { return m.writeSetup(ctx, l.suffix()) },
+	} {
+		if err := step(); err != nil {
+			return None{}, err
+		}
 	}
 	if etcdflags.OfHost("/").Image == "" {
 		return None{}, host.ReloadUnits(ctx)
 	}
 	return None{}, host.Etcd().Prepare(ctx)
+}
+
+// writeSetup edits the host's own files in place, so that they keep their owners.
+func (m Member) writeSetup(ctx context.Context, suffix string) error {
+	if !m.IsOwn {
+		return m.createEntries(ctx, m.Files, suffix)
+	}
+	for _, e := range m.Files {
+		if err := host.WriteFile(e.Path, string(e.Content)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
+
+func (m Member) writeFilesFor(ctx context.Context, suffix string) error {
+	owned, err := m.writeFiles(suffix)
+	if err != nil || m.isRoot() {
+		return err
+	}
+	return run(ctx, "chown", append([]string{m.User}, owned...)...)
 }
 
 // writeFiles returns the keys and the directories that have to belong to etcd's user.
@@ -166,9 +199,9 @@ func (m Member) writeFiles(suffix string) (owned []string, err error) {
 	return append(owned, dirs...), nil
 }
 
-// giveToUser creates the user and the group of etcd, unless they exist or are numbers.
-func (m Member) giveToUser(ctx context.Context, names []string) error {
-	if m.User == "" || m.User == "root" {
+// createUser creates the user and the group of etcd, unless they exist or are numbers.
+func (m Member) createUser(ctx context.Context) error {
+	if m.isRoot() {
 		return nil
 	}
 	isMissing := func(database, name string) bool {
@@ -181,16 +214,14 @@ func (m Member) giveToUser(ctx context.Context, names []string) error {
 			return err
 		}
 	}
-	if needsUser {
-		if err := run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+group, m.User); err != nil {
-			return err
-		}
+	if !needsUser {
+		return nil
 	}
-	return run(ctx, "chown", append([]string{m.User}, names...)...)
+	return run(ctx, "useradd", "--system", "--no-create-home", "--shell=/sbin/nologin", "--gid="+group, m.User)
 }
 
 func (m Member) installProgram() error {
-	if sum, _ := sumOf(Program); m.ProgramSum == "" || sum == m.ProgramSum {
+	if !m.lacksProgram() {
 		return nil
 	}
 	if sum, err := sumOf(PendingProgram); sum != m.ProgramSum {
@@ -198,30 +229,46 @@ func (m Member) installProgram() error {
 	}
 	data, err := os.ReadFile(PendingProgram) //nolint:forbidigo // a binary of a known sum
 	if err == nil {
-		err = writeFile(Program, data, 0o755)
+		err = writeFile(m.Binary, data, 0o755)
 	}
 	removeErr := os.Remove(PendingProgram) // also after a failure: the next attempt brings a new copy
 	return cmp.Or(err, removeErr)
 }
 
-// start starts the etcd of a member that was added, as etcdha member join does. It takes the value of --initial-cluster.
-func (l *Local) start(ctx context.Context, cluster string) (None, error) {
+// A Launch is the request for [Start].
+type Launch struct {
+	Cluster string // the value of --initial-cluster
+	Wait    time.Duration
+}
+
+// start starts the etcd of a member that was added, as etcdha member join does. It returns when that has its data and its guard.
+func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
+	l.Control.Wait = launch.Wait
 	setup := etcdflags.OfHost("/")
 	data, wal, err := host.Directories(setup)
 	if err != nil {
 		return None{}, err
 	}
-	s := host.Service{Control: *l.Control, Setup: setup, IsUnit: setup.Image == "", DataDir: data, WALDir: wal}
-	return None{}, s.StartNew(ctx, cluster)
+	s := host.Service{Control: *l.Control, Setup: setup, IsUnit: setup.Image == "", Guards: true, DataDir: data, WALDir: wal}
+	return None{}, s.StartNew(ctx, launch.Cluster)
 }
 
 // retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package is guarded.
-func (l *Local) retire(ctx context.Context, _ None) (None, error) {
+// With all, the other files with its settings are renamed, too.
+func (l *Local) retire(ctx context.Context, all bool) (None, error) {
 	setup := etcdflags.OfHost("/")
-	if !strings.HasPrefix(setup.Path, "/etc/") {
+	var names []string
+	if all {
+		names = slices.DeleteFunc(setup.Files(), func(name string) bool {
+			return etcdflags.IsPackaged(name) || name == setup.Path || !isOfEtcd(name, setup.Text(name))
+		})
+	}
+	if strings.HasPrefix(setup.Path, "/etc/") {
+		names = append(names, setup.Path+".d", setup.Path)
+	} else if !all {
 		return None{}, guard(ctx, setup)
 	}
-	if err := setAside(l.suffix(), setup.Path+".d", setup.Path); err != nil || setup.Image != "" {
+	if err := setAside(l.suffix(), names...); err != nil || setup.Image != "" {
 		return None{}, err
 	}
 	return None{}, host.ReloadUnits(ctx)

@@ -26,13 +26,14 @@ import (
 func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
-		model, flags := do(m, provision.Describe, m1.owner), flagsOf("m2", otherAddress)
-		m2 := model.MemberWith(flags, []string{"m2", otherAddress}, []string{"m1", ownAddress})
-		m2.File, m2.Text, m2.ProgramSum = host.UnitFile, unitOf(flags), model.ProgramSum
+		model := do(m, provision.Describe, m1.owner)
+		model.PeerURLs = []string{peerURL}
 
 		// From here on, the machine is the empty host of m2. m1 keeps running.
 		expect.NoError(t, errors.Join(os.Remove(host.UnitFile), os.RemoveAll(unitsDir)))
 		expect.NoError(t, os.Rename(provision.Program, provision.PendingProgram))
+		plan := do(m, provision.PlanSetup, provision.Newcomer{Name: "m2", PeerURLs: []string{otherPeerURL}, Model: model})
+		m2 := model.MemberWith(plan.Setup, []string{"m2", otherAddress}, []string{"m1", ownAddress})
 		needs := do(m, provision.Check, m2)
 		expectEqual(t, "needs the program", needs.Program, true)
 		expectEqual(t, "missing certificates", slices.Sorted(maps.Keys(needs.Certificates)),
@@ -46,7 +47,8 @@ func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
 		do(m, provision.Install, m2)
 
 		expectEqual(t, "commands", m.commands(), []string{"systemctl daemon-reload"})
-		expectEqual(t, "unit", read(t, host.UnitFile), m2.Text)
+		expectEqual(t, "unit", read(t, host.UnitFile), strings.Replace(unitOf(flagsOf("m2", otherAddress)),
+			"m2="+otherPeerURL, "m2="+otherPeerURL+" --initial-cluster-state=existing", 1))
 		expectEqual(t, "CA", read(t, "/etc/etcd/m2/ca.crt"), read(t, m1.ca.File))
 		expectGone(t, "/etc/etcd/m2/ca.key", "/etc/etcd/m2/peer.key.new", provision.PendingProgram)
 		expectMode(t, "/etc/etcd/m2/peer.key", 0o600)
@@ -56,7 +58,7 @@ func TestNewMemberGetsItsFilesAndJoins(t *testing.T) {
 
 		_, err := m1.MemberAddAsLearner(t.Context(), []string{otherPeerURL})
 		expect.NoError(t, err)
-		do(m, provision.Start, "m1="+peerURL+",m2="+otherPeerURL)
+		do(m, provision.Start, provision.Launch{Cluster: "m1=" + peerURL + ",m2=" + otherPeerURL, Wait: wait.Patience})
 		wait.Until(t, "m2 publishes its name", func(ctx context.Context) error {
 			list := wait.Etcd(t, func(context.Context) (*clientv3.MemberListResponse, error) { return m1.MemberList(ctx) })
 			return wait.That(strings.Contains(fmt.Sprint(list.Members), `"m2"`), "members: %v", list.Members)
@@ -79,19 +81,14 @@ func expectCertificatesOfM2(t *testing.T, cas *x509.CertPool) {
 	expectEqual(t, "usage of the client", client.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth})
 }
 
-func TestModelHasTheUnitButNoSecrets(t *testing.T) {
+func TestModelHasItsFilesButNoKeys(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		m1 := m.startEtcd()
-		write(t, host.UnitFile+".d/site.conf",
-			"[Unit]\nRequires=data.mount\n[Service]\nUser=etcd\nGroup=db\nLimitNOFILE=40000\nExecStartPre=/opt/site/prepare\n")
 		certificate := read(t, pki+"/peer.crt")
 		write(t, pki+"/peer.crt", read(t, pki+"/peer.key")+certificate)
 
 		model := do(m, provision.Describe, m1.owner)
-		expectEqual(t, "user and group", model.User+":"+model.Group, "etcd:db")
-		expectEqual(t, "directives", model.Directives, []string{"LimitNOFILE=40000", "User=etcd", "Group=db"})
-		expectEqual(t, "omitted", model.Omitted, []string{"Requires=", "ExecStartPre="})
-		expectEqual(t, "variables", model.Variables, []string{"GOMAXPROCS=1"})
+		expectEqual(t, "unit", string(model.Setup.Files[len(model.Setup.Files)-1].Content), read(t, host.UnitFile))
 		expectEqual(t, "peer certificate", string(model.Public["peer-cert-file"]), certificate)
 		expect.Contains(t, model.Flags, flagsOf("m1", ownAddress)...)
 
@@ -122,7 +119,11 @@ func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 		}
 		m.program("getent", "exit 2")
 		m2 := provision.Member{
-			Flags: []string{"--data-dir=/var/lib/m2", "--wal-dir=/wal/m2/log"}, File: host.UnitFile, Text: idleUnit, User: "etcd",
+			Setup: provision.Setup{
+				Flags: []string{"--data-dir=/var/lib/m2", "--wal-dir=/wal/m2/log"},
+				Files: []provision.Entry{{Path: host.UnitFile, Content: []byte(idleUnit), Mode: 0o600}},
+			},
+			User:         "etcd",
 			Certificates: []provision.Certificate{{KeyFile: "/etc/etcd/peer.key"}, {KeyFile: "/etc/etcd/client.key", IsOptional: true}},
 		}
 		const reload = "systemctl daemon-reload"
@@ -148,7 +149,7 @@ func TestCheckRefusesAHostOnWhichTheMemberCouldNotStart(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		old := m.startEtcd()
 		m.systemctl("stop etcd")
-		next := provision.Member{Flags: flagsOf("m1", ownAddress), File: host.UnitFile}
+		next := provision.Member{Setup: provision.Setup{Flags: flagsOf("m1", ownAddress)}}
 		err := refusal(m, provision.Check, next, "/var/lib/m1 has the data of another etcd")
 		expectEqual(t, "is unsafe", errors.Is(err, fail.ErrUnsafe), true)
 

@@ -1,52 +1,52 @@
 package provision
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
-	"github.com/coreos/go-systemd/v22/unit"
 	"github.com/prometheus/procfs"
 
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/textfile"
-	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 // Model is a running member, from which new ones are made.
 type Model struct {
-	membership.Template
+	Name, Hostname string
+	Addresses      []string // of its host
+	// The caller adds these from the list of members. SharedHosts are in the client URLs of several members.
+	PeerURLs, SharedHosts []string
+
+	Running     []string // all settings of its process
+	Flags       []string // the same, with the paths of the host
+	CommandLine []string
+	Setup       Setup // zero if its files cannot be copied, as with a script or a container
+
 	Image       string // "" unless it is a static pod
 	Program     string // a path on its host that leads to the running binary
 	ProgramSum  string
-	User, Group string // "" for root, and for the group of the user
+	User, Group string // "" for root
 	// Public has the certificates and revocation lists in PEM, by the flag that names their file.
 	Public map[string][]byte
-	// Omitted names the settings of its unit or pod that a new member does not get.
-	Omitted []string
 }
 
 // healthcheck stands for a flag in [Model.Public]. kubeadm puts this certificate beside the CA, and etcdha connects with it.
 const healthcheck = "healthcheck-client"
-
-// runtimeVariable matches the variables that tune etcd without being a flag.
-var runtimeVariable = regexp.MustCompile(`^(GO[A-Z]+|GRPC_\w+|SSL_CERT_\w+|TZ|ETCD_UNSUPPORTED_ARCH|(?i:(https?|no)_proxy))=`)
-
-// dependency matches the settings of a unit that keep it from starting without something else on its host.
-var dependency = regexp.MustCompile(`^(Requi|BindsTo|Condition|Assert)`)
 
 func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err error) {
 	setup, pid := etcdflags.OfHost("/"), host.Process(member.Cluster, quorum.ID(member.Member))
@@ -61,54 +61,30 @@ func (*Local) describe(ctx context.Context, member datadir.Owner) (m Model, err 
 	if err != nil {
 		return m, err
 	}
-	m.CommandLine, _ = process.CmdLine() // both were just read
-	variables, _ := process.Environ()
-	m.Variables = slices.DeleteFunc(variables, func(v string) bool { return !runtimeVariable.MatchString(v) })
-	m.Flags, m.Image, m.Program = onHost(setup, flags), setup.Image, programOf(pid)
-	if m.ProgramSum, err = sumOf(m.Program); err != nil {
+	m.CommandLine, _ = process.CmdLine() // it was just read
+	m.Running, m.Flags, m.Image, m.Program = flags, onHost(setup, flags), setup.Image, programOf(pid)
+	m.Hostname, _ = os.Hostname()
+	m.Name, _ = etcdflags.Value(flags, "name")
+	status, statusErr := process.NewStatus()
+	addresses, addressErr := host.Addresses()
+	m.ProgramSum, err = sumOf(m.Program)
+	if err := cmp.Or(statusErr, addressErr, err); err != nil {
 		return m, err
 	}
-	m.IsUnit = setup.Path != "" && setup.Image == ""
-	if m.IsUnit {
-		err = m.readUnit(ctx, setup.Name)
-	} else if setup.Image != "" {
-		m.Omitted = []string{"the pod's resources, securityContext, log files and further volumes"}
-	}
-	if err == nil {
-		err = m.readPublic()
-	}
-	return m, err
+	uid, gid := status.UIDs[1], status.GIDs[1] // the effective ones
+	m.Addresses, m.User, m.Group = addresses, nameOf(ctx, "passwd", uid), nameOf(ctx, "group", gid)
+	m.readFiles(setup, uid, gid)
+	return m, m.readPublic()
 }
 
-// readUnit takes the section Service with its drop-ins, except for what starts etcd.
-func (m *Model) readUnit(ctx context.Context, name string) error {
-	text, err := output(ctx, "systemctl", "cat", name)
-	if err != nil {
-		return err
+// nameOf returns the name of a user or a group, its number if it has none, or "" for root.
+func nameOf(ctx context.Context, database string, id uint64) string {
+	if id == 0 {
+		return ""
 	}
-	options, err := unit.DeserializeOptions(strings.NewReader(text + "\n"))
-	for _, o := range options {
-		switch {
-		case o.Section == "Unit" && dependency.MatchString(o.Name):
-			m.Omitted = append(m.Omitted, o.Name+"=")
-		case o.Section != "Service", slices.Contains([]string{"ExecStart", "Type", "Environment", "EnvironmentFile"}, o.Name):
-		case strings.HasPrefix(o.Name, "Exec"), o.Name == "WorkingDirectory": // they need files of that host
-			m.Omitted = append(m.Omitted, o.Name+"=")
-		case o.Name == "User":
-			m.User = o.Value
-		case o.Name == "Group":
-			m.Group = o.Value
-		default:
-			m.Directives = append(m.Directives, o.Name+"="+o.Value)
-		}
-	}
-	if m.User != "" {
-		m.Directives = append(m.Directives, "User="+m.User)
-	}
-	if m.Group != "" {
-		m.Directives = append(m.Directives, "Group="+m.Group)
-	}
-	return err
+	entry, _ := output(ctx, "getent", database, fmt.Sprint(id))
+	name, _, _ := strings.Cut(entry, ":")
+	return cmp.Or(name, fmt.Sprint(id))
 }
 
 func (m *Model) readPublic() (err error) {
@@ -161,9 +137,9 @@ func sumOf(name string) (string, error) {
 
 // Member is all that the host of a new member needs.
 type Member struct {
-	Flags      []string
-	File, Text string // the unit or the manifest to write; "" if the host has its own
-	ProgramSum string // of the binary for that unit
+	Setup
+	IsOwn      bool   // the host has its own unit or manifest
+	ProgramSum string // of [Setup.Binary]
 
 	User, Group  string
 	Certificates []Certificate
@@ -173,10 +149,11 @@ type Member struct {
 	Replaces []datadir.Owner
 }
 
-// MemberWith returns a member with these flags, and with the user and the kinds of certificate of the model. own has the names
+// MemberWith returns a member with this setup, and with the user and the kinds of certificate of the model. own has the names
 // of the member and its host, and others the names and addresses of the existing members and their hosts.
-func (m *Model) MemberWith(flags, own, others []string) Member {
-	n := Member{Flags: flags, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
+func (m *Model) MemberWith(setup Setup, own, others []string) Member {
+	flags := setup.Flags
+	n := Member{Setup: setup, ProgramSum: m.ProgramSum, User: m.User, Group: m.Group, Shared: make(map[string][]byte)}
 	add := func(kind, certFile, keyFile string) {
 		ca, urls := "trusted-ca-file", "advertise-client-urls"
 		if strings.HasPrefix(kind, "peer-") {
@@ -191,6 +168,7 @@ func (m *Model) MemberWith(flags, own, others []string) Member {
 			i, n.Certificates = len(n.Certificates), append(n.Certificates, c)
 		}
 		if !strings.Contains(kind, "client") {
+			n.Certificates[i].ServesClients = n.Certificates[i].ServesClients || kind == "cert-file"
 			n.Certificates[i].URLs = append(n.Certificates[i].URLs, etcdflags.Values(flags, urls)...)
 		}
 	}

@@ -34,6 +34,8 @@ type None struct{}
 var (
 	Look          = declare("look", (*Local).look)
 	Describe      = declare("describe", (*Local).describe)
+	PlanSetup     = declare("plan-setup", (*Local).planSetup)
+	Connect       = declare("connect", (*Local).connect)
 	Check         = declare("check", (*Local).check)
 	CanSign       = declare("can-sign", (*Local).canSign)
 	Sign          = declare("sign", (*Local).sign)

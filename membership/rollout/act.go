@@ -43,6 +43,11 @@ func (r *Rollout) Prepare(ctx context.Context) error {
 }
 
 func (r *Rollout) prepareMember(ctx context.Context, a *arrival) (err error) {
+	if a.hasIdleEtcd {
+		if _, err := a.host.command(ctx, "etcdha", "host", "set-aside"); err != nil {
+			return err
+		}
+	}
 	if a.needs.Program {
 		if err := remote.Copy(ctx, a.host, provision.PendingProgram, r.model.host, r.model.Program); err != nil {
 			return fmt.Errorf("copy etcd from %s to %s: %w", r.model.host, a.host, err)
@@ -86,7 +91,10 @@ func (r *Rollout) Start(ctx context.Context, event membership.Event) error {
 			return err
 		}
 	}
-	_, err := provision.Start.On(ctx, a.host, event.Start.InitialCluster)
+	_, err := provision.Start.On(ctx, a.host, provision.Launch{Cluster: event.Start.InitialCluster, Wait: r.Wait})
+	if _, isOfHost := errors.AsType[*remote.Failure](err); isOfHost {
+		r.failed = a
+	}
 	return err
 }
 
@@ -193,7 +201,7 @@ func (r *Rollout) Finish(ctx context.Context, seen *membership.Observation) (lef
 	if err := r.deleteSecrets(ctx); err != nil {
 		return nil, err
 	}
-	isGone := func(d *departure) bool { return d.ID != 0 && r.memberAt(d.PeerURLs) == nil }
+	isGone := func(d *departure) bool { return !d.isUndone() && r.memberAt(d.PeerURLs) == nil }
 	if slices.ContainsFunc(r.journal.Departures, isGone) {
 		r.leaveToUser("point other clients of etcd, such as cron jobs, at %s", strings.Join(r.voters(), ","))
 	}
@@ -255,7 +263,10 @@ func (r *Rollout) uninstall(ctx context.Context, d *departure) error {
 		_, err := provision.ResetNode.On(ctx, d.host, provision.None{})
 		return err
 	}
-	_, err := provision.Retire.On(ctx, d.host, provision.None{})
+	if d.isUndone() && !d.IsSetUp {
+		return nil
+	}
+	_, err := provision.Retire.On(ctx, d.host, d.isUndone())
 	if errors.Is(err, fail.ErrUnsafe) { // its settings are in a file that etcdha does not edit
 		r.leaveToUser("remove the package of etcd from %s, or mask its unit: a start would make an empty cluster", d.host)
 		return nil

@@ -10,13 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/etcdha/etcdha/internal/etcdclient"
 	"github.com/etcdha/etcdha/internal/fail"
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
-	"github.com/etcdha/etcdha/internal/node/staticpod"
 	"github.com/etcdha/etcdha/membership"
-	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
 )
@@ -57,7 +54,12 @@ func (r *Rollout) findModel(ctx context.Context) (err error) {
 	r.model = slices.MaxFunc(candidates, func(a, b *model) int {
 		return cmp.Or(cmp.Compare(a.member.Status.DBSizeQuota, b.member.Status.DBSizeQuota), rank(a)-rank(b))
 	})
-	r.model.Model, err = provision.Describe.On(ctx, r.model.host, r.owner(r.model.member.ID))
+	m := r.model
+	m.Model, err = provision.Describe.On(ctx, m.host, r.owner(m.member.ID))
+	m.PeerURLs, m.SharedHosts = m.member.PeerURLs, r.sharedHosts()
+	if quota := m.member.Status.DBSizeQuota; quota > 0 { // its configuration file may have changed since its start
+		m.Running = append(m.Running, fmt.Sprintf("--%s=%d", etcdflags.Quota, quota))
+	}
 	return err
 }
 
@@ -89,7 +91,10 @@ func (r *Rollout) checkArrivals(ctx context.Context, w *Work) (failed error) {
 
 func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err error) {
 	h := a.host
-	a.IsSetUp = a.IsSetUp || h.Etcd.File == ""
+	a.IsSetUp = a.IsSetUp || !h.Etcd.HasOwnSetup()
+	if err := r.checkNotLocal(h); err != nil {
+		return err
+	}
 	switch {
 	case slices.Contains(r.staying, h), r.arrivalAt(h) != a:
 		return fail.Usagef("%s would have two members: --ssh supports one on each host", h)
@@ -98,10 +103,8 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 			(h.ahead-r.model.host.ahead).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
 	case a.IsNode:
 		err = r.planNode(ctx, a, w)
-	case h.Etcd.File != "":
-		err = r.planOwnSetup(a, w)
 	default:
-		err = r.planSetup(a, w)
+		err = r.planSetup(ctx, a, w)
 	}
 	if err != nil {
 		return err
@@ -114,62 +117,23 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 		a.member.Replaces = append(a.member.Replaces, r.owner(d.ID))
 		w.add(h, "stop the old etcd, and set its data aside")
 	}
-	if a.needs, err = provision.Check.On(ctx, h, a.member); a.needs.Program {
-		w.add(h, "copy the etcd of %s to %s", r.model.host, provision.Program)
+	if a.hasIdleEtcd {
+		a.member.Replaces = append(a.member.Replaces, h.Etcd.Owner)
+		w.add(h, "stop its etcd at localhost, which has no keys, and set the data aside")
 	}
-	return err
-}
-
-// planOwnSetup uses the unit or the manifest that the host has, as etcdha member join does.
-func (r *Rollout) planOwnSetup(a *arrival, w *Work) error {
-	e := a.host.Etcd
-	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", a.host)
-	if a.host.setting("name") != a.Name || !slices.Equal(etcdflags.Values(e.Flags, "initial-advertise-peer-urls"), a.PeerURLs) {
-		return fail.WithHint(fail.Usagef("%s: %s does not run etcd as %s at %s", a.host, e.File, a.Name, a.PeerURLs[0]), "%s", hint)
+	if a.needs, err = provision.Check.On(ctx, h, a.member); err != nil {
+		return err
 	}
-	if err := r.seen.CheckNewVersion(e.Version); err != nil {
-		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", a.host, e.File, err), "%s", hint)
+	for _, warning := range a.needs.Warnings {
+		w.warn(h.String() + ": " + warning)
 	}
-	a.member = r.memberWith(a, e.Flags)
-	w.add(a.host, "start etcd from its own %s", e.File)
+	if a.needs.Program && h.Arch != r.model.host.Arch {
+		return fail.WithHint(fail.Usagef("%s is an %s host, so it cannot run the %s etcd of %s", h, h.Arch, r.model.host.Arch, r.model.host),
+			"install etcd %s and a unit for it on %s, and repeat the command", r.model.member.Status.Version, h)
+	} else if a.needs.Program {
+		w.add(h, "copy the etcd of %s to %s", r.model.host, a.member.Binary)
+	}
 	return nil
-}
-
-// planSetup gives the host a static pod if the model has one and kubelet runs, and otherwise a unit.
-func (r *Rollout) planSetup(a *arrival, w *Work) (err error) {
-	h, m := a.host, r.model
-	n := m.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs)
-	a.member = r.memberWith(a, n.Settings())
-	switch {
-	case m.Image != "" && h.RunsStaticPods:
-		n.Image, a.member.File = m.Image, staticpod.Aside("etcd")
-		a.member.Text, err = n.Render(membership.RenderStaticPod)
-		w.add(h, "run %s as a static pod, with the settings of %s", m.Image, m.member.Name)
-	case !h.HasSystemd:
-		return fail.Usagef("%s does not run systemd", h)
-	case h.Arch != m.host.Arch:
-		return fail.WithHint(fail.Usagef("%s is an %s host, so it cannot run the %s etcd of %s", h, h.Arch, m.host.Arch, m.host),
-			"install etcd %s and a unit for it on %s, and repeat the command", n.Version, h)
-	default:
-		a.member.File, a.member.ProgramSum = host.UnitFile, m.ProgramSum
-		a.member.Text, err = n.Render(membership.RenderSystemd)
-		w.add(h, "run etcd %s as a unit of the user %s, with the settings of %s", n.Version, cmp.Or(m.User, "root"), m.member.Name)
-	}
-	if len(m.Omitted) > 0 {
-		w.warn(fmt.Sprintf("not copied from %s: %s", m.host, strings.Join(m.Omitted, " ")))
-	}
-	if m.host.keepsOwnMember() {
-		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
-	}
-	return err
-}
-
-func (r *Rollout) memberWith(a *arrival, flags []string) provision.Member {
-	others := []string{r.model.host.Name}
-	for _, m := range r.seen.Listed() {
-		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...))
-	}
-	return r.model.MemberWith(flags, []string{a.Name, a.host.Name, a.Address()}, others)
 }
 
 // checkCertificates finds a host with the CA's key for each certificate that a new host lacks.

@@ -45,7 +45,8 @@ func (r *Rollout) Check(ctx context.Context, seen *membership.Observation, plan 
 	r.merge(plan)
 	w := new(Work)
 	for _, check := range []func(context.Context, *Work) error{
-		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.planRewiring, r.checkCertificates,
+		r.reachMembers, r.checkPrepared, r.checkDepartures, r.checkArrivals, r.reachApiservers, r.checkPorts, r.planRewiring,
+		r.checkCertificates,
 	} {
 		if err := check(ctx, w); err != nil {
 			return nil, err
@@ -155,7 +156,7 @@ func (r *Rollout) checkDepartures(ctx context.Context, w *Work) error {
 		case r.arrivalAt(h) != nil:
 		case !r.isStillOf(d):
 			w.add(h, "leave it as it is: it has no unit or manifest of this member")
-		case d.ID == 0:
+		case d.isUndone():
 			w.add(h, "take back what was prepared for %s", d.Name)
 		case d.IsNode:
 			w.add(h, "drain the node, stop its apiserver and etcd, set the data aside, run kubeadm reset, and delete the Node")

@@ -160,6 +160,9 @@ func (c *command) change(r *Rollout, goal membership.Goal) error {
 		},
 	}
 	seen, err := e.Run(c.ctx, goal)
+	if err != nil && !c.leavesFailure {
+		c.left, err = r.TakeBack(c.ctx, e, err)
+	}
 	if observer.seen = seen; err == nil && c.work == nil && r.IsUnfinished() {
 		err = approve(nil)
 	}

@@ -75,12 +75,15 @@ func (r *Rollout) newcomer(ctx context.Context, d remote.Destination, peerURLs [
 	if err != nil {
 		return "", nil, err
 	}
+	if err := r.checkNotLocal(h); err != nil {
+		return "", nil, err
+	}
 	name, peerURLs = d.Host, h.PeerURLs
 	if net.ParseIP(name) != nil || r.WholeNodes {
 		name = h.NodeName
 	}
-	if own := etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"); len(own) > 0 && !etcdclient.OnLoopback(own[0]) {
-		name, peerURLs = cmp.Or(h.setting("name"), name), own
+	if h.Etcd.HasOwnSetup() {
+		name, peerURLs = cmp.Or(h.setting("name"), name), etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls")
 	}
 	if len(peerURLs) == 0 {
 		return "", nil, fail.WithHint(fmt.Errorf("%s has no route to the members", d.Host), "check its network, or give --peer-urls")

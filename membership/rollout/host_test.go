@@ -12,7 +12,6 @@ import (
 	"github.com/etcdha/etcdha/internal/node/datadir"
 	"github.com/etcdha/etcdha/internal/node/etcdflags"
 	"github.com/etcdha/etcdha/internal/remote"
-	"github.com/etcdha/etcdha/membership"
 	"github.com/etcdha/etcdha/membership/apiserver"
 	"github.com/etcdha/etcdha/membership/provision"
 	"github.com/etcdha/etcdha/membership/quorum"
@@ -29,7 +28,7 @@ type fakeHost struct {
 	flags                      []string // of its unit or manifest; nil without one
 	owner                      datadir.Owner
 	hasProgram, hasCertificate bool
-	failsToStart               bool
+	failsToStart, hasFirewall  bool
 	hasService, hasSecrets     bool
 	claims                     []string // further addresses that it reports
 
@@ -112,11 +111,15 @@ func (h *fakeHost) step(name string, request []byte) (any, error) {
 		return h.look(), nil
 	case "describe":
 		public := map[string][]byte{"trusted-ca-file": []byte("ca"), "cert-file": []byte("certificate")}
-		m := provision.Model{Template: membership.Template{Flags: h.flags}, ProgramSum: "sum", Public: public}
+		m := provision.Model{Flags: h.flags, Setup: provision.Setup{Path: "etcd.service"}, ProgramSum: "sum", Public: public}
 		if h.isNode {
 			m.Image = "etcd:3.6.16"
 		}
 		return m, nil
+	case "plan-setup":
+		return h.planSetup(decode[provision.Newcomer](request)), nil
+	case "connect":
+		return nil, h.site.connect(decode[provision.Ports](request))
 	case "check":
 		return h.check(decode[provision.Member](request))
 	case "can-sign":
@@ -170,8 +173,27 @@ func (h *fakeHost) look() provision.Report {
 	return r
 }
 
+func (h *fakeHost) planSetup(n provision.Newcomer) (p provision.SetupPlan) {
+	if p.Flags = h.flags; !n.KeepsOwn {
+		p.Binary, p.Flags = provision.Program, []string{
+			"--name=" + n.Name, "--initial-advertise-peer-urls=" + n.PeerURLs[0], "--advertise-client-urls=" + h.clientURL(),
+			"--trusted-ca-file=/pki/ca.crt", "--cert-file=/pki/server.crt", "--key-file=/pki/server.key",
+		}
+	}
+	return p
+}
+
+func (s *site) connect(ports provision.Ports) error {
+	for _, url := range append(ports.Open, ports.New...) {
+		if s.host(addressOf([]string{url})).hasFirewall {
+			return errors.New("cannot connect to " + url)
+		}
+	}
+	return nil
+}
+
 func (h *fakeHost) check(m provision.Member) (provision.Needs, error) {
-	needs := provision.Needs{Program: m.ProgramSum != "" && !h.hasProgram, HasOldData: h.owner.Member != 0}
+	needs := provision.Needs{Program: m.Binary != "" && !h.hasProgram, HasOldData: h.owner.Member != 0}
 	if needs.HasOldData && !slices.Contains(m.Replaces, h.owner) {
 		return needs, errors.New("it has the data of another etcd")
 	}
@@ -190,7 +212,7 @@ func (h *fakeHost) start() error {
 			return nil
 		}
 	}
-	return errors.New("etcd has exited")
+	return &remote.Failure{Message: "etcd has exited"}
 }
 
 func (h *fakeHost) becomeNode() {
@@ -208,7 +230,7 @@ func (h *fakeHost) rewire() {
 			isUsed = m.PeerURLs[0] == h.peerURL()
 		}
 		if isUsed {
-			h.report.Servers = append(h.report.Servers, s.host(addressOf(m.PeerURLs)).clientURL())
+			h.report.Servers = append(h.report.Servers, strings.Replace(m.PeerURLs[0], ":2380", ":2379", 1))
 			h.report.Members = append(h.report.Members, uint64(m.ID))
 		}
 	}

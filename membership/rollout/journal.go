@@ -45,17 +45,22 @@ func (r *Rollout) target(p *place) remote.Target {
 // An arrival is a new member.
 type arrival struct {
 	place
-	isPending bool // its etcd does not run yet
-	member    provision.Member
-	needs     provision.Needs
-	signers   map[string]*machine // by the file of the certificate
+	isPending   bool // its etcd does not run yet
+	hasIdleEtcd bool // as in [provision.SetupPlan]
+	member      provision.Member
+	needs       provision.Needs
+	signers     map[string]*machine // by the file of the certificate
 }
 
 // A departure is a member that is removed, or a host that was prepared for a member which has not come.
 type departure struct {
 	place
 	ClientURLs []string `json:"clientURLs"`
+	IsNew      bool     `json:"new,omitempty"` // it is the learner of a change that is given up
 }
+
+// isUndone reports whether the host goes back to how it was before a change. It keeps its own unit, and its service.
+func (d *departure) isUndone() bool { return d.ID == 0 || d.IsNew }
 
 var errNoLeader = errors.New("etcd has no leader")
 
@@ -136,14 +141,15 @@ func (r *Rollout) writeJournal(ctx context.Context) (err error) {
 func (r *Rollout) merge(plan []membership.Planned) {
 	j := &r.journal
 	isSetUp := make(map[string]bool) // by address
+	isNew := make(map[string]bool)   // likewise
 	r.keepMembers(plan)
 	j.Departures = slices.DeleteFunc(j.Departures, func(d *departure) bool {
-		isSetUp[d.Address()] = d.IsSetUp
+		isSetUp[d.Address()], isNew[d.Address()] = d.IsSetUp, d.IsNew
 		comes := func(p membership.Planned) bool { return d.Address() == addressOf(p.Step.PeerURLs) }
 		return r.seen.Member(d.ID) != nil || d.ID == 0 && slices.ContainsFunc(plan, comes)
 	})
 	j.Arrivals = slices.DeleteFunc(j.Arrivals, func(a *arrival) bool {
-		isSetUp[a.Address()] = a.IsSetUp
+		isSetUp[a.Address()], isNew[a.Address()] = a.IsSetUp, true
 		m := r.memberAt(a.PeerURLs)
 		isIdle := m != nil && m.Learner && m.Status == nil
 		if isIdle && !slices.ContainsFunc(plan, func(p membership.Planned) bool { return p.Step.ID == m.ID }) {
@@ -158,8 +164,10 @@ func (r *Rollout) merge(plan []membership.Planned) {
 		isArrival := slices.Contains([]quorum.Kind{quorum.AddLearner, quorum.Heal, quorum.Promote}, s.Kind)
 		switch m := r.seen.Member(s.ID); {
 		case s.Kind == quorum.Remove && m != nil:
-			at.ID = s.ID
-			j.Departures = append(j.Departures, &departure{place: at, ClientURLs: m.ClientURLs})
+			at.ID, at.IsSetUp = s.ID, isSetUp[at.Address()]
+			hadMember := slices.ContainsFunc(j.Departures, func(d *departure) bool { return d.Address() == at.Address() })
+			d := &departure{place: at, ClientURLs: m.ClientURLs, IsNew: m.Learner && isNew[at.Address()] && !hadMember}
+			j.Departures = append(j.Departures, d)
 			j.Arrivals = slices.DeleteFunc(j.Arrivals, isThere)
 		case isArrival && !slices.ContainsFunc(j.Arrivals, isThere):
 			at.IsSetUp = isSetUp[at.Address()]

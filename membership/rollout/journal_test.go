@@ -59,7 +59,7 @@ func TestAJournalThatIsNoJSONNamesTheWayOut(t *testing.T) {
 func failedAdd(t *testing.T, before func(*site)) (s *site, start string) {
 	s = newSite(t, "m1 leader")
 	before(s)
-	start, s.host("m2").failsToStart = s.state(), true
+	start, s.host("m2").failsToStart, s.leavesFailure = s.state(), true, true
 	_, err := s.do("add m2 m3")
 	expect.Contains(t, err, "etcd has exited")
 	expect.Contains(t, s.host("m3").state(), "unit=true")

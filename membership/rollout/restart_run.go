@@ -64,6 +64,10 @@ func (r *Restarts) Run(ctx context.Context, backup func(context.Context, etcdcli
 func (r *Restarts) take(ctx context.Context, t *turn, isLast bool) (err error) {
 	t.change.Wait, t.change.IsFull, t.change.Endpoint = r.Wait, len(r.seen.Alarms) > 0, r.endpointFor(t)
 	t.change.Line, t.change.Flags = r.Line, r.Flags
+	for name := range r.Settings {
+		differs := func(other *turn) bool { return other.host.setting(name) != t.host.setting(name) }
+		t.change.IsUneven = t.change.IsUneven || slices.ContainsFunc(r.turns, differs)
+	}
 	hasApiserver := false
 	client := r.Connect()
 	defer client.Close()

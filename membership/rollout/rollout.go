@@ -82,6 +82,7 @@ type Rollout struct {
 	apiservers []*machine // that stay, in the order in which they are rewired
 	model      *model
 	invitation provision.Invitation
+	failed     *arrival // its etcd did not start
 
 	lost      []quorum.ID // see [Rollout.Lost]
 	withdrawn []quorum.ID // the hosts no longer use them

@@ -46,7 +46,7 @@ func (r *Rollout) serviceDepartures(hasHeir bool) (all []*departure) {
 	hasHeir = hasHeir || len(r.heirs()) > 0
 	for _, d := range r.journal.Departures {
 		switch h := d.host; {
-		case h == nil, d.ID == 0, h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
+		case h == nil, d.isUndone(), h.Clusters == 0, r.arrivalAt(h) != nil, !r.isOfMember(h, d.IsNode):
 		case !r.isStillOf(d) && (h.HasService || h.Etcd.File != ""): // it was set up anew
 		case h.Clusters > 1:
 			r.leaveToUser("the service on %s has other clusters, too: remove this one from its configuration", h)

@@ -23,6 +23,8 @@ type site struct {
 	id    uint64
 	hosts []*fakeHost
 
+	leavesFailure bool // commands do not take a failed start back, as those of earlier releases
+
 	journal  []byte
 	marks    []apiserver.Withdrawal
 	revision int64           // of the last mark

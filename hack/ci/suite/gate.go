@@ -48,7 +48,8 @@ var gateNodes = []string{
 	"TestRewiring",       // a change of members, beside the service
 	"TestOneNode",        // a save and recoveries, with etcd 3.5
 	"TestMembersOverSSH", // without Kubernetes
-	"TestPods",           // CronJobs and the chart
+	"TestThreeFormsOfAMember",
+	"TestPods", // CronJobs and the chart
 }
 
 // InGate reports whether .ci/run runs a test in full without the argument "all". pkg has the form ./snapshot.

@@ -103,8 +103,13 @@ func (r *stepReporter) runWithHosts(ctx context.Context, m *option.Cluster, e me
 	o, err := e.Run(ctx, r.goal)
 	if err == nil {
 		err = r.finishHosts(ctx, o)
+	} else {
+		r.left, err = r.rollout.TakeBack(ctx, e, err)
 	}
 	switch {
+	case errors.Is(err, rollout.ErrTakenBack):
+		printLeft(r.Stderr, r.left)
+		return err
 	case r.dryRun:
 		return r.finishDryRun(ctx, o, err)
 	case ctx.Err() != nil && r.plan != nil:

@@ -1,0 +1,181 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os/exec"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/datadir"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/staticpod"
+	"github.com/etcdha/etcdha/internal/textfile"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+// A Setup is the files with which a host starts etcd.
+type Setup struct {
+	Name, Path  string   // of the unit or the manifest
+	Flags       []string // in the files
+	Files       []Entry  // with the directories above them
+	Directories []Entry  // that the files name, and their logs
+	Binary      string   // where the unit expects the program of the model; "" if it needs none
+}
+
+// A Newcomer is the request for [PlanSetup].
+type Newcomer struct {
+	Name     string
+	PeerURLs []string
+	Model    Model
+	KeepsOwn bool // the host has a setup for this member
+}
+
+// A SetupPlan has the files that a host gets. Its flags have the paths of the host, also for a container.
+type SetupPlan struct {
+	Setup
+	Version   string   // of the etcd that the host has; "" if it gets that of the model
+	Corrected []string // the flags that change in its own setup
+	Warnings  []string
+	// HasIdleEtcd means that the host has an etcd without keys at localhost, as a package starts it.
+	HasIdleEtcd bool
+}
+
+// HasOwnSetup reports whether etcd is set up for a cluster, unlike that of a new package.
+func (e Etcd) HasOwnSetup() bool {
+	urls := etcdflags.Values(e.Flags, "initial-advertise-peer-urls")
+	return len(urls) > 0 && !etcdclient.OnLoopback(urls[0])
+}
+
+// planSetup edits the files of the model, or those of the host, in memory.
+func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error) {
+	own := etcdflags.OfHost("/")
+	setup, want := own, n.Model.sharedSettings()
+	if n.KeepsOwn {
+		err = n.checkListeners(ctx, own)
+	} else if p.HasIdleEtcd, err = isIdle(ctx, own); err == nil {
+		setup = n.overlay()
+		want, p.Warnings, err = n.settings(ctx, setup)
+	}
+	if err != nil {
+		return p, err
+	}
+	for _, name := range slices.Sorted(maps.Keys(want)) {
+		if isSameSetting(name, setup.Value(name), want[name]) {
+			continue
+		}
+		if setup, err = setup.Set(name, want[name]); err != nil {
+			return p, fail.ReplaceHint(err, "write the unit or manifest of that host yourself, with --%s=%s", name, want[name])
+		}
+		p.Corrected = append(p.Corrected, "--"+name+"="+want[name])
+	}
+	p.Setup = n.filesOf(setup)
+	if isOfPackage := path.Dir(p.Binary) == "/usr/bin" && exists(p.Binary); n.KeepsOwn || isOfPackage {
+		p.Version, p.Binary = cmp.Or(setup.Server().Version, etcdflags.ProgramVersion(p.Binary)), ""
+	}
+	return p, checkHelpers(setup)
+}
+
+// isIdle refuses an etcd that has keys, and would be stopped for the new one.
+func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
+	if own.Path == "" || lookAtEtcd().HasOwnSetup() { // an earlier attempt has written it
+		return false, nil
+	}
+	name := datadir.In(own.DataDir()).DB
+	if db := host.ReadDB(ctx, slog.Default(), name); exists(name) && (db.Revision > 1 || len(db.Members) != 1) {
+		return false, errOtherData(own.DataDir())
+	}
+	return true, nil
+}
+
+// overlay returns the setup of this host with the files of the model. It uses the unit of a package if that reads them.
+func (n Newcomer) overlay() *etcdflags.Setup {
+	m, texts := n.Model.Setup, make(map[string]string)
+	for _, e := range m.Files {
+		isOfHost := exists(e.Path) && !isOfEtcd(e.Path, string(e.Content))
+		if e.Content != nil && !isOfHost && !etcdflags.IsPackaged(e.Path) {
+			texts[n.pathOf(e)] = n.withOwnVariables(string(e.Content))
+		}
+	}
+	if etcdflags.IsPackaged(m.Path) && etcdflags.With("/", m.Name, texts).Value("listen-peer-urls") == "" {
+		unit := m.Files[slices.IndexFunc(m.Files, func(e Entry) bool { return e.Path == m.Path })]
+		texts[n.pathOf(unit)] = n.withOwnVariables(string(unit.Content))
+	}
+	return etcdflags.With("/", m.Name, texts)
+}
+
+// isOfEtcd is false for a file that other units share, such as /etc/environment.
+func isOfEtcd(name, text string) bool {
+	return strings.Contains(name, "etcd") || strings.Contains(text, "ETCD_")
+}
+
+// pathOf returns the place of a file of the model on the new host. kubelet must not see a manifest before the member is added, and
+// only a package may write to its directories.
+func (n Newcomer) pathOf(e Entry) string {
+	switch m := n.Model.Setup; {
+	case e.Path != m.Path:
+		return e.Path
+	case path.Ext(m.Path) != ".service":
+		return staticpod.Aside(m.Name)
+	}
+	return path.Join(path.Dir(host.UnitFile), path.Base(e.Path))
+}
+
+// withOwnVariables changes the variables from which a unit builds several flags, such as THIS_IP.
+func (n Newcomer) withOwnVariables(text string) string {
+	for _, pair := range n.renames() {
+		variable := regexp.MustCompile(`(\b\w*(?:NAME|HOST|NODE|IP|ADDR)\w*=["']?)` + regexp.QuoteMeta(pair[0]) + `(["'\s]|$)`)
+		text = variable.ReplaceAllString(text, "${1}"+pair[1]+"${2}")
+	}
+	return text
+}
+
+// filesOf returns the files of a setup that are not on this host yet. The unit or manifest is last, so that a host with one is complete.
+func (n Newcomer) filesOf(setup *etcdflags.Setup) Setup {
+	s := Setup{Name: setup.Name, Path: setup.Path, Flags: onHost(setup, setup.Flags), Binary: n.Model.Setup.Binary}
+	if setup.Value("data-dir") == "" {
+		s.Flags = append(s.Flags, "--data-dir="+setup.DataDir())
+	}
+	like := make(map[string]Entry)
+	if !n.KeepsOwn {
+		for _, e := range n.Model.Setup.Files {
+			like[n.pathOf(e)] = e
+		}
+		for _, e := range n.Model.Setup.Directories {
+			e.Path = n.ownPath(e.Path)
+			s.Directories = append(s.Directories, e)
+		}
+	}
+	names := slices.DeleteFunc(setup.Files(), func(name string) bool { return name == setup.Path })
+	for _, name := range append(names, setup.Path) {
+		if there, err := textfile.Read(name); err == nil && string(there) == setup.Text(name) {
+			continue
+		}
+		e := like[name]
+		e.Path, e.Content, e.Mode = name, []byte(setup.Text(name)), cmp.Or(e.Mode, 0o644)
+		if parent, isKnown := like[path.Dir(name)]; isKnown {
+			s.Directories = append(s.Directories, parent)
+		}
+		s.Files = append(s.Files, e)
+	}
+	return s
+}
+
+func checkHelpers(setup *etcdflags.Setup) error {
+	if setup.Unit == nil {
+		return nil
+	}
+	for _, program := range setup.Unit.Helpers() {
+		if _, err := exec.LookPath(program); err != nil {
+			return fail.WithHint(fmt.Errorf("%s is missing, which the unit of etcd runs", program), "install it on that host")
+		}
+	}
+	return nil
+}

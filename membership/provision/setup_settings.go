@@ -1,0 +1,178 @@
+package provision
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership/host"
+)
+
+const advertised = "advertise-client-urls"
+
+var (
+	// ofFirstStart matches the settings that bootstrap a cluster.
+	ofFirstStart = regexp.MustCompile(`^(discovery|force-new-cluster)`)
+	// mayNameMember matches the settings whose paths can have the name or the address of a member.
+	mayNameMember = regexp.MustCompile(`-file$|-dir$|^log-outputs$`)
+)
+
+// sharedSettings returns what all members must have in common, as the model runs with it. Its files may have changed since.
+func (m Model) sharedSettings() map[string]string {
+	want := make(map[string]string)
+	for _, f := range etcdflags.Shared {
+		want[f.Name], _ = etcdflags.Value(m.Running, f.Name)
+	}
+	return want
+}
+
+func isSameSetting(name, a, b string) bool {
+	for _, f := range etcdflags.Shared {
+		if f.Name == name {
+			return f.Same(cmp.Or(a, f.Unset), cmp.Or(b, f.Unset))
+		}
+	}
+	return a == b || a == "" && b == "true" // a flag without a value is never changed
+}
+
+// settings returns all settings of the new member, with "" for those that a setup has to lose.
+func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
+	want, have := etcdflags.Map(n.Model.Setup.Flags), etcdflags.Map(setup.Flags)
+	if len(want) == 0 { // the files were rendered for this member
+		want = maps.Clone(have)
+	}
+	for name := range have {
+		want[name] += ""
+	}
+	for name, value := range want {
+		switch {
+		case ofFirstStart.MatchString(name) && value != "false":
+			want[name] = ""
+		case mayNameMember.MatchString(name) && (setup.Image == "" || !strings.HasSuffix(name, "-dir")): // the volumes of a pod stay
+			want[name] = n.ownPath(value)
+		}
+	}
+	for name, urls := range etcdflags.Each(n.Model.Running) {
+		if name != advertised && !strings.HasPrefix(name, "listen-") {
+			continue
+		}
+		own, lost := n.ownURLs(ctx, name, strings.Split(urls, ","))
+		if want[name] = strings.Join(own, ","); len(lost) > 0 && name == advertised {
+			return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, lost[0]),
+				"connect the host to that network, or write its unit or manifest yourself")
+		}
+		for _, url := range lost {
+			warnings = append(warnings, n.Name+" has no address like that of "+url+" in --"+name)
+		}
+	}
+	maps.Copy(want, n.Model.sharedSettings())
+	maps.Copy(want, map[string]string{
+		"name": n.Name, "initial-advertise-peer-urls": strings.Join(n.PeerURLs, ","), "initial-cluster-state": "existing",
+		"initial-cluster": n.Name + "=" + strings.Join(n.PeerURLs, ","+n.Name+"="), // so that it cannot start before it is given the others
+	})
+	maps.DeleteFunc(want, func(name, value string) bool { return have[name] == value })
+	return want, warnings, nil
+}
+
+// renames returns the address, the name and the host name of the model, each with that of the new member.
+func (n Newcomer) renames() [][2]string {
+	hostname, _ := os.Hostname()
+	return [][2]string{{hostOf(n.Model.PeerURLs), hostOf(n.PeerURLs)}, {n.Model.Name, n.Name}, {n.Model.Hostname, hostname}}
+}
+
+func hostOf(urls []string) string { return append(etcdclient.Hosts(urls...), "")[0] }
+
+func (n Newcomer) ownPath(name string) string {
+	for _, pair := range n.renames() {
+		if own := etcdflags.ReplaceWord(name, pair[0], pair[1]); own != name && pair[0] != "" {
+			return own
+		}
+	}
+	return name
+}
+
+// ownURLs returns the URLs of this host for those of the model. lost has those whose network this host does not have.
+func (n Newcomer) ownURLs(ctx context.Context, flag string, urls []string) (own, lost []string) {
+	peer, _ := url.Parse(n.PeerURLs[0]) // the plan has checked it
+	for _, text := range urls {
+		u, err := url.Parse(strings.TrimSpace(text))
+		if err != nil || u.Port() == "" { // a socket
+			own = append(own, text)
+			continue
+		}
+		name, port := n.ownHost(ctx, u.Hostname(), flag == advertised), u.Port()
+		if flag == "listen-peer-urls" && len(urls) == 1 {
+			port = peer.Port()
+		}
+		if u.Host = net.JoinHostPort(name, port); name == "" {
+			lost = append(lost, text)
+		} else if !slices.Contains(own, u.String()) {
+			own = append(own, u.String())
+		}
+	}
+	return own, lost
+}
+
+// ownHost returns what this host has in place of a name or an address of the model, or "". etcd listens only at addresses.
+func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) string {
+	peer, isAny := hostOf(n.PeerURLs), net.ParseIP(old).IsUnspecified()
+	switch isOfPeers := old == hostOf(n.Model.PeerURLs); {
+	case isAdvertised && (isAny || isOfPeers), isOfPeers && net.ParseIP(peer) != nil:
+		return peer
+	case isAny, etcdclient.IsLoopback(old), slices.Contains(n.Model.SharedHosts, old):
+		return old
+	}
+	address, ofPeers := n.Model.addressOf(ctx, old), n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
+	own := routeTo(address)
+	if address != ofPeers && own == routeTo(ofPeers) {
+		return ""
+	}
+	if renamed := n.ownPath(old); isAdvertised && host.IsAt(ctx, "//"+renamed, []string{own}) {
+		return renamed
+	}
+	return own
+}
+
+// addressOf returns the address of the model's host to which a name leads, or "".
+func (m Model) addressOf(ctx context.Context, name string) string {
+	for _, address := range m.Addresses {
+		if host.IsAt(ctx, "//"+net.JoinHostPort(name, "0"), []string{address}) {
+			return address
+		}
+	}
+	return ""
+}
+
+// routeTo returns the address from which this host reaches another one, or "".
+func routeTo(address string) string {
+	if address == "" {
+		return ""
+	}
+	urls, _ := host.PeerURLLike("http://" + net.JoinHostPort(address, "2380")) // it may have no route
+	return hostOf(urls)
+}
+
+// checkListeners refuses a setup of this host that would not serve a network on which clients reach the model.
+func (n Newcomer) checkListeners(ctx context.Context, own *etcdflags.Setup) error {
+	listens := etcdclient.Hosts(etcdflags.Values(own.Flags, "listen-client-urls")...)
+	if slices.ContainsFunc(listens, func(address string) bool { return net.ParseIP(address).IsUnspecified() }) {
+		return nil
+	}
+	for _, old := range etcdclient.Hosts(etcdflags.Values(n.Model.Running, advertised)...) {
+		address := net.ParseIP(n.ownHost(ctx, old, false))
+		if address.IsGlobalUnicast() && address.String() != old && !slices.Contains(listens, address.String()) {
+			return fail.WithHint(fail.Unsafef("%s: clients reach %s at %s, but this etcd would not listen at %s", own.Path, n.Model.Name, old, address),
+				"add that address to --listen-client-urls and --%s in that file", advertised)
+		}
+	}
+	return nil
+}

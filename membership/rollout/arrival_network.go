@@ -1,0 +1,111 @@
+package rollout
+
+import (
+	"context"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/internal/node/installer"
+	"github.com/etcdha/etcdha/internal/text"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+func elsewhere(urls []string) []string {
+	return slices.DeleteFunc(slices.Clone(urls), etcdclient.OnLoopback)
+}
+
+// checkNotLocal refuses a member that only its own host can reach, with the lines that give it an address. h is a new host.
+func (r *Rollout) checkNotLocal(h *machine) error {
+	for _, m := range r.seen.Listed() {
+		hasPeers, hasClients := len(elsewhere(m.PeerURLs)) > 0, len(elsewhere(m.ClientURLs)) > 0
+		if m.Status == nil || hasPeers && hasClients {
+			continue
+		}
+		known := elsewhere(slices.Concat(m.PeerURLs, m.ClientURLs))
+		for _, address := range h.Addresses { // otherwise this process runs on the host of the member
+			if len(known) == 0 && net.ParseIP(address).IsGlobalUnicast() {
+				known, _ = host.PeerURLLike("http://" + net.JoinHostPort(address, "2380"))
+			}
+		}
+		address := addressOf(append(known, "http://ADDRESS:2380"))
+		peer, client := at(m.PeerURLs[0], address), at(m.ClientURLs[0], address)
+		var lines, settings []string
+		if !hasPeers {
+			lines = append(lines, "etcdha member update "+text.Quote(m.Name)+" --peer-urls="+text.Quote(peer))
+			settings = append(settings, "listen-peer-urls="+peer, "initial-advertise-peer-urls="+peer, "initial-cluster="+m.Name+"="+peer)
+		}
+		if !hasClients {
+			settings = append(settings, "listen-client-urls="+client+","+at(client, "127.0.0.1"), "advertise-client-urls="+client)
+		}
+		risk := "without TLS, every host of that network can then read and write etcd"
+		if strings.HasPrefix(client, "https:") {
+			risk = "its certificates must be valid for " + address
+		}
+		return fail.WithHint(fail.Unsafef("%s has only an address of its own host, so %s could not reach it", m.Label(), h),
+			"give it a real address, and repeat the command; %s:\n%s", risk, strings.Join(append(lines, installer.Set(m.Name, settings...)), "\n"))
+	}
+	return nil
+}
+
+// at returns a URL with another host.
+func at(rawURL, address string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return rawURL
+	}
+	u.Host = net.JoinHostPort(address, u.Port())
+	return u.String()
+}
+
+// checkPorts lets each host connect to the ports that it will need, so that a firewall is found before a learner waits for it.
+func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
+	var voters, peers, clients []string
+	for _, m := range r.seen.Listed() {
+		if m.Status != nil {
+			voters = append(voters, elsewhere(m.PeerURLs)...)
+		}
+	}
+	for _, a := range r.journal.Arrivals {
+		if a.isPending {
+			peers = append(peers, a.PeerURLs...)
+			clients = append(clients, elsewhere(etcdflags.Values(a.member.Flags, "advertise-client-urls"))...)
+		}
+	}
+	for _, h := range r.hosts {
+		var ports provision.Ports
+		a := r.arrivalAt(h)
+		if a != nil && a.isPending {
+			ports.Open = voters
+		}
+		if a != nil || h.Etcd.Owner.Cluster == r.seen.ClusterID {
+			ports.New = peers
+		}
+		if h == r.here || slices.Contains(r.apiservers, h) && !h.keepsOwnMember() {
+			ports.New = slices.Concat(ports.New, clients)
+		}
+		if len(ports.New) == 0 {
+			continue
+		}
+		if _, err := provision.Connect.On(ctx, h, ports); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sharedHosts returns the names and addresses that several members advertise to clients, as that of a load balancer.
+func (r *Rollout) sharedHosts() (shared []string) {
+	var seen []string
+	for _, m := range r.seen.Listed() {
+		own := etcdclient.Hosts(m.ClientURLs...)
+		shared = append(shared, slices.DeleteFunc(slices.Clone(own), func(name string) bool { return !slices.Contains(seen, name) })...)
+		seen = append(seen, own...)
+	}
+	return shared
+}

@@ -1,0 +1,100 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/etcdha/etcdha/internal/etcdclient"
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/node/etcdflags"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+)
+
+// planSetup gives the host the files of the model. A host that has its own unit or manifest keeps it, as with etcdha member join.
+func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
+	h, m := a.host, r.model
+	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp}
+	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
+	isOwn := h.setting("name") == a.Name && slices.Equal(etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"), a.PeerURLs)
+	switch isPod := m.Image != "" && h.RunsStaticPods; {
+	case n.KeepsOwn && !isOwn:
+		return fail.WithHint(fail.Usagef("%s: %s does not run etcd as %s at %s", h, h.Etcd.File, a.Name, a.PeerURLs[0]), "%s", hint)
+	case n.KeepsOwn:
+	case !isPod && !h.HasSystemd:
+		return fail.Usagef("%s does not run systemd", h)
+	case m.Setup.Path == "", m.Image != "" && !isPod:
+		if err := r.render(a, &n.Model, isPod); err != nil {
+			return err
+		}
+		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a %s", h, m.host, path.Base(n.Model.Setup.Path)))
+	}
+	plan, err := provision.PlanSetup.On(ctx, h, n)
+	if err != nil {
+		return err
+	}
+	if err := r.seen.CheckNewVersion(plan.Version); err != nil {
+		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", h, plan.Path, err), "install etcd %s there", m.member.Status.Version)
+	}
+	a.member, a.hasIdleEtcd = r.memberWith(a, n.Model, plan.Setup), plan.HasIdleEtcd
+	a.member.IsOwn = n.KeepsOwn
+	r.describeSetup(a, plan, w)
+	return nil
+}
+
+func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
+	for _, warning := range plan.Warnings {
+		w.warn(warning)
+	}
+	var files []string
+	for _, e := range plan.Files {
+		files = append(files, e.Path)
+	}
+	switch {
+	case a.IsSetUp:
+		w.add(a.host, "run etcd as on %s, from %s", r.model.host, cmp.Or(strings.Join(files, ", "), plan.Path))
+	case len(files) > 0:
+		w.add(a.host, "set %s in %s, as on %s, and start etcd", strings.Join(plan.Corrected, " "), strings.Join(files, ", "), r.model.host)
+	default:
+		w.add(a.host, "start etcd from its own %s", plan.Path)
+	}
+	if a.IsSetUp && r.model.host.keepsOwnMember() {
+		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
+	}
+}
+
+// render replaces the files of a model with a unit or a manifest that has its settings.
+func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
+	t := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine, IsUnit: !isPod}
+	form, setup := membership.RenderSystemd, provision.Setup{Name: "etcd", Path: host.UnitFile, Binary: provision.Program}
+	if isPod {
+		form, setup.Path, setup.Binary = membership.RenderStaticPod, etcdflags.Manifest, ""
+	}
+	if m.Image != "" {
+		m.User, m.Group = "", ""
+	} else if m.User != "" {
+		t.Directives = []string{"User=" + m.User}
+	}
+	n := t.NewMember(r.seen, r.model.member.ID, a.Name, a.PeerURLs)
+	n.Image = m.Image
+	text, err := n.Render(form)
+	setup.Files = []provision.Entry{{Path: setup.Path, Content: []byte(text), Mode: 0o600}}
+	m.Setup = setup
+	return err
+}
+
+func (r *Rollout) memberWith(a *arrival, model provision.Model, setup provision.Setup) provision.Member {
+	others := []string{r.model.host.Name}
+	for _, m := range r.seen.Listed() {
+		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
+	}
+	others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(model.SharedHosts, name) })
+	own := append([]string{a.Name, a.host.Name, a.Address()}, etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)...)
+	return model.MemberWith(setup, slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() }), others)
+}

@@ -1,0 +1,64 @@
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/membership"
+)
+
+// ErrTakenBack means that a new etcd did not start, and that its learner and its files were removed.
+var ErrTakenBack = errors.New("the new member was taken back")
+
+// TakeBack gives the change up if the etcd of a learner did not start. cause is the error of the executor. The members that were added
+// before stay. It returns cause, with what has become of the change, and what is left for the user to do.
+func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
+	a := r.failed
+	if a == nil || ctx.Err() != nil {
+		return nil, cause
+	}
+	left, err := r.takeBack(ctx, e, a)
+	if err != nil {
+		return nil, errors.Join(cause, fmt.Errorf("cannot take the new member back: %w", err))
+	}
+	return left, fail.ReplaceHint(fail.As(ErrTakenBack, cause), "the learner is removed, and the files of %s are set aside. "+
+		"Fix the error, and repeat the command\nif etcd had no contact with the others, check the firewalls", a.host)
+}
+
+func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arrival) (_ []string, err error) {
+	r.Progress.Doing("take " + a.Name + " back, because its etcd did not start")
+	if r.seen, err = r.Observe(ctx, r.voters()); err != nil {
+		return nil, err
+	}
+	if m := r.memberAt(a.PeerURLs); m == nil || !m.Learner {
+		return nil, errors.New("it is not a learner")
+	}
+	for _, other := range r.journal.Arrivals {
+		if err := other.host.look(ctx); err != nil {
+			return nil, err
+		}
+	}
+	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool { return d.host == a.host }) // it keeps its own unit
+	data, err := json.Marshal(r.journal)
+	if r.journal, r.left = (journal{}), nil; err == nil {
+		err = r.resume(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	e.Approve = func(plan []membership.Planned) error {
+		if _, err := r.Check(ctx, r.seen, plan); err != nil {
+			return err
+		}
+		return r.Prepare(ctx)
+	}
+	seen, err := e.Run(ctx, r.Remove([]string{a.Address()}))
+	if err != nil {
+		return nil, err
+	}
+	return r.Finish(ctx, seen)
+}
