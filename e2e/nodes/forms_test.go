@@ -185,6 +185,7 @@ func TestFaultsOfANewHost(t *testing.T) {
 		t.Errorf("work is left:\n%s", status)
 	}
 
+	w2.must("rm " + etcdUnitFile + ".d/site.conf")
 	w1.must(`for i in 1 2 3 4; do head -c 1000000 /dev/zero | tr '\0' x | etcdctl put large$i; done`)
 	f.write(w2, "")
 	w2.must("sed -i s/0.0.0.0:2379/127.0.0.1:2379/ /etc/etcd/etcd.conf; echo 'quota-backend-bytes: 2000000' >>/etc/etcd/etcd.conf")

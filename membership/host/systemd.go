@@ -55,7 +55,11 @@ func (u unit) enable(ctx context.Context, _ *Control) (reread bool, err error) {
 // allowSlowStart lasts until the next boot. A new etcd notifies systemd only when it has its data, and systemd would end it after 90 s.
 // The command that starts it has its own limit.
 func allowSlowStart(unit string) error {
-	return WriteFile("/run/systemd/system/"+unit+".service.d/zz-etcdha-join.conf", "[Service]\nTimeoutStartSec=infinity\n")
+	const dir = "/run/systemd/system/"
+	if _, err := os.Stat(dir); err != nil { // it shows that systemd runs
+		return nil
+	}
+	return WriteFile(dir+unit+".service.d/zz-etcdha-join.conf", "[Service]\nTimeoutStartSec=infinity\n")
 }
 
 // syncUnitLinks makes the links durable that systemctl enable and disable have changed. systemd does not sync them.

@@ -51,7 +51,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 	files.WAL = cmp.Or(wal, files.WAL)
 	owner, _ := files.Owner()
 	needs.HasOldData = exists(files.DB)
-	isUnfinished := owner == datadir.Owner{} && m.IsOwn && len(m.Replaces) > 0
+	isUnfinished := owner == datadir.Owner{} && lookAtEtcd().HasOwnSetup() && len(m.Replaces) > 0
 	if needs.HasOldData && !isUnfinished && !slices.Contains(m.Replaces, owner) {
 		return needs, errOtherData(data)
 	}
@@ -124,10 +124,10 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 	}
 	for _, step := range []func() error{
 		func() error { return m.createUser(ctx) },
-		func() error { return m.createEntries(ctx, m.Directories, l.suffix()) },
+		func() error { return m.create(ctx, m.Directories) },
 		func() error { return m.writeFilesFor(ctx, l.suffix()) },
 		m.installProgram,
-		func() error { return m.writeSetup(ctx, l.suffix()) },
+		func() error { return m.create(ctx, m.Files) },
 	} {
 		if err := step(); err != nil {
 			return None{}, err
@@ -137,19 +137,6 @@ func (l *Local) install(ctx context.Context, m Member) (None, error) {
 		return None{}, host.ReloadUnits(ctx)
 	}
 	return None{}, host.Etcd().Prepare(ctx)
-}
-
-// writeSetup edits the host's own files in place, so that they keep their owners.
-func (m Member) writeSetup(ctx context.Context, suffix string) error {
-	if !m.IsOwn {
-		return m.createEntries(ctx, m.Files, suffix)
-	}
-	for _, e := range m.Files {
-		if err := host.WriteFile(e.Path, string(e.Content)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (m Member) isRoot() bool { return m.User == "" || m.User == "root" }
@@ -254,21 +241,21 @@ func (l *Local) start(ctx context.Context, launch Launch) (None, error) {
 }
 
 // retire renames the unit or the manifest of a stopped etcd, so that nothing starts it again. The unit of a package is guarded.
-// With all, the other files with its settings are renamed, too.
-func (l *Local) retire(ctx context.Context, all bool) (None, error) {
+// With undoes, the host gets back the files that it had before [Install].
+func (l *Local) retire(ctx context.Context, undoes bool) (_ None, err error) {
 	setup := etcdflags.OfHost("/")
-	var names []string
-	if all {
-		names = slices.DeleteFunc(setup.Files(), func(name string) bool {
-			return etcdflags.IsPackaged(name) || name == setup.Path || !isOfEtcd(name, setup.Text(name))
-		})
+	switch {
+	case undoes:
+		err = l.takeBack()
+	case strings.HasPrefix(setup.Path, "/etc/"):
+		err = setAside(l.suffix(), setup.Path+".d", setup.Path)
+	default:
+		err = guard(ctx, setup)
 	}
-	if strings.HasPrefix(setup.Path, "/etc/") {
-		names = append(names, setup.Path+".d", setup.Path)
-	} else if !all {
-		return None{}, guard(ctx, setup)
+	if err == nil {
+		err = os.RemoveAll(writtenList)
 	}
-	if err := setAside(l.suffix(), names...); err != nil || setup.Image != "" {
+	if err != nil || setup.Image != "" || setup.Path == "" {
 		return None{}, err
 	}
 	return None{}, host.ReloadUnits(ctx)

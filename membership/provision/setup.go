@@ -32,10 +32,11 @@ type Setup struct {
 
 // A Newcomer is the request for [PlanSetup].
 type Newcomer struct {
-	Name     string
-	PeerURLs []string
-	Model    Model
-	KeepsOwn bool // the host has a setup for this member
+	Name       string
+	PeerURLs   []string
+	Model      Model
+	KeepsOwn   bool // the host has a setup for this member
+	IsOnlyHeir bool // no old member stays
 }
 
 // A SetupPlan has the files that a host gets. Its flags have the paths of the host, also for a container.
@@ -68,7 +69,7 @@ func (*Local) planSetup(ctx context.Context, n Newcomer) (p SetupPlan, err error
 		return p, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(want)) {
-		if isSameSetting(name, setup.Value(name), want[name]) {
+		if isSameSetting(name, etcdflags.Map(setup.Flags)[name], want[name]) {
 			continue
 		}
 		if setup, err = setup.Set(name, want[name]); err != nil {
@@ -88,6 +89,9 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 	if own.Path == "" || lookAtEtcd().HasOwnSetup() { // an earlier attempt has written it
 		return false, nil
 	}
+	if _, _, err := host.Directories(own); err != nil {
+		return false, err
+	}
 	name := datadir.In(own.DataDir()).DB
 	if db := host.ReadDB(ctx, slog.Default(), name); exists(name) && (db.Revision > 1 || len(db.Members) != 1) {
 		return false, errOtherData(own.DataDir())
@@ -99,22 +103,20 @@ func isIdle(ctx context.Context, own *etcdflags.Setup) (bool, error) {
 func (n Newcomer) overlay() *etcdflags.Setup {
 	m, texts := n.Model.Setup, make(map[string]string)
 	for _, e := range m.Files {
-		isOfHost := exists(e.Path) && !isOfEtcd(e.Path, string(e.Content))
+		isOfHost := exists(e.Path) && !isOfEtcd(e.Path)
 		if e.Content != nil && !isOfHost && !etcdflags.IsPackaged(e.Path) {
-			texts[n.pathOf(e)] = n.withOwnVariables(string(e.Content))
+			texts[n.pathOf(e)] = n.withOwnNames(string(e.Content))
 		}
 	}
 	if etcdflags.IsPackaged(m.Path) && etcdflags.With("/", m.Name, texts).Value("listen-peer-urls") == "" {
 		unit := m.Files[slices.IndexFunc(m.Files, func(e Entry) bool { return e.Path == m.Path })]
-		texts[n.pathOf(unit)] = n.withOwnVariables(string(unit.Content))
+		texts[n.pathOf(unit)] = n.withOwnNames(string(unit.Content))
 	}
 	return etcdflags.With("/", m.Name, texts)
 }
 
 // isOfEtcd is false for a file that other units share, such as /etc/environment.
-func isOfEtcd(name, text string) bool {
-	return strings.Contains(name, "etcd") || strings.Contains(text, "ETCD_")
-}
+func isOfEtcd(name string) bool { return strings.Contains(name, "etcd") }
 
 // pathOf returns the place of a file of the model on the new host. kubelet must not see a manifest before the member is added, and
 // only a package may write to its directories.
@@ -128,8 +130,13 @@ func (n Newcomer) pathOf(e Entry) string {
 	return path.Join(path.Dir(host.UnitFile), path.Base(e.Path))
 }
 
-// withOwnVariables changes the variables from which a unit builds several flags, such as THIS_IP.
-func (n Newcomer) withOwnVariables(text string) string {
+var unitPaths = regexp.MustCompile(`(?m)^(WorkingDirectory|ReadWritePaths|StandardOutput|StandardError)=.*`)
+
+// withOwnNames changes what is not a flag: the paths of a unit, and the variables from which it builds several flags, such as THIS_IP.
+func (n Newcomer) withOwnNames(text string) string {
+	text = unitPaths.ReplaceAllStringFunc(text, func(line string) string {
+		return regexp.MustCompile(`/\S+`).ReplaceAllStringFunc(line, n.ownPath)
+	})
 	for _, pair := range n.renames() {
 		variable := regexp.MustCompile(`(\b\w*(?:NAME|HOST|NODE|IP|ADDR)\w*=["']?)` + regexp.QuoteMeta(pair[0]) + `(["'\s]|$)`)
 		text = variable.ReplaceAllString(text, "${1}"+pair[1]+"${2}")
@@ -146,10 +153,14 @@ func (n Newcomer) filesOf(setup *etcdflags.Setup) Setup {
 	like := make(map[string]Entry)
 	if !n.KeepsOwn {
 		for _, e := range n.Model.Setup.Files {
-			like[n.pathOf(e)] = e
+			if like[n.pathOf(e)] = e; e.Mode.IsDir() && isOfEtcd(e.Path) && !etcdflags.IsPackaged(e.Path) {
+				s.Directories = append(s.Directories, e)
+			}
 		}
 		for _, e := range n.Model.Setup.Directories {
-			e.Path = n.ownPath(e.Path)
+			if setup.Image == "" { // the volumes of a pod stay
+				e.Path = n.ownPath(e.Path)
+			}
 			s.Directories = append(s.Directories, e)
 		}
 	}
@@ -159,10 +170,7 @@ func (n Newcomer) filesOf(setup *etcdflags.Setup) Setup {
 			continue
 		}
 		e := like[name]
-		e.Path, e.Content, e.Mode = name, []byte(setup.Text(name)), cmp.Or(e.Mode, 0o644)
-		if parent, isKnown := like[path.Dir(name)]; isKnown {
-			s.Directories = append(s.Directories, parent)
-		}
+		e.Path, e.Content = name, []byte(setup.Text(name))
 		s.Files = append(s.Files, e)
 	}
 	return s

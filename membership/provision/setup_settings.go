@@ -41,7 +41,7 @@ func isSameSetting(name, a, b string) bool {
 			return f.Same(cmp.Or(a, f.Unset), cmp.Or(b, f.Unset))
 		}
 	}
-	return a == b || a == "" && b == "true" // a flag without a value is never changed
+	return a == b
 }
 
 // settings returns all settings of the new member, with "" for those that a setup has to lose.
@@ -66,13 +66,18 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 			continue
 		}
 		own, lost := n.ownURLs(ctx, name, strings.Split(urls, ","))
-		if want[name] = strings.Join(own, ","); len(lost) > 0 && name == advertised {
-			return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, lost[0]),
-				"connect the host to that network, or write its unit or manifest yourself")
-		}
 		for _, url := range lost {
-			warnings = append(warnings, n.Name+" has no address like that of "+url+" in --"+name)
+			isOfHost := n.Model.addressOf(ctx, hostOf([]string{url})) != "" // otherwise a load balancer or NAT has it
+			if name == advertised && (isOfHost || n.IsOnlyHeir) {
+				return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, url),
+					"connect the host to that network, or write its unit or manifest yourself")
+			}
+			warnings = append(warnings, n.Name+" will not be at "+url+" or at a like address, which "+n.Model.Name+" has in --"+name)
 		}
+		if len(own) == 0 {
+			own = []string{URLAt(lost[0], hostOf(n.PeerURLs))}
+		}
+		want[name] = strings.Join(own, ",")
 	}
 	maps.Copy(want, n.Model.sharedSettings())
 	maps.Copy(want, map[string]string{
@@ -87,6 +92,16 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 func (n Newcomer) renames() [][2]string {
 	hostname, _ := os.Hostname()
 	return [][2]string{{hostOf(n.Model.PeerURLs), hostOf(n.PeerURLs)}, {n.Model.Name, n.Name}, {n.Model.Hostname, hostname}}
+}
+
+// URLAt returns a URL with another host.
+func URLAt(rawURL, address string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return rawURL
+	}
+	u.Host = net.JoinHostPort(address, u.Port())
+	return u.String()
 }
 
 func hostOf(urls []string) string { return append(etcdclient.Hosts(urls...), "")[0] }
@@ -133,8 +148,11 @@ func (n Newcomer) ownHost(ctx context.Context, old string, isAdvertised bool) st
 	}
 	address, ofPeers := n.Model.addressOf(ctx, old), n.Model.addressOf(ctx, hostOf(n.Model.PeerURLs))
 	own := routeTo(address)
-	if address != ofPeers && own == routeTo(ofPeers) {
+	if address == "" || address != ofPeers && own == routeTo(ofPeers) {
 		return ""
+	}
+	if address == ofPeers && net.ParseIP(peer) != nil {
+		own = peer
 	}
 	if renamed := n.ownPath(old); isAdvertised && host.IsAt(ctx, "//"+renamed, []string{own}) {
 		return renamed
@@ -154,9 +172,6 @@ func (m Model) addressOf(ctx context.Context, name string) string {
 
 // routeTo returns the address from which this host reaches another one, or "".
 func routeTo(address string) string {
-	if address == "" {
-		return ""
-	}
 	urls, _ := host.PeerURLLike("http://" + net.JoinHostPort(address, "2380")) // it may have no route
 	return hostOf(urls)
 }

@@ -3,7 +3,6 @@ package rollout
 import (
 	"context"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/etcdha/etcdha/internal/text"
 	"github.com/etcdha/etcdha/membership/host"
 	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/quorum"
 )
 
 func elsewhere(urls []string) []string {
@@ -24,7 +24,7 @@ func elsewhere(urls []string) []string {
 func (r *Rollout) checkNotLocal(h *machine) error {
 	for _, m := range r.seen.Listed() {
 		hasPeers, hasClients := len(elsewhere(m.PeerURLs)) > 0, len(elsewhere(m.ClientURLs)) > 0
-		if m.Status == nil || hasPeers && hasClients {
+		if isReal := hasPeers && hasClients; isReal || len(m.ClientURLs) == 0 || m.Status == nil {
 			continue
 		}
 		known := elsewhere(slices.Concat(m.PeerURLs, m.ClientURLs))
@@ -34,14 +34,14 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 			}
 		}
 		address := addressOf(append(known, "http://ADDRESS:2380"))
-		peer, client := at(m.PeerURLs[0], address), at(m.ClientURLs[0], address)
+		peer, client := provision.URLAt(m.PeerURLs[0], address), provision.URLAt(m.ClientURLs[0], address)
 		var lines, settings []string
 		if !hasPeers {
 			lines = append(lines, "etcdha member update "+text.Quote(m.Name)+" --peer-urls="+text.Quote(peer))
 			settings = append(settings, "listen-peer-urls="+peer, "initial-advertise-peer-urls="+peer, "initial-cluster="+m.Name+"="+peer)
 		}
 		if !hasClients {
-			settings = append(settings, "listen-client-urls="+client+","+at(client, "127.0.0.1"), "advertise-client-urls="+client)
+			settings = append(settings, "listen-client-urls="+client+","+provision.URLAt(client, "127.0.0.1"), "advertise-client-urls="+client)
 		}
 		risk := "without TLS, every host of that network can then read and write etcd"
 		if strings.HasPrefix(client, "https:") {
@@ -53,37 +53,28 @@ func (r *Rollout) checkNotLocal(h *machine) error {
 	return nil
 }
 
-// at returns a URL with another host.
-func at(rawURL, address string) string {
-	u, err := url.Parse(rawURL)
-	if err != nil {
-		return rawURL
-	}
-	u.Host = net.JoinHostPort(address, u.Port())
-	return u.String()
-}
-
 // checkPorts lets each host connect to the ports that it will need, so that a firewall is found before a learner waits for it.
 func (r *Rollout) checkPorts(ctx context.Context, _ *Work) error {
-	var voters, peers, clients []string
+	var voters, peers, clients [][]string
+	isNeeded := func(id quorum.ID) bool { return !r.leaves(id) || id == r.seen.Leader }
 	for _, m := range r.seen.Listed() {
-		if m.Status != nil {
-			voters = append(voters, elsewhere(m.PeerURLs)...)
+		if m.Status != nil && isNeeded(m.ID) {
+			voters = append(voters, elsewhere(m.PeerURLs))
 		}
 	}
 	for _, a := range r.journal.Arrivals {
 		if a.isPending {
-			peers = append(peers, a.PeerURLs...)
-			clients = append(clients, elsewhere(etcdflags.Values(a.member.Flags, "advertise-client-urls"))...)
+			peers = append(peers, a.PeerURLs)
+			clients = append(clients, elsewhere(etcdflags.Values(a.member.Flags, "advertise-client-urls")))
 		}
 	}
 	for _, h := range r.hosts {
 		var ports provision.Ports
-		a := r.arrivalAt(h)
+		a, owner := r.arrivalAt(h), h.Etcd.Owner
 		if a != nil && a.isPending {
 			ports.Open = voters
 		}
-		if a != nil || h.Etcd.Owner.Cluster == r.seen.ClusterID {
+		if a != nil || owner.Cluster == r.seen.ClusterID && isNeeded(quorum.ID(owner.Member)) {
 			ports.New = peers
 		}
 		if h == r.here || slices.Contains(r.apiservers, h) && !h.keepsOwnMember() {

@@ -20,7 +20,7 @@ import (
 // planSetup gives the host the files of the model. A host that has its own unit or manifest keeps it, as with etcdha member join.
 func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	h, m := a.host, r.model
-	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp}
+	n := provision.Newcomer{Name: a.Name, PeerURLs: a.PeerURLs, Model: m.Model, KeepsOwn: !a.IsSetUp, IsOnlyHeir: len(r.staying) == 0}
 	hint := fmt.Sprintf("correct that file, or remove it from %s, so that etcdha writes one", h)
 	isOwn := h.setting("name") == a.Name && slices.Equal(etcdflags.Values(h.Etcd.Flags, "initial-advertise-peer-urls"), a.PeerURLs)
 	switch isPod := m.Image != "" && h.RunsStaticPods; {
@@ -90,11 +90,13 @@ func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
 }
 
 func (r *Rollout) memberWith(a *arrival, model provision.Model, setup provision.Setup) provision.Member {
-	others := []string{r.model.host.Name}
-	for _, m := range r.seen.Listed() {
-		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(slices.Concat(m.PeerURLs, m.ClientURLs)...))
+	isElsewhere := func(name string) bool {
+		return !slices.Contains(model.Addresses, name) || slices.Contains(model.SharedHosts, name)
 	}
-	others = slices.DeleteFunc(others, func(name string) bool { return slices.Contains(model.SharedHosts, name) })
+	others := append(slices.DeleteFunc(etcdclient.Hosts(r.model.member.ClientURLs...), isElsewhere), r.model.host.Name)
+	for _, m := range r.seen.Listed() {
+		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...))
+	}
 	own := append([]string{a.Name, a.host.Name, a.Address()}, etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)...)
 	return model.MemberWith(setup, slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() }), others)
 }

@@ -184,9 +184,9 @@ func (h *fakeHost) planSetup(n provision.Newcomer) (p provision.SetupPlan) {
 }
 
 func (s *site) connect(ports provision.Ports) error {
-	for _, url := range append(ports.Open, ports.New...) {
-		if s.host(addressOf([]string{url})).hasFirewall {
-			return errors.New("cannot connect to " + url)
+	for _, urls := range append(ports.Open, ports.New...) {
+		if len(urls) > 0 && s.host(addressOf(urls)).hasFirewall {
+			return errors.New("cannot connect to " + urls[0])
 		}
 	}
 	return nil

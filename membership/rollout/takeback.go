@@ -14,8 +14,8 @@ import (
 // ErrTakenBack means that a new etcd did not start, and that its learner and its files were removed.
 var ErrTakenBack = errors.New("the new member was taken back")
 
-// TakeBack gives the change up if the etcd of a learner did not start. cause is the error of the executor. The members that were added
-// before stay. It returns cause, with what has become of the change, and what is left for the user to do.
+// TakeBack gives the change up if the etcd of a learner has exited, or has not got its data in time. The members that were added before
+// stay. It returns what is left for the user to do, and cause, the error of the executor, with what has become of the change.
 func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause error) (left []string, _ error) {
 	a := r.failed
 	if a == nil || ctx.Err() != nil {
@@ -25,13 +25,17 @@ func (r *Rollout) TakeBack(ctx context.Context, e membership.Executor, cause err
 	if err != nil {
 		return nil, errors.Join(cause, fmt.Errorf("cannot take the new member back: %w", err))
 	}
-	return left, fail.ReplaceHint(fail.As(ErrTakenBack, cause), "the learner is removed, and the files of %s are set aside. "+
+	return left, fail.ReplaceHint(fail.As(ErrTakenBack, cause), "the learner is removed, and what etcdha has put on %s is set aside. "+
 		"Fix the error, and repeat the command\nif etcd had no contact with the others, check the firewalls", a.host)
 }
 
 func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arrival) (_ []string, err error) {
 	r.Progress.Doing("take " + a.Name + " back, because its etcd did not start")
-	if r.seen, err = r.Observe(ctx, r.voters()); err != nil {
+	endpoints := r.voters()
+	for _, d := range r.journal.Departures { // they may be the only voters
+		endpoints = append(endpoints, d.ClientURLs...)
+	}
+	if r.seen, err = r.Observe(ctx, endpoints); err != nil {
 		return nil, err
 	}
 	if m := r.memberAt(a.PeerURLs); m == nil || !m.Learner {

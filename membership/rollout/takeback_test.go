@@ -14,11 +14,12 @@ func TestAnEtcdThatExitsIsTakenBack(t *testing.T) {
 		s.host("m4").flags = []string{"--name=m4", "--initial-advertise-peer-urls=https://192.0.2.4:2380"}
 	}
 	forEach(t, map[string]drama{
-		"add":                {cluster: three, line: "add m4 m5"},
-		"add the second":     {cluster: three, line: "add m5 m4", halfway: "add m5"},
-		"with its own unit":  {cluster: three, line: "add m4", prepare: withOwnUnit},
-		"replace":            {cluster: three, line: "replace m3 m4"},
-		"replace a dead one": {cluster: oneDead, line: "replace m3 m4 --gone=m3", halfway: "remove m3 --gone=m3"},
+		"add":                  {cluster: three, line: "add m4 m5"},
+		"add the second":       {cluster: three, line: "add m5 m4", halfway: "add m5"},
+		"with its own unit":    {cluster: three, line: "add m4", prepare: withOwnUnit},
+		"replace":              {cluster: three, line: "replace m3 m4"},
+		"replace the only one": {cluster: "m1 leader", line: "replace m1 m4"},
+		"replace a dead one":   {cluster: oneDead, line: "replace m3 m4 --gone=m3", halfway: "remove m3 --gone=m3"},
 	}, func(t *testing.T, d drama) {
 		other := d.newSite(t)
 		start := other.state()
@@ -55,6 +56,13 @@ func TestAFirewallIsFoundBeforeAnyChange(t *testing.T) {
 		expect.Contains(t, err, "cannot connect to "+s.host(name).peerURL())
 		s.isAt(start)
 	}
+}
+
+func TestAMemberBehindAFirewallCanBeReplaced(t *testing.T) {
+	s := newSite(t, three)
+	s.host("m3").hasFirewall = true
+	s.must("replace m3 m4")
+	expect.Contains(t, s.state(), servers(1, 2, 4))
 }
 
 func TestAMemberAtLocalhostGetsTheLinesForARealAddress(t *testing.T) {

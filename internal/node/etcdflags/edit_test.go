@@ -132,6 +132,7 @@ spec:
 	const metrics, old = "listen-metrics-urls=", "http://127.0.0.1:2381"
 	for setting, changes := range map[string][]string{
 		metrics + "http://192.0.2.1:2381":              {"127.0.0.1", "192.0.2.1"},
+		metrics + "http://127.0.0.2:2381":              {"127.0.0.1", "127.0.0.2"},
 		metrics + "http://0.0.0.0:9379":                {old, "http://0.0.0.0:9379", "2381", "9379"},
 		metrics + "http://192.0.2.1:2381," + old:       {old, "http://192.0.2.1:2381," + old},
 		"advertise-client-urls=https://192.0.2.2:2379": {"192.0.2.1", "192.0.2.2"},

@@ -53,8 +53,10 @@ func serves(listener string, probe url.URL) bool {
 		return false
 	}
 	own, wanted := l.Hostname(), probe.Hostname()
-	isImplied := (wanted == "" || isLoopback(wanted)) && isLoopback(own) == (wanted != "")
+	isImplied := wanted == "" && !isLoopback(own) || slices.Equal(slices.Sorted(slices.Values([]string{own, wanted})), loopbackNames)
 	return own == wanted || net.ParseIP(own).IsUnspecified() || isImplied
 }
+
+var loopbackNames = []string{"127.0.0.1", "localhost"}
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }

@@ -48,7 +48,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 		return nil, err
 	}
 	if setup.Path == "" && o.start.render == "" {
-		o.start.render, o.start.out, j.service.Guards = membership.RenderSystemd, host.UnitFile, true
+		o.start.render, o.start.out = membership.RenderSystemd, host.UnitFile
 		if _, err := os.Stat(staticpod.Dir); err == nil {
 			o.start.render, o.start.out = membership.RenderStaticPod, etcdflags.Manifest
 		}
@@ -59,6 +59,7 @@ func newJoiner(c *cmdline.Call, o *joinOptions) (*joiner, error) {
 	}
 	j.service.IsUnit = setup.Path != "" && setup.Image == "" || o.start.out == host.UnitFile
 	j.service.IsForeign = setup.Path == "" && o.start.out != host.UnitFile && o.start.out != etcdflags.Manifest
+	j.service.Guards = setup.Path == "" && !j.service.IsForeign
 	return j, errors.Join(host.CheckDir("data-dir", j.service.DataDir), host.CheckDir("wal-dir", j.service.WALDir))
 }
 
