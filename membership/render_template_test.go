@@ -30,3 +30,18 @@ func TestTemplateCopiesWhatIsNotParticularToAHost(t *testing.T) {
 		}
 	}
 }
+
+// etcd 3.7 exits on an experimental flag of 3.5, but only warns of a variable that it does not know.
+func TestExperimentalFlagsOfANewMemberAreVariables(t *testing.T) {
+	c := membershiptest.New(t, threeVoters)
+	typed := strings.Fields("etcd --name=m1 --experimental-initial-corrupt-check=true")
+	n := membership.Template{CommandLine: typed, Flags: typed[1:]}.NewMember(observe(t, c), c.ID("m1"), "m4", []string{url(4)})
+	for _, form := range []string{membership.RenderSystemd, membership.RenderFlags} {
+		text, err := n.Render(form)
+		expect.NoError(t, err)
+		expect.Contains(t, text, "ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true")
+		if strings.Contains(text, "--experimental") {
+			t.Errorf("the flag is in\n%s", text)
+		}
+	}
+}

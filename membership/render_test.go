@@ -287,7 +287,7 @@ func TestRenderSystemd(t *testing.T) {
 	}
 	for _, want := range []string{
 		"#   [ -e /var/lib/etcd/member.before-deadbeef00000004 ] || if [ -e /var/lib/etcd/member ]; then mv /var/lib/etcd/member /var/lib/etcd/member.before-deadbeef00000004; else mkdir -p /var/lib/etcd/member.before-deadbeef00000004; fi\n",
-		"\n[Service]\nType=notify\nExecStart=/usr/local/bin/etcd \\\n",
+		"\n[Service]\nType=notify\nTimeoutStartSec=infinity\nExecStart=/usr/local/bin/etcd \\\n",
 		`  "--name=it's $$(HOME) \"$${x}\" %%n \\ # & ; * {}: é" ` + "\\\n",
 		"  --initial-cluster-state=existing \\\n",
 		"\n[Install]\nWantedBy=multi-user.target\n",

@@ -63,6 +63,12 @@ func poolOf(data []byte) *x509.CertPool {
 	return pool
 }
 
+func verify(chain, cas []byte, usage x509.ExtKeyUsage) error {
+	o := x509.VerifyOptions{Roots: poolOf(cas), Intermediates: poolOf(chain), KeyUsages: []x509.ExtKeyUsage{usage}}
+	_, err := clusterkeys.ParseCertificates(chain)[0].Verify(o)
+	return err
+}
+
 // checkHere returns why the files on this host would not work.
 func (c Certificate) checkHere() error {
 	pair, err := textfile.KeyPair(c.CertFile, c.KeyFile)
@@ -74,8 +80,7 @@ func (c Certificate) checkHere() error {
 	}
 	chain, _ := publicPart(c.CertFile) // it was just read
 	for _, usage := range append(clusterkeys.ParseCertificates(c.Like)[0].ExtKeyUsage, x509.ExtKeyUsageAny) {
-		o := x509.VerifyOptions{Roots: poolOf(c.CAs), Intermediates: poolOf(chain), KeyUsages: []x509.ExtKeyUsage{usage}}
-		if _, err := pair.Leaf.Verify(o); err != nil {
+		if err := verify(chain, c.CAs, usage); err != nil {
 			return err
 		}
 	}

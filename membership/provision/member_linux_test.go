@@ -112,6 +112,39 @@ func TestOnlyAHostWithTheKeyOfTheCASigns(t *testing.T) {
 	})
 }
 
+func TestCAOfThePeersSignsForClientsWithoutOne(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		ca := certifyM1(t)
+		flags := []string{"--cert-file=" + pki + "/server.crt", "--key-file=" + pki + "/server.key", "--peer-trusted-ca-file=" + ca.File}
+		model := provision.Model{Flags: flags, Public: map[string][]byte{
+			"cert-file": []byte(read(t, pki+"/server.crt")), "peer-trusted-ca-file": []byte(read(t, ca.File)),
+		}}
+		c := model.MemberWith(provision.Setup{Flags: flags}, []string{"m2"}, nil).Certificates[0]
+		expectEqual(t, "can sign", do(m, provision.CanSign, c), true)
+	})
+}
+
+func TestOwnUnitGetsTheSharedSettings(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		model := do(m, provision.Describe, m.startEtcd().owner)
+		model.Running = append(model.Running, "--quota-backend-bytes=3000000000")
+		write(t, host.UnitFile, unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=2000000")))
+
+		plan := do(m, provision.PlanSetup, provision.Newcomer{Name: "m2", PeerURLs: []string{otherPeerURL}, Model: model, KeepsOwn: true})
+		expectEqual(t, "corrected", plan.Corrected, []string{"--quota-backend-bytes=3000000000"})
+		expectEqual(t, "unit", string(plan.Files[0].Content), unitOf(append(flagsOf("m2", otherAddress), "--quota-backend-bytes=3000000000")))
+	})
+}
+
+func TestOnlyThePortOfANewMemberMayBeClosed(t *testing.T) {
+	onNewHost(t, func(t *testing.T, m *machine) {
+		m.startEtcd()
+		do(m, provision.Connect, provision.Ports{Open: [][]string{{otherPeerURL, peerURL}}, New: [][]string{{otherPeerURL}}})
+		refusal(m, provision.Connect, provision.Ports{Open: [][]string{{otherPeerURL}}}, "cannot connect to "+otherPeerURL)
+		refusal(m, provision.Connect, provision.Ports{New: [][]string{{"https://203.0.113.1:2380"}}}, "cannot connect to https://203.0.113.1")
+	})
+}
+
 func TestInstallCreatesTheUserAndGivesItTheFiles(t *testing.T) {
 	onNewHost(t, func(t *testing.T, m *machine) {
 		for _, name := range []string{"groupadd", "useradd", "chown"} {

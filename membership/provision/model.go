@@ -159,6 +159,9 @@ func (m *Model) MemberWith(setup Setup, own, others []string) Member {
 		if strings.HasPrefix(kind, "peer-") {
 			ca, urls = "peer-trusted-ca-file", "initial-advertise-peer-urls"
 		}
+		if len(m.Public[ca]) == 0 && verify(m.Public[kind], m.Public["peer-trusted-ca-file"], x509.ExtKeyUsageAny) == nil {
+			ca = "peer-trusted-ca-file" // etcd needs no CA for clients that have no certificate
+		}
 		i := slices.IndexFunc(n.Certificates, func(c Certificate) bool { return c.CertFile == certFile })
 		if i < 0 {
 			c := Certificate{CertFile: certFile, KeyFile: keyFile, Like: m.Public[kind], CAs: m.Public[ca], Own: own, Others: others}

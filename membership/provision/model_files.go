@@ -48,7 +48,15 @@ func (m *Model) readFiles(setup *etcdflags.Setup, uid uint64) {
 		return
 	}
 	isOfOneBoot := func(name string) bool { return strings.HasPrefix(name, "/run/systemd/") }
-	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary, Directories: entriesOf(uid, setup.Paths())}
+	m.Setup = Setup{Name: setup.Name, Path: setup.Path, Flags: setup.Flags, Binary: binary}
+	var keys []string
+	for name, file := range etcdflags.Each(m.Flags) {
+		if strings.HasSuffix(name, "key-file") && filepath.IsAbs(file) {
+			keys = append(keys, filepath.Clean(file))
+		}
+	}
+	isKey := func(e Entry) bool { return slices.Contains(keys, e.Path) } // only its directories are copied
+	m.Setup.Directories = slices.DeleteFunc(entriesOf(uid, append(setup.Paths(), keys...)), isKey)
 	m.Setup.Files = entriesOf(uid, slices.DeleteFunc(setup.Files(), isOfOneBoot))
 	for i, e := range m.Setup.Files {
 		if e.Mode.IsRegular() {

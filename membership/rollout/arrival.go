@@ -29,6 +29,11 @@ type model struct {
 	node   *provision.Node // nil until a control-plane node needs it
 }
 
+func (m *model) hasAutoTLS() bool {
+	return etcdflags.IsOn(m.Flags, "auto-tls") && etcdflags.Setting(m.Flags, "cert-file", "") == "" &&
+		slices.ContainsFunc(m.member.ClientURLs, func(url string) bool { return strings.HasPrefix(url, "https:") })
+}
+
 // findModel prefers the highest quota, then a voter that stays, and then the leader.
 func (r *Rollout) findModel(ctx context.Context) (err error) {
 	var candidates []*model
@@ -101,6 +106,9 @@ func (r *Rollout) checkArrival(ctx context.Context, a *arrival, w *Work) (err er
 	case (h.ahead - r.model.host.ahead).Abs() > maxSkew:
 		return fail.WithHint(fmt.Errorf("the clocks of %s and %s differ by %s", h, r.model.host,
 			(h.ahead-r.model.host.ahead).Abs().Round(time.Second)), "synchronize them, for example with: timedatectl set-ntp true")
+	case r.model.hasAutoTLS() && !r.Etcd.InsecureSkipVerify:
+		return fail.WithHint(fail.Usagef("with --auto-tls, %s would sign its own certificate, which nothing can verify", h),
+			"repeat the command with --insecure-skip-tls-verify")
 	case a.IsNode:
 		err = r.planNode(ctx, a, w)
 	default:

@@ -42,7 +42,7 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 	if err := r.seen.CheckNewVersion(plan.Version); err != nil {
 		return fail.ReplaceHint(fmt.Errorf("%s: %s: %w", h, plan.Path, err), "install etcd %s there", m.member.Status.Version)
 	}
-	a.member, a.hasIdleEtcd = r.memberWith(a, n.Model, plan.Setup), plan.HasIdleEtcd
+	a.member, a.hasIdleEtcd = r.memberWith(ctx, a, n.Model, plan.Setup), plan.HasIdleEtcd
 	a.member.IsOwn = n.KeepsOwn
 	r.describeSetup(a, plan, w)
 	return nil
@@ -63,6 +63,9 @@ func (r *Rollout) describeSetup(a *arrival, plan provision.SetupPlan, w *Work) {
 		w.add(a.host, "set %s in %s, as on %s, and start etcd", strings.Join(plan.Corrected, " "), strings.Join(files, ", "), r.model.host)
 	default:
 		w.add(a.host, "start etcd from its own %s", plan.Path)
+	}
+	if a.IsSetUp && net.ParseIP(addressOf(r.model.PeerURLs)) == nil && net.ParseIP(a.Address()) != nil {
+		w.warn(fmt.Sprintf("%s has a name in its URLs, but %s gets an IP address; --peer-urls gives it a name", r.model.host, a.host))
 	}
 	if a.IsSetUp && r.model.host.keepsOwnMember() {
 		w.warn("the new hosts get only etcd; for whole control-plane nodes, add --control-plane")
@@ -89,13 +92,14 @@ func (r *Rollout) render(a *arrival, m *provision.Model, isPod bool) error {
 	return err
 }
 
-func (r *Rollout) memberWith(a *arrival, model provision.Model, setup provision.Setup) provision.Member {
+func (r *Rollout) memberWith(ctx context.Context, a *arrival, model provision.Model, setup provision.Setup) provision.Member {
 	isElsewhere := func(name string) bool {
 		return !slices.Contains(model.Addresses, name) || slices.Contains(model.SharedHosts, name)
 	}
 	others := append(slices.DeleteFunc(etcdclient.Hosts(r.model.member.ClientURLs...), isElsewhere), r.model.host.Name)
 	for _, m := range r.seen.Listed() {
-		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...))
+		resolved, _ := host.LookupHost(ctx, addressOf(m.PeerURLs)) // a name that only the members know stays a name
+		others = slices.Concat(others, []string{m.Name}, etcdclient.Hosts(m.PeerURLs...), resolved)
 	}
 	own := append([]string{a.Name, a.host.Name, a.Address()}, etcdclient.Hosts(etcdflags.Values(setup.Flags, "listen-client-urls")...)...)
 	return model.MemberWith(setup, slices.DeleteFunc(own, func(name string) bool { return net.ParseIP(name).IsUnspecified() }), others)

@@ -46,7 +46,8 @@ func (r *Restarts) findCertificates(ctx context.Context, w *Work) error {
 	}
 	r.turns = slices.DeleteFunc(r.turns, func(t *turn) bool { return len(t.change.Certificates) == 0 })
 	if len(r.turns) == 0 {
-		return fail.WithHint(fail.Usagef("the members have no certificate files"), "a move to TLS has to be made by hand")
+		return fail.WithHint(fail.Usagef("the members have no certificate files"),
+			"a move to TLS has to be made by hand; with --auto-tls, delete DATA-DIR/fixtures on each host, and restart without this flag")
 	}
 	if slices.ContainsFunc(r.turns, func(t *turn) bool { return t.host.IsNode }) {
 		r.leaveToUser("the other certificates of Kubernetes were not renewed; to see when they expire: kubeadm certs check-expiration")
