@@ -69,7 +69,8 @@ func (r *rewiring) addService() {
 	check(r.t, err)
 	r.cp2.write("/etc/systemd/system/etcdha.service", string(unit))
 	r.cp2.must(systemd.AddUser + "systemctl start etcdha; systemctl stop etcdha")
-	r.cp2.must(installAgent + "systemd --copies /var/lib/etcdha/apiserver >/etc/systemd/system/etcdha-follow.service; systemctl enable --now etcdha-follow")
+	r.cp2.must(installAgent + "systemd --copies /var/lib/etcdha/apiserver >/etc/systemd/system/etcdha-follow.service")
+	r.cp2.must("systemctl enable --now etcdha-follow")
 	r.cp2.eventually("journalctl -u etcdha-follow | grep 'permission denied' | grep 'install the agent again'")
 
 	r.cp1.must(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s etcdha init --store '%s'",

@@ -81,6 +81,7 @@ require (
 	google.golang.org/grpc v1.86.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	k8s.io/apimachinery v0.37.3 // indirect
+	k8s.io/cri-api v0.37.3 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 

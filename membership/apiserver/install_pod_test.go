@@ -95,7 +95,9 @@ func TestAStaticPodSeesTheHostAndWritesTwoDirectories(t *testing.T) {
 		s.TerminationGracePeriodSeconds < int(DefaultTimeout.Seconds()) || p.Metadata.Namespace != "kube-system" {
 		t.Errorf("pod: %+v", p)
 	}
-	want := []string{"etcdha", "apiserver", "follow", "--file=" + followedFile, "--copies=/var/lib/etcdha-apiserver", "--listen=127.0.0.1:8383"}
+	want := []string{
+		"etcdha", "apiserver", "follow", "--file=" + followedFile, "--copies=/var/lib/etcdha-apiserver", "--listen=127.0.0.1:8383",
+	}
 	if c.Image != "registry.example.com/etcdha:v1" {
 		t.Errorf("it runs %v in %s", c.Command, c.Image)
 	} else if diff := cmp.Diff(want, c.Command); diff != "" {

@@ -60,7 +60,8 @@ func verifyUnit(t *testing.T, a *Agent) map[string]string {
 func TestAUnitWritesTwoDirectories(t *testing.T) {
 	options := verifyUnit(t, unitAgent(t))
 	for name, want := range map[string]string{
-		"ExecStart":             "/bin/true apiserver follow --file=/etc/systemd/system/kube-apiserver.service --copies=/var/lib/etcdha-apiserver --listen=127.0.0.1:8383",
+		"ExecStart": "/bin/true apiserver follow --file=/etc/systemd/system/kube-apiserver.service " +
+			"--copies=/var/lib/etcdha-apiserver --listen=127.0.0.1:8383",
 		"ReadWritePaths":        "/etc/kubernetes", // directory of the manifest
 		"StateDirectory":        "etcdha-apiserver",
 		"ProtectSystem":         "strict",

@@ -2,7 +2,6 @@ package apiserver
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +70,10 @@ func (s *Site) prepare(f *etcdservers.File) (*rewrite, error) {
 	if f.Form == etcdservers.StaticPod {
 		err = c.copies.outside(filepath.Dir(f.Path), filepath.Dir(path))
 	}
-	return c, cmp.Or(err, c.copies.checkEarlier())
+	if err != nil {
+		return c, err
+	}
+	return c, c.copies.checkEarlier()
 }
 
 // unchanged returns an error if the file has changed since it was approved.

@@ -185,7 +185,8 @@ func (n Newcomer) checkListeners(ctx context.Context, own *etcdflags.Setup) erro
 	for _, old := range etcdclient.Hosts(etcdflags.Values(n.Model.Running, advertised)...) {
 		address := net.ParseIP(n.ownHost(ctx, old, false))
 		if address.IsGlobalUnicast() && address.String() != old && !slices.Contains(listens, address.String()) {
-			return fail.WithHint(fail.Unsafef("%s: clients reach %s at %s, but this etcd would not listen at %s", own.Path, n.Model.Name, old, address),
+			return fail.WithHint(
+				fail.Unsafef("%s: clients reach %s at %s, but this etcd would not listen at %s", own.Path, n.Model.Name, old, address),
 				"add that address to --listen-client-urls and --%s in that file", advertised)
 		}
 	}

@@ -33,7 +33,8 @@ func (r *Rollout) planSetup(ctx context.Context, a *arrival, w *Work) error {
 		if err := r.render(a, &n.Model, isPod); err != nil {
 			return err
 		}
-		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a %s", h, m.host, path.Base(n.Model.Setup.Path)))
+		w.warn(fmt.Sprintf("%s cannot use the files of %s, so it gets only the settings of etcd, in a %s",
+			h, m.host, path.Base(n.Model.Setup.Path)))
 	}
 	plan, err := provision.PlanSetup.On(ctx, h, n)
 	if err != nil {

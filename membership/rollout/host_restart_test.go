@@ -102,9 +102,10 @@ func withSettings(flags []string, settings map[string]string) []string {
 func idOf(c provision.Change) string { return fmt.Sprint(c.Settings, len(c.Certificates), c.Upgrades) }
 
 func (h *fakeHost) plan(c provision.Change) provision.ChangePlan {
-	p := provision.ChangePlan{Flags: withSettings(h.flags, c.Settings), HasProcess: !slices.Contains(h.flags, fatalFlag), OldVersion: h.version}
+	runs, isOpen := !slices.Contains(h.flags, fatalFlag), h.note != nil && h.note.isOpen
+	p := provision.ChangePlan{Flags: withSettings(h.flags, c.Settings), HasProcess: runs, OldVersion: h.version}
 	isNoted := h.note != nil && h.note.change == idOf(c)
-	p.IsOpen, p.IsApplied = h.note != nil && h.note.isOpen && (isNoted || !p.HasProcess), isNoted
+	p.IsOpen, p.IsApplied = isOpen && (isNoted || !runs), isNoted
 	if len(c.Settings) > 0 {
 		p.IsApplied = slices.Equal(p.Flags, h.flags)
 	}

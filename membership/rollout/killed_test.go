@@ -78,8 +78,12 @@ func servers(hosts ...int) string {
 }
 
 var changes = map[string]drama{
-	"add two":         {cluster: "m1 leader", line: "add m2 admin@m3", goal: []string{"m2 " + withMember, "m3 " + withMember, servers(1, 2, 3)}},
-	"add by peer URL": {cluster: three, line: "add m4 --peer-urls=https://192.0.2.4:2380", goal: []string{"m4 " + withMember, servers(1, 2, 3, 4)}},
+	"add two": {
+		cluster: "m1 leader", line: "add m2 admin@m3", goal: []string{"m2 " + withMember, "m3 " + withMember, servers(1, 2, 3)},
+	},
+	"add by peer URL": {
+		cluster: three, line: "add m4 --peer-urls=https://192.0.2.4:2380", goal: []string{"m4 " + withMember, servers(1, 2, 3, 4)},
+	},
 	"remove two": {
 		cluster: "m1\nm2\nm3\nm4\nm5 leader", line: "remove m4 m5", goal: []string{"m4 " + bare, "m5 " + bare, servers(1, 2, 3)},
 		halfway: "remove m4",
@@ -97,7 +101,9 @@ var changes = map[string]drama{
 		cluster: "m1 leader", isStacked: true, line: "add m2 m3 --control-plane",
 		goal: []string{"m3 " + withMember + " node=true " + servers(3), "Nodes map[m1:false m2:false m3:false]"},
 	},
-	"remove a node": {cluster: three, isStacked: true, line: "remove m3 --control-plane", goal: []string{"m3 " + bare, "map[m1:false m2:false]"}},
+	"remove a node": {
+		cluster: three, isStacked: true, line: "remove m3 --control-plane", goal: []string{"m3 " + bare, "map[m1:false m2:false]"},
+	},
 	"replace a node": {
 		cluster: three, isStacked: true, line: "replace m3 m4 --control-plane", goal: []string{"m3 " + bare, "map[m1:false m2:false m4:false]"},
 	},

@@ -64,7 +64,8 @@ func (r *Rollout) planNode(ctx context.Context, a *arrival, w *Work) error {
 	case net.ParseIP(a.Address()) == nil, !slices.Equal(a.PeerURLs, []string{"https://" + net.JoinHostPort(a.Address(), "2380")}):
 		return fail.Usagef("kubeadm gives a member the peer URL https://ADDRESS:2380, not %s", strings.Join(a.PeerURLs, ","))
 	}
-	a.member.Flags = membership.Template{Flags: m.Flags, CommandLine: m.CommandLine}.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()
+	template := membership.Template{Flags: m.Flags, CommandLine: m.CommandLine}
+	a.member.Flags = template.NewMember(r.seen, m.member.ID, a.Name, a.PeerURLs).Settings()
 	if len(node.Files) > 0 {
 		w.add(h, "copy from %s: %s", m.host, strings.Join(slices.Sorted(maps.Keys(node.Files)), " "))
 	}

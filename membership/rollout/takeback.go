@@ -46,7 +46,8 @@ func (r *Rollout) takeBack(ctx context.Context, e membership.Executor, a *arriva
 			return nil, err
 		}
 	}
-	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool { return d.host == a.host }) // it keeps its own unit
+	// The host keeps its own unit.
+	r.journal.Departures = slices.DeleteFunc(r.journal.Departures, func(d *departure) bool { return d.host == a.host })
 	data, err := json.Marshal(r.journal)
 	if r.journal, r.left = (journal{}), nil; err == nil {
 		err = r.resume(data)

@@ -25,12 +25,13 @@ func withFiles(t *testing.T, files map[string]string) {
 }
 
 func TestWorkOnAHostHasBothLines(t *testing.T) {
-	for want, files := range map[string]map[string]string{
-		"a recovery has not finished (since 2026-03-01 12:00:00 UTC)|etcdha recover\n|rm " + RosterFile: {RosterFile: "{}"},
-		"the rollback to 1h has|etcdha recover --at 1h\n":                                               {RosterFile: `{"rollback": {"at": "1h"}}`},
-		"a restart of members has|continue, run: new\nto give it up, run: old":                          {RestartFile: `{"Continue": "run: new", "GiveUp": "run: old"}`},
-		"to continue, repeat its line|rm " + RestartFile:                                                {RestartFile: `{"IsOpen": true}`}, // of an earlier release
+	for _, c := range [][3]string{ // a file, its text, and parts of the finding
+		{RosterFile, "{}", "a recovery has not finished (since 2026-03-01 12:00:00 UTC)|etcdha recover\n|rm " + RosterFile},
+		{RosterFile, `{"rollback": {"at": "1h"}}`, "the rollback to 1h has|etcdha recover --at 1h\n"},
+		{RestartFile, `{"Continue": "run: new", "GiveUp": "run: old"}`, "a restart of members has|continue, run: new\nto give it up, run: old"},
+		{RestartFile, `{"IsOpen": true}`, "to continue, repeat its line|rm " + RestartFile}, // of an earlier release
 	} {
+		files, want := map[string]string{c[0]: c[1]}, c[2]
 		withFiles(t, files)
 		work := OnHost(noon, false)
 		found := Findings(append(work, work...)...)
@@ -58,18 +59,30 @@ func TestOldAndDamagedRecordsAreNoWork(t *testing.T) {
 // Package rollout types these lines after each kill. Here are the records that it does not write.
 func TestLinesOfAChange(t *testing.T) {
 	const at = `"peerURLs": ["https://192.0.2.4:2380"]`
-	for fields, want := range map[string]string{
-		`"arrivals": [{"name": "m4", "ssh": "admin@[fd00::4]:22", ` + at + `}]`:                             "add 'admin@[fd00::4]:22' --ssh; run: etcdha member remove 'admin",
-		`"target": true, "arrivals": [{"name": "m4", ` + at + `}]`:                                          "apply --target FILE --ssh; run: etcdha member remove m4 --ssh",
-		`"departures": [{"name": "m4", "id": 4, "gone": true, ` + at + `}]`:                                 "remove 4 --ssh --gone=192.0.2.4; .",
-		`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`:                                            "repeat its line; run: etcdctl del etcdha/rollout",
-		`"skipsApiservers": true, "arrivals": [{"name": "m4", "ssh": "admin@", ` + at + `}]`:                "add admin@m4 --ssh --apiservers=none --peer-urls=",
-		`"arrivals": [{"name": "m3", "kept": true}, {"name": "m4", ` + at + `}]`:                            "; run: etcdha member remove m4 --ssh.",
-		`"arrivals": [{"name": "m4"}, {"name": "m5"}], "departures": [{"name": "m1", "id": 1, ` + at + `}]`: "repeat its line; run: etcdha member remove m4 m5",
-		`"arrivals": [{"name": "m4", "ssh": "box"}], "departures": [{"name": "m1", "id": 1, "ssh": "ops@m1:2222", ` + at + `}]`: "replace ops@m1:2222 box " +
-			"--ssh; run: etcdha member remove ops@box:2222 --ssh",
-		`"arrivals": [null]`: "repeat its line",
+	for _, c := range [][2]string{
+		{
+			`"arrivals": [{"name": "m4", "ssh": "admin@[fd00::4]:22", ` + at + `}]`,
+			"add 'admin@[fd00::4]:22' --ssh; run: etcdha member remove 'admin",
+		},
+		{`"target": true, "arrivals": [{"name": "m4", ` + at + `}]`, "apply --target FILE --ssh; run: etcdha member remove m4 --ssh"},
+		{`"departures": [{"name": "m4", "id": 4, "gone": true, ` + at + `}]`, "remove 4 --ssh --gone=192.0.2.4; ."},
+		{`"arrivals": [{"name": "--on-step=reboot", ` + at + `}]`, "repeat its line; run: etcdctl del etcdha/rollout"},
+		{
+			`"skipsApiservers": true, "arrivals": [{"name": "m4", "ssh": "admin@", ` + at + `}]`,
+			"add admin@m4 --ssh --apiservers=none --peer-urls=",
+		},
+		{`"arrivals": [{"name": "m3", "kept": true}, {"name": "m4", ` + at + `}]`, "; run: etcdha member remove m4 --ssh."},
+		{
+			`"arrivals": [{"name": "m4"}, {"name": "m5"}], "departures": [{"name": "m1", "id": 1, ` + at + `}]`,
+			"repeat its line; run: etcdha member remove m4 m5",
+		},
+		{
+			`"arrivals": [{"name": "m4", "ssh": "box"}], "departures": [{"name": "m1", "id": 1, "ssh": "ops@m1:2222", ` + at + `}]`,
+			"replace ops@m1:2222 box --ssh; run: etcdha member remove ops@box:2222 --ssh",
+		},
+		{`"arrivals": [null]`, "repeat its line"},
 	} {
+		fields, want := c[0], c[1]
 		data := []byte(`{"clusterID": "7", ` + fields + "}")
 		w := OfChange(data, 7, []membership.Listed{{ID: 1, PeerURLs: []string{"https://192.0.2.1:2380"}}})[0]
 		expect.Contains(t, fmt.Sprintf("%s; %s.", w.Continue, w.GiveUp), want)

@@ -44,7 +44,8 @@ func TestSet(t *testing.T) {
 		{"name=m2", config, "---\nname:«     'm1'| 'm2'»   # it's unique\n"},
 		{"pre-vote=1", config, "name: m1\npre-vote:«| true»\n"},
 		{"proxy-write-timeout=6000", config, "proxy-write-timeout: «5000|6000»\n"},
-		{"peer-cert-file=/b", config, "client-transport-security:\n  cert-file: /a\npeer-transport-security:\n  # ours\n  cert-file: «/a|\"/b\"»\n"},
+		{"peer-cert-file=/b", config, "client-transport-security:\n  cert-file: /a\n" +
+			"peer-transport-security:\n  # ours\n  cert-file: «/a|\"/b\"»\n"},
 		{"peer-cert-allowed-cn=etcd", config, "peer-transport-security:\n    «|allowed-cn: [\"etcd\"]\n    »cert-file: /a\n"},
 		{"client-cert-auth=true", config, "name: m1\n«|client-transport-security:\n  client-cert-auth: true\n»"},
 		{"client-cert-auth=true", config, "client-transport-security:«|\n  client-cert-auth: true»\nname: m1\n"},

@@ -75,7 +75,10 @@ func TestJoiningKeepsPackagesAndLineEnds(t *testing.T) {
 		{packaged, "\n", "/etc/systemd/system/etcd.service.d/etcdha.conf", "STATE=existing\n"},
 		{packaged + " --initial-cluster-state=new", "\n", "", ""},
 		{unit("etcd", "Environment=ETCD_NAME=m1\nExecStart=/bin/etcd"), "\r\n", "/etc/systemd/system/etcd.service", "=m1\r\nEnvironment=ETCD_INITIAL_CLUSTER=m1=http://a:1\r\n"},
-		{unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\nname: m1\ninitial-cluster:\ninitial-cluster-state: 'new'", "\n", "/c", "initial-cluster: \"m1=http://a:1\"\ninitial-cluster-state: 'existing'"},
+		{
+			unit("etcd", "ExecStart=/bin/etcd --config-file=/c") + "-- c --\nname: m1\ninitial-cluster:\ninitial-cluster-state: 'new'",
+			"\n", "/c", "initial-cluster: \"m1=http://a:1\"\ninitial-cluster-state: 'existing'",
+		},
 	} {
 		path, text, err := etcdflags.OfHost(hostWith(t, c.files, c.lineEnd)).Joining("m1=http://a:1")
 		if path != c.path || !strings.Contains(text, c.part) || (err != nil) != (c.path == "") {

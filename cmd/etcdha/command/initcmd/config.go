@@ -77,7 +77,8 @@ func (s *setup) createConfig(ctx context.Context) error {
 	}
 	node, nodeErr := loadKey(filepath.Join(filepath.Dir(s.config), set.NodeKey))
 	recovery, recoveryErr := loadKey(s.recoveryKey)
-	if err := cmp.Or(nodeErr, recoveryErr, s.checkKeyOwner()); err != nil {
+	ownerErr := s.checkKeyOwner()
+	if err := cmp.Or(nodeErr, recoveryErr, ownerErr); err != nil {
 		return err
 	}
 	set.NodeRecipient, set.RecoveryRecipient = node.recipient, recovery.recipient

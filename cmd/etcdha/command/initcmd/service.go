@@ -267,7 +267,8 @@ func giveToService(userName, dir string) error {
 	}
 	for above := dir; above != filepath.Dir(above); above = filepath.Dir(above) { // the service could get any empty directory
 		if info, err := os.Lstat(above); err == nil && info.Mode()&fs.ModeSymlink != 0 && info.Sys().(*syscall.Stat_t).Uid != 0 {
-			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above), "if you have made it: chown -h root %s", text.Quote(above))
+			return fail.WithHint(fail.Unsafef("%s is a link that root does not own", above),
+				"if you have made it: chown -h root %s", text.Quote(above))
 		}
 	}
 	owner, err := user.Lookup(userName)
