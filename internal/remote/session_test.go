@@ -108,9 +108,9 @@ func TestAnApprovedCommandOutlivesItsLogin(t *testing.T) {
 		new(Session).Approved()
 		_ = unix.Kill(os.Getpid(), unix.SIGHUP)
 		if _, err := os.Stdout.WriteString("progress\n"); errors.Is(err, unix.EPIPE) {
-			os.Exit(7)
+			os.Exit(7) //nolint:forbidigo // a test binary's own exit
 		}
-		os.Exit(1)
+		return
 	}
 	lost, stdout, err := os.Pipe()
 	expect.NoError(t, errors.Join(err, lost.Close()))

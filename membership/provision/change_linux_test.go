@@ -86,7 +86,7 @@ func TestSettingThatKeepsEtcdDownIsUndone(t *testing.T) {
 
 		c := m1.change(map[string]string{"heartbeat-interval": "90"}) // only a start compares it with the election timeout
 		expectStage(m, c, stage{HasProcess: true})
-		err := refusal(m, provision.ApplyChange, c, "--heartbeat-interval[90ms]")
+		err := errorOf(m, provision.ApplyChange, c, "--heartbeat-interval[90ms]")
 		expectEqual(t, "etcd exits", errors.Is(err, host.ErrExits), true)
 		expectStage(m, c, stage{IsOpen: true})
 
@@ -162,6 +162,6 @@ func TestArchiveIsNotStagedAsEtcd(t *testing.T) {
 		expectEqual(t, "is missing", errors.Is(err, os.ErrNotExist), true)
 
 		write(t, provision.Etcd{}.StagedProgram(), "\x1f\x8b")
-		expect.Contains(t, fail.Hint(refusal(m, provision.StageEtcd, "", "the new etcd does not run")), "pass the unpacked etcd")
+		expect.Contains(t, fail.Hint(errorOf(m, provision.StageEtcd, "", "the new etcd does not run")), "pass the unpacked etcd")
 	})
 }

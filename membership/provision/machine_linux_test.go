@@ -65,7 +65,12 @@ func do[Request, Result any](m *machine, step provision.Step[Request, Result], r
 }
 
 // refusal runs a step that has to fail with a message.
-func refusal[Request, Result any](m *machine, step provision.Step[Request, Result], request Request, message string) error {
+func refusal[Request, Result any](m *machine, step provision.Step[Request, Result], request Request, message string) {
+	m.t.Helper()
+	_ = errorOf(m, step, request, message)
+}
+
+func errorOf[Request, Result any](m *machine, step provision.Step[Request, Result], request Request, message string) error {
 	m.t.Helper()
 	_, err := step.On(m.t.Context(), m, request)
 	expect.Contains(m.t, err, message)

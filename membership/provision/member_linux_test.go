@@ -183,7 +183,7 @@ func TestCheckRefusesAHostOnWhichTheMemberCouldNotStart(t *testing.T) {
 		old := m.startEtcd()
 		m.systemctl("stop etcd")
 		next := provision.Member{Setup: provision.Setup{Flags: flagsOf("m1", ownAddress)}}
-		err := refusal(m, provision.Check, next, "/var/lib/m1 has the data of another etcd")
+		err := errorOf(m, provision.Check, next, "/var/lib/m1 has the data of another etcd")
 		expectEqual(t, "is unsafe", errors.Is(err, fail.ErrUnsafe), true)
 
 		next.Replaces = []datadir.Owner{old.owner}
@@ -193,7 +193,7 @@ func TestCheckRefusesAHostOnWhichTheMemberCouldNotStart(t *testing.T) {
 		foreign.Shared = map[string][]byte{old.ca.File: []byte(read(t, newCA(t, "/etc/other").File))}
 		refusal(m, provision.Check, foreign, old.ca.File+" is the CA of another cluster")
 		large.DBSize = 1 << 50
-		expect.Contains(t, fail.Hint(refusal(m, provision.Check, large, "/var/lib/m1")), "free up space on that host")
+		expect.Contains(t, fail.Hint(errorOf(m, provision.Check, large, "/var/lib/m1")), "free up space on that host")
 		signing.Flags = append(signing.Flags, "--auth-token=jwt,priv-key=/etc/etcd/jwt.key")
 		refusal(m, provision.Check, signing, "/etc/etcd/jwt.key is missing")
 

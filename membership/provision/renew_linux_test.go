@@ -2,6 +2,7 @@ package provision_test
 
 import (
 	"crypto/x509"
+	"encoding/hex"
 	"fmt"
 	"strings"
 	"testing"
@@ -25,7 +26,7 @@ func reissued(m *machine, h provision.Holders) []*provision.Renewable {
 }
 
 func identityOf(c *x509.Certificate) string {
-	return fmt.Sprint(c.Subject, c.DNSNames, c.IPAddresses, c.ExtKeyUsage, c.RawSubjectPublicKeyInfo)
+	return fmt.Sprint(c.Subject, c.DNSNames, c.IPAddresses, c.ExtKeyUsage, hex.EncodeToString(c.RawSubjectPublicKeyInfo))
 }
 
 func TestRenewalKeepsKeyAndSubject(t *testing.T) {
