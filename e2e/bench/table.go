@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 )
@@ -128,14 +129,21 @@ func printMemory(w io.Writer, o *options, rounds []round, large round) {
 
 func gibibytes(n int64) float64 { return float64(n) / (1 << 30) }
 
+// shaFeature is the name in /proc/cpuinfo, on amd64 and on arm64. A save and a verification spend much of their time on SHA-256.
+var shaFeature = regexp.MustCompile(`\b(sha_ni|sha2)\b`)
+
 // machine describes what the figures depend on.
 func machine(o *options) string {
 	memory := "unknown memory"
 	if data, err := os.ReadFile("/proc/meminfo"); err == nil {
 		memory = fmt.Sprintf("%.0f GiB", gibibytes(kilobytes(data, "MemTotal:")))
 	}
-	return fmt.Sprintf("%d cores, %s, %s/%s; etcd %s, zstd %s, age %s, s5cmd %s; versitygw on the same machine",
-		runtime.NumCPU(), memory, runtime.GOOS, runtime.GOARCH,
+	sha := "without"
+	if info, _ := os.ReadFile("/proc/cpuinfo"); shaFeature.Match(info) && !strings.Contains(os.Getenv("GODEBUG"), "cpu.sha") {
+		sha = "with"
+	}
+	return fmt.Sprintf("%d cores %s SHA instructions, %s, %s/%s; etcd %s, zstd %s, age %s, s5cmd %s; versitygw on the same machine",
+		runtime.NumCPU(), sha, memory, runtime.GOOS, runtime.GOARCH,
 		version(o, "etcd37/etcd"), output("zstd", "-qV"), output("age", "--version"), version(o, "s5cmd"))
 }
 
