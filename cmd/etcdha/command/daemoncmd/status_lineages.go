@@ -31,21 +31,20 @@ func earlierLineages(c status.Cluster) []lineageJSON {
 	return all
 }
 
+// printLineages sums up all stores in one line. The JSON has each lineage.
 func printLineages(w io.Writer, earlier []lineageJSON) {
+	if len(earlier) == 0 {
+		return
+	}
+	names, backups, bytes, bound := make(map[string]bool), 0, int64(0), ""
 	for _, l := range earlier {
-		changes := ""
+		names[l.Lineage], backups, bytes = true, backups+l.Backups, bytes+l.Bytes
 		if l.Changes == nil {
-			changes = "; its change log cannot be listed"
-		} else if *l.Changes > 0 {
-			changes = ", and " + humanize.IBytes(uint64(*l.Changes)) + " for its change log"
+			bound = "at least "
+		} else {
+			bytes += *l.Changes
 		}
-		console.Printf(w, "  note     in %s, the earlier lineage %s uses %s for %s (newest: %s)%s\n", l.Store, l.Lineage,
-			humanize.IBytes(uint64(l.Bytes)), text.Count(l.Backups, "backup"), l.Newest.UTC().Format(time.DateOnly), changes)
 	}
-	if len(earlier) > 0 {
-		console.Printf(w,
-			"           a lineage is a series of backups from one unbroken history of the cluster; each restore starts a new one\n"+
-				"           to let earlier lineages expire, set keep.lineages to how long they should be kept\n"+
-				"           if keep.lineages is already set, etcdha snapshot prune shows why a lineage is kept\n")
-	}
+	console.Printf(w, "  note     %s from before a restore: %s, %s%s; keep.lineages lets them expire\n",
+		text.Count(len(names), "lineage"), text.Count(backups, "backup"), bound, humanize.IBytes(uint64(bytes)))
 }
