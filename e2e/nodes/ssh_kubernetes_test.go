@@ -51,7 +51,8 @@ func (o *oneLiners) sentNoAlert(lost string) {
 	o.t.Helper()
 	for event := range strings.Lines(o.outside.read("events")) {
 		isAlert := !strings.Contains(event, `"kind":"recovery"`) && !strings.Contains(event, `"subject":"test"`)
-		if isAlert && !strings.Contains(event, "member "+lost+" is down") {
+		isOfLost := strings.Contains(event, "member "+lost+" is down") || strings.Contains(event, `"error":"`+lost+" does not answer")
+		if isAlert && !isOfLost {
 			o.t.Errorf("a false alert: %s", event)
 		}
 	}
