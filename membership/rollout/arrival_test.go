@@ -1,0 +1,47 @@
+package rollout
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"github.com/etcdha/etcdha/internal/fail"
+	"github.com/etcdha/etcdha/internal/testing/expect"
+	"github.com/etcdha/etcdha/membership"
+	"github.com/etcdha/etcdha/membership/host"
+	"github.com/etcdha/etcdha/membership/provision"
+	"github.com/etcdha/etcdha/membership/unfinished"
+)
+
+// withModel returns a rollout whose only member has a DNS name in its URLs, and a new member.
+func withModel(t *testing.T, flags ...string) (*Rollout, *arrival) {
+	r, h := onOneHost(t)
+	r.seen.Members = []membership.Member{{Listed: membership.Listed{
+		Name: "m1", PeerURLs: []string{"https://one.example:2380"}, ClientURLs: []string{"https://one.example:2379"},
+	}}}
+	r.model = &model{Model: provision.Model{Flags: flags}, host: h, member: &r.seen.Members[0]}
+	a := &arrival{place: place{Place: unfinished.Place{Name: "m2", PeerURLs: []string{"https://192.0.2.2:2380"}}, host: h}}
+	r.journal.Arrivals = []*arrival{a}
+	return r, a
+}
+
+func TestAutoTLSIsRefusedWithTheFlagThatWorks(t *testing.T) {
+	r, a := withModel(t, "--auto-tls=true")
+	err := r.checkArrival(t.Context(), a, new(Work))
+	expect.Contains(t, err, "--auto-tls")
+	expect.Contains(t, fail.Hint(err), "--insecure-skip-tls-verify")
+}
+
+func TestAddressBehindTheNameOfAMemberIsNotShared(t *testing.T) {
+	before := host.LookupHost
+	t.Cleanup(func() { host.LookupHost = before })
+	flags := []string{"--cert-file=/server.crt"}
+	r, a := withModel(t, flags...)
+	host.LookupHost = func(context.Context, string) ([]string, error) { return []string{"192.0.2.1"}, nil }
+	r.model.Public = map[string][]byte{"cert-file": certificateUntil(t, r.Now()), "trusted-ca-file": []byte("CA")}
+
+	c := r.memberWith(t.Context(), a, r.model.Model, provision.Setup{Flags: flags}).Certificates[0]
+	if !slices.Contains(c.Others, "192.0.2.1") {
+		t.Errorf("the addresses of other members are %q", c.Others)
+	}
+}
