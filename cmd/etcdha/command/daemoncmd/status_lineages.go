@@ -45,6 +45,6 @@ func printLineages(w io.Writer, earlier []lineageJSON) {
 			bytes += *l.Changes
 		}
 	}
-	console.Printf(w, "  note     %s from before a restore: %s, %s%s; keep.lineages lets them expire\n",
-		text.Count(len(names), "lineage"), text.Count(backups, "backup"), bound, humanize.IBytes(uint64(bytes)))
+	console.Printf(w, "  note     %s: %s, %s%s; keep.lineages lets them expire\n",
+		text.Count(len(names), "earlier lineage"), text.Count(backups, "backup"), bound, humanize.IBytes(uint64(bytes)))
 }
