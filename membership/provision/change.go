@@ -37,7 +37,7 @@ type Change struct {
 	Endpoint string // a client URL, to prove certificates
 	IsFull   bool   // etcd takes no writes, so that no apiserver becomes ready
 	Wait     time.Duration
-	// Line and Flags repeat the command, in the form of [unfinished.Work]. Flags are those that say what changes.
+	// Line followed by Flags resumes the restart, formatted as in [unfinished.Work]. Flags has the options that define the change.
 	Line, Flags string
 	IsUneven    bool // the members had different values, so that each needs its own line to get them back
 }

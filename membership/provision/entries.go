@@ -24,7 +24,7 @@ func written() []string {
 	return strings.FieldsFunc(string(list), func(r rune) bool { return r == '\n' })
 }
 
-// create makes an entry with its owner. It leaves a directory alone that only lies on the way, and is not one of etcd.
+// create creates the entries and sets their owners. It skips an existing parent directory unless its path contains "etcd".
 func (m Member) create(ctx context.Context, entries []Entry) error {
 	for _, e := range entries {
 		if e.IsParent && exists(e.Path) && !isOfEtcd(e.Path) {
@@ -85,7 +85,7 @@ func (e Entry) replace() error {
 	return writeFile(e.Path, e.Content, e.Mode)
 }
 
-// takeBack sets the files of a new member aside, and puts back those that they have replaced.
+// takeBack renames the files that were written for a new member, and restores the host's original files.
 func (l *Local) takeBack() error {
 	for list := written(); len(list) > 0; list = list[1:] {
 		if err := setAside(l.suffix(), list[0]); err != nil {

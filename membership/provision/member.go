@@ -80,7 +80,7 @@ func (*Local) check(ctx context.Context, m Member) (Needs, error) {
 
 func errOtherData(dir string) error {
 	return fail.WithHint(fail.Unsafef("%s has the data of another etcd", dir),
-		"if that etcd is no longer needed, stop it, and rename %s/member on that host", dir)
+		"if you no longer need that etcd, stop it and rename the directory %s/member on that host", dir)
 }
 
 func (m Member) lacksProgram() bool {

@@ -44,7 +44,7 @@ func isSameSetting(name, a, b string) bool {
 	return a == b
 }
 
-// settings returns all settings of the new member, with "" for those that a setup has to lose.
+// settings returns the settings to change in setup for the new member. An empty value removes the setting.
 func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want map[string]string, warnings []string, _ error) {
 	want, have := etcdflags.Map(n.Model.Setup.Flags), etcdflags.Map(setup.Flags)
 	if len(want) == 0 { // the files were rendered for this member
@@ -72,7 +72,7 @@ func (n Newcomer) settings(ctx context.Context, setup *etcdflags.Setup) (want ma
 				return nil, nil, fail.WithHint(fail.Unsafef("clients reach %s at %s, but this host has no address of that kind", n.Model.Name, url),
 					"connect the host to that network, or write its unit or manifest yourself")
 			}
-			warnings = append(warnings, n.Name+" will not be at "+url+" or at a like address, which "+n.Model.Name+" has in --"+name)
+			warnings = append(warnings, n.Model.Name+" has "+url+" in --"+name+", but "+n.Name+" has no matching address")
 		}
 		if len(own) == 0 {
 			own = []string{URLAt(lost[0], hostOf(n.PeerURLs))}

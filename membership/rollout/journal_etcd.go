@@ -14,7 +14,7 @@ import (
 
 // A Store keeps the journal in the cluster. endpoint is that of the leader.
 type Store interface {
-	// Read returns nil if there is no journal.
+	// Read returns the journal, or nil if it does not exist.
 	Read(ctx context.Context, endpoint string) ([]byte, error)
 	// Write deletes the journal if data is nil.
 	Write(ctx context.Context, endpoint string, data []byte) error

@@ -32,7 +32,7 @@ type Change[A, D any] struct {
 
 	Arrivals   []A      `json:"arrivals"`
 	Departures []D      `json:"departures"`
-	Apiservers []string `json:"apiservers"` // their addresses; the cluster forgets one that is restarting
+	Apiservers []string `json:"apiservers"` // addresses, saved because etcd does not list an apiserver while it restarts
 }
 
 // A Place is a member that comes or goes, and its host.

@@ -21,7 +21,7 @@ func NewSession(c *cmdline.Call) (*remote.Session, error) {
 	}, err
 }
 
-// PrintUnfinished names the work of earlier commands, before a plan. The command that prints it may be the one that continues it.
+// PrintUnfinished prints a warning for each unfinished operation, including the operation that the current command resumes.
 func PrintUnfinished(c *cmdline.Call, w io.Writer, found []membership.Finding) {
 	for _, f := range AddToRemedies(c, found) {
 		console.Printf(w, "  %s  %s\n", console.Paint(w, console.Yellow, "warn"), f.Text)
