@@ -86,7 +86,7 @@ func parseFlags(args []string) (*options, error) {
 	flags.IntVar(&o.large.valueSize, "large-value-size", 5600, "bytes of each value of the large db, in which only memory is measured: a million make 6 GiB")
 	flags.IntVar(&o.rounds, "rounds", 5, "measured runs of each job")
 	flags.DurationVar(&o.turn, "turn", 4*time.Second, "how long the writers write, with and without a capture")
-	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill, service or outage")
+	flags.StringVar(&o.only, "only", "", "measure only this part: backup, replay, capture, salvage, status, bill, service, outage or members")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "directory for working files, with room for several times the db")
 	flags.StringVar(&o.bin, "bin", "bin", "directory with etcdha, etcd37/{etcd,etcdctl,etcdutl}, versitygw and s5cmd")
 	if err := flags.Parse(args); err != nil {
@@ -109,7 +109,7 @@ func (o *options) check(rest []string) (err error) {
 		return fmt.Errorf("-keys must be at least %d, and the other numbers at least 1", 4*sharePart)
 	case o.turn < time.Second:
 		return errors.New("-turn must be at least 1s")
-	case o.only == outagePart.name && !o.canRunLab:
+	case needsLab(o.only) && !o.canRunLab:
 		return errNoLab
 	case !slices.ContainsFunc(parts, o.wants):
 		return fmt.Errorf("unknown part %q", o.only)
@@ -133,18 +133,22 @@ type part struct {
 }
 
 var (
-	backupPart = part{"backup", (*tools).measureBackup}
-	outagePart = part{"outage", (*tools).measureOutage}
-	parts      = []part{
+	backupPart  = part{"backup", (*tools).measureBackup}
+	outagePart  = part{"outage", (*tools).measureOutage}
+	membersPart = part{"members", (*tools).measureMembers}
+	parts       = []part{
 		backupPart, {"replay", (*tools).measureReplay}, {"capture", (*tools).measureCapture}, {"salvage", (*tools).measureSalvage},
-		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, {"service", (*tools).measureService}, outagePart,
+		{"status", (*tools).measureStatus}, {"bill", (*tools).measureBill}, {"service", (*tools).measureService},
+		outagePart, membersPart,
 	}
 )
 
-var errNoLab = errors.New("the part outage runs real nodes, and needs root on Linux: see docs/lab.md")
+var errNoLab = errors.New("the parts outage and members run real nodes, and need root on Linux: see docs/lab.md")
+
+func needsLab(name string) bool { return name == outagePart.name || name == membersPart.name }
 
 func (o *options) wants(p part) bool {
-	isPossible := p.name != outagePart.name || o.canRunLab
+	isPossible := !needsLab(p.name) || o.canRunLab
 	return isPossible && (o.only == "" || o.only == p.name)
 }
 

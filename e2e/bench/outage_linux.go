@@ -118,17 +118,8 @@ func (s *site) recover(ctx context.Context, r round) error {
 	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		return err
 	}
-	lines := bufio.NewScanner(screen)
-	lines.Split(scanScreen)
-	asks := func() bool {
-		for lines.Scan() {
-			s.o.progress("    %s", lines.Text())
-			if strings.HasSuffix(lines.Text(), question) {
-				return true
-			}
-		}
-		return false
-	}
+	lines := newScreen(screen)
+	asks := func() bool { return s.showUntilQuestion(lines) }
 	began := time.Now()
 	if !asks() {
 		return errors.Join(errors.New("etcdha recover ended without a question"), cmd.Wait())
@@ -143,9 +134,24 @@ func (s *site) recover(ctx context.Context, r round) error {
 	})
 }
 
-// scanScreen is [bufio.ScanLines], except that the question also ends a line.
-func scanScreen(data []byte, atEOF bool) (int, []byte, error) {
-	return bufio.ScanLines(data, atEOF || bytes.HasSuffix(data, []byte(question)))
+// newScreen returns a scanner of lines, for which the question also ends a line.
+func newScreen(r io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(r)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		return bufio.ScanLines(data, atEOF || bytes.HasSuffix(data, []byte(question)))
+	})
+	return lines
+}
+
+// showUntilQuestion prints lines as progress. It returns false if they end without a question.
+func (s *site) showUntilQuestion(lines *bufio.Scanner) bool {
+	for lines.Scan() {
+		s.o.progress("    %s", lines.Text())
+		if strings.HasSuffix(lines.Text(), question) {
+			return true
+		}
+	}
+	return false
 }
 
 // watch runs a recovery, records when the API answers and when all members vote, and checks the data.

@@ -40,6 +40,7 @@ func (s *site) logIn(ctx context.Context) error {
 	}
 	config.Dial, config.Timeout = s.lab.DialContext, 2*time.Second
 	config.NextProtos = []string{"http/1.1"} // HTTP/2 would keep a connection to a node that has lost its power
+	s.login = config
 	s.admin, err = rest.HTTPClientFor(config)
 	return err
 }

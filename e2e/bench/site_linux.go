@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+	"k8s.io/client-go/rest"
 
 	"github.com/etcdha/etcdha/e2e/lab"
 )
@@ -34,7 +35,8 @@ type site struct {
 	lab   *lab.Lab
 	data  shape
 	nodes []*lab.Node
-	admin *http.Client // of the API
+	login *rest.Config // to the API
+	admin *http.Client // with that login
 }
 
 type action func(context.Context) error

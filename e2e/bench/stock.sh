@@ -1,5 +1,5 @@
 #!/bin/bash
-# Recovers three kubeadm nodes with the stock tools: stock.sh FUNCTION [ARGUMENT...]
+# Recovers or changes three kubeadm nodes with the stock tools: stock.sh FUNCTION [ARGUMENT...]
 #
 # It is written for speed: it works on all nodes at once, waits for conditions, and kills the containers that serve no data.
 # The bench limits its time.
@@ -32,6 +32,42 @@ one_first() {
     until ctl member promote "$id" 2>/dev/null || ctl member list | grep "^$id,.*false$"; do sleep 1; done
   done
   on "cp2 cp3" start_control_plane
+}
+
+# grow joins two nodes by the line that kubeadm prints, one after the other.
+grow() {
+  local node line
+  line=$(kubeadm token create --print-join-command --certificate-key "$(kubeadm init phase upload-certs --upload-certs | tail -n 1)")
+  for node in cp2 cp3; do
+    ssh -n $node "$line --patches=/etc/lab/patches --ignore-preflight-errors=SystemVerification" &>/dev/null
+    on $node await_node
+  done
+}
+
+# restart gives each member a heartbeat interval, as "Reconfiguring a kubeadm cluster" in the manual of Kubernetes describes.
+restart() {
+  local node
+  kubectl -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}' |
+    sed -E "s/value: \"3[0-9]{2}\"/value: \"$1\"/" >/share/cluster.yaml
+  kubeadm init phase upload-config kubeadm --config=/share/cluster.yaml
+  for node in cp1 cp2 cp3; do
+    on $node reconfigure "$1"
+  done
+}
+
+reconfigure() {
+  { cat /share/cluster.yaml; echo ---; grep '^apiVersion' /share/cluster.yaml; } >/root/node.yaml
+  printf 'kind: InitConfiguration\npatches: {directory: /etc/lab/patches}\n' >>/root/node.yaml
+  kubeadm init phase etcd local --config=/root/node.yaml >/dev/null
+  retry runs_with "--heartbeat-interval=$1"
+  await_node
+}
+
+runs_with() { pgrep -ax etcd | grep -e "$1"; }
+
+await_node() {
+  retry ctl endpoint health
+  retry curl -fsk https://127.0.0.1:6443/readyz
 }
 
 replace_data() {

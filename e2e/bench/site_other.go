@@ -11,3 +11,5 @@ import (
 func runPartOfLab() (bool, error) { return false, nil }
 
 func (*tools) measureOutage(context.Context, io.Writer) error { return errors.ErrUnsupported }
+
+func (*tools) measureMembers(context.Context, io.Writer) error { return errors.ErrUnsupported }
