@@ -101,7 +101,10 @@ func (f *Finder) recall(etcd etcdclient.Config) record {
 		return seen
 	}
 	r, isOwn := readRecord(f.path())
-	addresses, _ := host.Addresses()
+	addresses, err := host.Addresses()
+	if err != nil { // the sandbox of the service forbids netlink
+		addresses = []string{sourceAddress(r.URLs)}
+	}
 	if r.ClusterID == 0 || !slices.Contains(addresses, r.SeenFrom) {
 		return record{}
 	}
