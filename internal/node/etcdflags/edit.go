@@ -154,6 +154,10 @@ func candidates(text, beside, old, name, value string) func(yield func(string) b
 				}
 			}
 		}
+		repeated := regexp.MustCompile(`--` + name + `=[^\s"']*`) // as in the manifest of a node that has joined guarded
+		if name == beside && len(repeated.FindAllString(text, 2)) > 1 && !yield(repeated.ReplaceAllLiteralString(text, "--"+name+"="+value)) {
+			return
+		}
 		for _, at := range place.FindAllStringSubmatchIndex(text, -1) {
 			part := func(i int) string { return text[at[2*i]:at[2*i+1]] }
 			if name == beside {
